@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass, field
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pytest_kcontroller.model.values import maker, value
 
@@ -71,7 +71,7 @@ class Broker:
 class Assignment:
     """Replicas of one partition, preferred first; `adding` and `removing` only while it is being reassigned.
 
-    The controller's own is what selectors are shown: so it is no `value`, though there is one for each partition.
+    Selectors are shown it: so it is no `value`, though there is one for each partition.
     """
 
     replicas: tuple[int, ...]
@@ -161,6 +161,11 @@ def are_broker_ids(ids: object) -> bool:
     True is no id: it equals 1 wherever something is looked up, and is written in another way.
     """
     return isinstance(ids, list | tuple) and all(type(one) is int for one in ids)
+
+
+def as_tuple(ids: Any) -> Any:
+    """A plugin's list or tuple, read once, as a plain tuple: what is checked is then what is used. All else as it is."""
+    return tuple(ids) if isinstance(ids, list | tuple) else ids
 
 
 def next_epoch(epoch: int) -> int:

@@ -6,7 +6,7 @@ The rules themselves are Kafka 3.9's (kafka.controller.PartitionLeaderElectionAl
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
 from types import MappingProxyType
 
@@ -82,6 +82,11 @@ class BrokerTable:
         view = self.brokers.get(broker)
         return None if view is None else view.rack
 
+    def copy(self) -> BrokerTable:
+        """With views of its own, and the same window on the counts."""
+        views = {broker: replace(view) for broker, view in self.brokers.items()}
+        return BrokerTable(MappingProxyType(views), self.leader_counts)
+
     def leaders(self, broker: int) -> int:
         """How many partitions `broker` leads now."""
         return self.leader_counts.get(broker, 0)
@@ -128,13 +133,6 @@ class LeaderChoice:
         if type(self.leader) is not int or not are_broker_ids(self.isr):
             return False
         return self.recipients is None or are_broker_ids(self.recipients)
-
-    def of_tuples(self) -> LeaderChoice:
-        """The same, now that it is known to name brokers: a list is the selector's, which may use it for its next answer."""
-        recipients = self.recipients
-        if isinstance(self.isr, tuple) and (recipients is None or isinstance(recipients, tuple)):
-            return self
-        return LeaderChoice(self.leader, tuple(self.isr), None if recipients is None else tuple(recipients))
 
 
 def told(assignment: Assignment, brokers: BrokerTable, reason: ElectionReason) -> tuple[int, ...]:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, replace
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection
+from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.runtime.foreign import NoAnswerError, answer_within
 
@@ -56,8 +57,11 @@ class Assigner:
     def _checked(
         self, strategy: AssignmentStrategy, request: AssignmentRequest
     ) -> tuple[dict[int, tuple[int, ...]], str | None]:
-        """The answer, or why it cannot be used."""
-        answer = strategy.assign(request, self._draw)
+        """The answer, or why it cannot be used. The strategy gets a copy and a copy is taken of its answer, so that it can
+        change neither what is checked nor what that is checked against."""
+        answer = strategy.assign(replace(request, brokers=tuple(map(replace, request.brokers))), self._draw)
+        if isinstance(answer, Mapping):
+            answer = {partition: as_tuple(replicas) for partition, replicas in answer.items()}
         if (why := rejection(answer, request)) is not None:
             return {}, why
-        return {partition: tuple(replicas) for partition, replicas in sorted(answer.items())}, None
+        return dict(sorted(answer.items())), None

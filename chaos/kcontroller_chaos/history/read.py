@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import json
+import pickle
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -40,6 +41,10 @@ class History:
         if len(names) == 1:
             return self._by_kind.get(names[0], ())
         return tuple(event for event in self.events if event["kind"] in names)
+
+    def copy(self) -> History:
+        """The same with events of its own, for code of others: `event["isr"].sort()` is soon written."""
+        return replace(self, events=pickle.loads(pickle.dumps(self.events)))  # deepcopy takes many times as long
 
     def rows(self, *kinds: Kind) -> Iterator[Event]:
         """The same, a batch (`leader.elected` ...) partition by partition: each with its `topic`, `partition` and so on."""

@@ -13,6 +13,7 @@ import re
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
+from functools import partial
 from types import ModuleType
 from typing import Any, ClassVar
 
@@ -75,7 +76,7 @@ class Invariant(ABC):
     def _check(self, history: History) -> Verdict:
         if type(self).__module__.startswith(f"{(__package__ or '').partition('.')[0]}."):
             return self.check(history)
-        return answer_within(stretched(CHECK_S), lambda: self.check(history))
+        return answer_within(stretched(CHECK_S), partial(self.check, history.copy()))
 
     @property
     def _class(self) -> str:

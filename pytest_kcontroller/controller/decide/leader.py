@@ -14,6 +14,7 @@ from functools import partial
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import trial
+from pytest_kcontroller.controller.decide.isolated import Isolated
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import INITIAL_LEADER_EPOCH, LeaderAndIsr, TopicPartition, make_state, next_epoch
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView, told
@@ -121,7 +122,7 @@ class Elections:
         late = self._stuck.get(selector.name)
         if late is None:
             try:
-                answer_within(self._limit_s, partial(self._ask, asked, selector, answers))
+                answer_within(self._limit_s, partial(self._ask, asked, Isolated(selector), answers))
             except NoAnswerError as passed:
                 answers = answers[:]  # what a call that was given up still adds is nobody's
                 late = f"{passed}; it is not asked again in this term"
@@ -147,7 +148,6 @@ class Elections:
         try:
             choice = selector.select(view, reason)
             why = None if choice is None else rejection(choice, view, reason)
-            choice = choice if choice is None or why is not None else choice.of_tuples()
         except BaseException as raised:  # a plugin may raise anything, and no partition may suffer
             ours = isinstance(raised, GivenUp) or type(selector) in self._trusted
             if ours and not isinstance(raised, Exception):

@@ -59,6 +59,11 @@ def play(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str) 
             "return dict.fromkeys(range(6), (7, 8, 9))",
             "partition 0 is on broker 7, and there are 0, 1, 2",
         ),
+        (
+            "kct_forcing",
+            "object.__setattr__(request.brokers[0], 'id', 7); return dict.fromkeys(range(6), (7, 1, 2))",
+            "partition 0 is on broker 7, and there are 0, 1, 2",
+        ),
         ("kct_raising", "raise ValueError('no idea')", "it raised ValueError: no idea"),
         ("kct_listing", "return [(0, 1, 2)] * 6", "it gave a list, not partition -> replicas"),
     ],

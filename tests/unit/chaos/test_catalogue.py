@@ -317,3 +317,11 @@ def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
     assert found["dry"]["verdict"] == "unknown"
     assert f"Dry.check: it gave no answer within {scaled(0.1):g} s, and stood at " in found["dry"]["seen"]
     assert len(found) == len(known.invariants) > 10
+
+
+def test_an_invariant_that_changes_events_changes_no_verdict_of_another(write: Write) -> None:
+    meddling = "history.events[0]['isr'].clear(); return Verdict.of(1)"
+    known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", meddling))])
+    history = History(({**EVENT, "isr": [1]},))
+    assert known.invariant("dry").judge(history)["verdict"] == "held"
+    assert history.events[0]["isr"] == [1]

@@ -106,3 +106,24 @@ def test_what_it_is_shown_is_the_controllers_and_cannot_be_changed(
     states, _told, whys = elected(answer)
     assert states == [(2, (2, 3))] * 2
     assert [why.split("(")[0] for why in whys] == [f"it raised {raises.__name__}"] * 2
+
+
+def test_what_it_changes_by_force_is_its_own_copy() -> None:
+    def answer(view: PartitionView) -> LeaderChoice:
+        object.__setattr__(view.assignment, "replicas", (7,))
+        object.__setattr__(view.brokers, "brokers", {7: BrokerView(id=7)})
+        object.__setattr__(view, "isr", (7,))
+        return LeaderChoice(7, (7,))
+
+    assert elected(answer) == ([(2, (2, 3))] * 2, [2, 3], ["leader 7 is not live"] * 2)
+
+
+def test_an_answer_that_is_changed_afterwards_is_what_it_was() -> None:
+    choice = LeaderChoice(3, (2, 3))
+
+    def answer(view: PartitionView) -> LeaderChoice:
+        if view.partition:
+            object.__setattr__(choice, "leader", 1)
+        return choice
+
+    assert elected(answer) == ([(3, (2, 3)), (2, (2, 3))], [2, 3], ["leader 1 is not live"])
