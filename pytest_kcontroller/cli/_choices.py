@@ -4,6 +4,7 @@ file says (a mutant, selectors, a strategy, plugins)."""
 from __future__ import annotations
 
 import argparse
+import math
 from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError
@@ -25,6 +26,14 @@ def named_path(text: str) -> Path:
             "an empty name: write a path, or leave the option out (the current directory: .)"
         )
     return Path(text)
+
+
+def seconds(text: str) -> float:
+    """The type of an option that is a length of time."""
+    value = float(text)
+    if not 0 < value < math.inf:
+        raise argparse.ArgumentTypeError(f"{text} is no number of seconds above 0")
+    return value
 
 
 def add_output(parser: argparse.ArgumentParser, *names: str) -> None:

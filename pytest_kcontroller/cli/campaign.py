@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import math
 import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -38,7 +37,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         "--jobs", type=int, default=1, metavar="N", help="so many simulated runs at a time (default: %(default)s)"
     )
     run_parser.add_argument(
-        "--max-seconds", type=_seconds, metavar="S", help="start no new run after so long (the last one is finished)"
+        "--max-seconds",
+        type=_choices.seconds,
+        metavar="S",
+        help="start no new run after so long (the last one is finished)",
     )
     run_parser.add_argument("--fail-fast", action="store_true", help="start no new run after one that did not hold")
     run_parser.add_argument("-v", "--verbose", action="store_true", help="say of each run how much it has tested")
@@ -166,13 +168,6 @@ def _say_failing(playing: Playing) -> None:
     named = [f"{c.name} seed{'' if len(seeds) == 1 else 's'} {seeds_text(seeds)}" for c, seeds in found.values()]
     if named:
         print(f"did not hold: {'; '.join(named)}")
-
-
-def _seconds(text: str) -> float:
-    value = float(text)
-    if not 0 < value < math.inf:
-        raise argparse.ArgumentTypeError(f"{text} is no number of seconds above 0")
-    return value
 
 
 def _shard(text: str) -> tuple[int, int]:

@@ -9,12 +9,13 @@ import traceback
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from pytest_kcontroller.cli import explain
+from pytest_kcontroller.cli import _choices, explain
 from pytest_kcontroller.cli._json import print_json
 from pytest_kcontroller.cli._text import labelled
 
 if TYPE_CHECKING:
-    from pytest_kcontroller.model.election import LeaderChoice
+    from pytest_kcontroller.hookspecs import LeaderSelector
+    from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 
 NAME = "run-selector"
 HELP = "ask a leader selector about one partition, without a cluster"
@@ -34,6 +35,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         metavar="KEY=VALUE",
         help="an option of the selector; VALUE is JSON, else text; may be repeated",
     )
+    parser.add_argument(
+        "--limit-s", type=_choices.seconds, metavar="S", help="so long it may take, as plugin_limit_s (default: 1)"
+    )
     parser.add_argument("--json", action="store_true", help="one JSON object instead of text")
     explain(
         parser,
@@ -47,12 +51,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli._view import load_view
-    from pytest_kcontroller.controller.decide.leader import rejection
     from pytest_kcontroller.errors import UsageError
     from pytest_kcontroller.model.election import ElectionReason
     from pytest_kcontroller.model.suggestions import nearest
-    from pytest_kcontroller.model.text import shown
-    from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
     from pytest_kcontroller.plugin.manager import load_plugins
 
     reasons = [reason.value for reason in ElectionReason]
@@ -65,16 +66,7 @@ def run(args: argparse.Namespace) -> int:
     plugin = None if args.name not in plugins.selectors.names else plugins.selectors.plugin_of(args.name)
     selector = plugins.selectors.make({**_options(args.option), "name": args.name})
     view = load_view(args.view)
-    choice, why = None, None
-    try:
-        choice = selector.select(view, reason)
-        why = None if choice is None else rejection(choice, view, reason)
-    except FROM_OUTSIDE:
-        raise
-    except BaseException as raised:  # noqa: BLE001 - a plugin may raise anything; its author needs the place
-        why = f"it raised {shown(raised)} at {_place(raised)}"
-        if os.environ.get("KCONTROLLER_DEBUG") == "1":
-            traceback.print_exc()
+    choice, why = _ask(selector, view, reason, args.limit_s)
     stock = plugins.selectors_for({})[reason]
     instead = None if why is None else stock.select(view, reason)
     record = {
@@ -91,6 +83,29 @@ def run(args: argparse.Namespace) -> int:
     else:
         print("\n".join(_text(record)))
     return 0 if why is None else REJECTED
+
+
+def _ask(
+    selector: LeaderSelector, view: PartitionView, reason: ElectionReason, limit_s: float | None
+) -> tuple[object, str | None]:
+    """As a controller asks: the answer, and why it is rejected."""
+    from pytest_kcontroller.controller.decide.isolated import Isolated
+    from pytest_kcontroller.controller.decide.leader import rejection
+    from pytest_kcontroller.model.text import shown
+    from pytest_kcontroller.runtime.foreign import LIMIT_S, NoAnswerError, RaisedError, answer_within
+    from pytest_kcontroller.runtime.scale import stretched
+
+    limit_s = stretched(limit_s or LIMIT_S)
+    try:
+        choice = answer_within(limit_s, lambda: Isolated(selector).select(view, reason))
+    except NoAnswerError as late:
+        return None, str(late)
+    except (Exception, SystemExit) as failed:  # noqa: BLE001 - a plugin may raise anything; its author needs the place
+        raised = failed.__cause__ or failed if isinstance(failed, RaisedError) else failed
+        if os.environ.get("KCONTROLLER_DEBUG") == "1":
+            traceback.print_exception(raised)
+        return None, f"it raised {shown(raised)} at {_place(raised)}"
+    return choice, None if choice is None else rejection(choice, view, reason)
 
 
 def _options(given: list[str]) -> dict[str, Any]:

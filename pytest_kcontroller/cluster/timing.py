@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.runtime.scale import VARIABLE, stretched
 from pytest_kcontroller.runtime.starvation import OURSELVES, starved_s
 
-VARIABLE = "KC_TIMEOUT_SCALE"
+__all__ = ["VARIABLE", "scaled", "stretched", "unscaled", "withheld_s"]
 
 _stretched = True
 
@@ -17,18 +16,6 @@ _stretched = True
 def scaled(seconds: float) -> float:
     """`seconds` times $KC_TIMEOUT_SCALE (default 1). For limits only, never for what is measured. Raises UsageError."""
     return stretched(seconds) if _stretched else seconds
-
-
-def stretched(seconds: float) -> float:
-    """The same of a limit of real time, also where time is simulated. Raises UsageError."""
-    text = os.environ.get(VARIABLE) or "1"
-    try:
-        factor = float(text)
-    except ValueError:
-        factor = 0.0
-    if not 0 < factor < 1000:
-        raise UsageError(f"{text!r} is not a number above 0", where=f"${VARIABLE}")
-    return seconds * factor
 
 
 def withheld_s() -> float:

@@ -6,7 +6,8 @@ import traceback
 from pathlib import Path
 
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import GivenUp
+from pytest_kcontroller.runtime.foreign import GivenUp, NoAnswerError
+from pytest_kcontroller.runtime.scale import VARIABLE
 
 FROM_OUTSIDE = (KeyboardInterrupt, GivenUp)
 """Comes while a plugin's code runs, and passes: Ctrl-C, a time limit. All else that is raised there is the plugin's, also
@@ -15,6 +16,8 @@ what is no Exception: `pytest.importorskip` must not make a skipped test of a pl
 
 def said(raised: BaseException) -> str:
     """What it raised, in a line. A SyntaxError's place is told by `place_in`."""
+    if isinstance(raised, NoAnswerError):
+        return str(raised)
     text = raised.msg if isinstance(raised, SyntaxError) else shown(raised, str)
     return f"{type(raised).__name__}: {text}" if text else type(raised).__name__
 
@@ -32,6 +35,8 @@ def place_in(module: str, raised: BaseException) -> str:
 
 def advice(module: str, raised: BaseException) -> str:
     """What to do about one that cannot be imported."""
+    if isinstance(raised, NoAnswerError):
+        return f"mend it; if it is only slow, {VARIABLE}=2 gives it twice the time"
     if place_in(module, raised):
         return "mend it"
     if "/" in module or module.endswith(".py"):

@@ -34,6 +34,8 @@ from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.assigning import STOCK_STRATEGY, Assigner
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE, advice, place_in, said
+from pytest_kcontroller.runtime.foreign import NoAnswerError
+from pytest_kcontroller.runtime.loading import loaded_in_time
 from pytest_kcontroller.seams import Mutant
 
 STOCK = "kcontroller_plugins"
@@ -89,12 +91,14 @@ class Offers(Generic[T]):
             if options:
                 raise UsageError(f"the {self.kind} {name!r} takes no options, not even {_keys(options)}", where=where)
             return offer  # type: ignore[no-any-return]
+        of = f"the {self.kind} {name!r} of the plugin {self._plugins[name]}"
         try:
-            made: T = offer(**options)
+            made: T = loaded_in_time(offer.__module__, partial(offer, **options))
+        except NoAnswerError as late:
+            raise UsageError(f"{of} cannot be made: {late}", where=where) from late
         except FROM_OUTSIDE:
             raise
         except BaseException as bad:
-            of = f"the {self.kind} {name!r} of the plugin {self._plugins[name]}"
             raise UsageError(f"{of} refuses its options: {shown(bad, str)}", where=where) from bad
         return made
 
@@ -153,12 +157,12 @@ class Plugins:
         """(plugin, offer) of this hook, plugin by plugin, so that an error can name the plugin. Raises UsageError."""
         found: list[tuple[str, Any]] = []
         for implementation in sorted(getattr(self._manager.hook, hook).get_hookimpls(), key=lambda h: h.plugin_name):
+            module = getattr(implementation.plugin, "__name__", "")
             try:
-                found += [(implementation.plugin_name, offer) for offer in implementation.function()]
+                found += loaded_in_time(module, partial(_offers_of, implementation))
             except FROM_OUTSIDE:
                 raise
             except BaseException as bad:
-                module = getattr(implementation.plugin, "__name__", "")
                 raise UsageError(
                     f"the plugin {implementation.plugin_name} failed in {hook}: {said(bad)}",
                     where=place_in(module, bad),
@@ -168,6 +172,10 @@ class Plugins:
     def _collect(self, hook: str, offers: Offers[Any]) -> None:
         for plugin, offer in self.offered(hook):
             offers.add(plugin, offer)
+
+
+def _offers_of(implementation: Any) -> list[tuple[str, Any]]:
+    return [(implementation.plugin_name, offer) for offer in implementation.function()]
 
 
 @dataclass(frozen=True, slots=True)
@@ -308,7 +316,7 @@ def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
     """The hooks that the plugin implements. Raises UsageError if it cannot be imported or does not fit."""
     try:
-        plugin = source.load()
+        plugin = loaded_in_time(source.module, source.load)
     except FROM_OUTSIDE:
         raise
     except BaseException as bad:

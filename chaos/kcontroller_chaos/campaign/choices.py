@@ -17,7 +17,8 @@ def wrong_choice(cluster: ClusterSpec, catalogue: Catalogue) -> tuple[str, str, 
         try:
             choose()
         except UsageError as wrong:
-            hint = "; ".join(filter(None, (wrong.hint, "is a --plugin missing?")))
+            missing = "" if wrong.__cause__ else "is a --plugin missing?"  # one that has raised is there
+            hint = "; ".join(filter(None, (wrong.hint, missing)))
             return key, wrong.what, hint, inner
     return None
 

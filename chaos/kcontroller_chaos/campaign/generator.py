@@ -20,7 +20,8 @@ from kcontroller_chaos.catalogue.zookeeper import default_target
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import without_power
+from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
+from pytest_kcontroller.runtime.loading import loaded_in_time
 from pytest_kcontroller.runtime.rng import NamedRng
 
 STREAM = "schedule/generator"
@@ -221,8 +222,10 @@ def _drawn(campaign: Campaign, name: str, draw: random.Random) -> Fault:
     kind = campaign.catalogue.named(name)
     plugin = campaign.catalogue.kind(kind.kind).plugin
     try:
-        fault = without_power(lambda: kind.drawn(draw))
-    except (Exception, SystemExit) as failed:
+        fault = loaded_in_time(kind.__module__, lambda: kind.drawn(draw))
+    except FROM_OUTSIDE:
+        raise
+    except BaseException as failed:
         raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: {shown(failed)}") from failed
     if not isinstance(fault, kind):
         raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: it gave {shown(fault)}")

@@ -15,6 +15,8 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
+from pytest_kcontroller.runtime.foreign import NoAnswerError
+from pytest_kcontroller.runtime.loading import loaded_in_time
 
 _NAME = re.compile(r"[a-z][a-z0-9_]*")
 _RULE = re.compile(r"[a-z][a-z0-9-]*")
@@ -38,7 +40,9 @@ def invariant_problem(offer: Any) -> str | None:
         return "has no method `check`"
     try:
         inspect.signature(offer.check).bind(None, None)
-        offer()
+        loaded_in_time(offer.__module__, offer)
+    except NoAnswerError as late:
+        return f"cannot be made: {late}"
     except FROM_OUTSIDE:
         raise
     except BaseException as wrong:  # noqa: BLE001 - its __init__ is as foreign as the rest

@@ -16,6 +16,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
+from pytest_kcontroller.runtime.loading import loaded_in_time
 
 
 class WrongKeyError(UsageError):
@@ -95,7 +96,7 @@ class Kind:
                 raise WrongKeyError(self.name, name, *found)
         values = {name: float(value) if keys[name].type == "number" else value for name, value in given.items()}
         try:
-            return made(**values)
+            return loaded_in_time(made.__module__, lambda: made(**values))
         except FROM_OUTSIDE:
             raise
         except BaseException as refused:

@@ -7,14 +7,17 @@ from typing import Any
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement, Wrong
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import without_power
+from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
+from pytest_kcontroller.runtime.loading import loaded_in_time
 
 
 def wrong_at(fault: Fault, at: Placement) -> Wrong | None:
     """See Fault.wrong_at."""
     try:
-        said: Any = without_power(lambda: fault.wrong_at(at))
-    except (Exception, SystemExit) as failed:  # noqa: BLE001 - a plugin's fault may raise anything
+        said: Any = loaded_in_time(type(fault).__module__, lambda: fault.wrong_at(at))
+    except FROM_OUTSIDE:
+        raise
+    except BaseException as failed:  # noqa: BLE001 - a plugin's fault may raise anything
         return "kind", f"{fault.kind} cannot say whether it can be observed: {shown(failed)}", ""
     match said:
         case None:

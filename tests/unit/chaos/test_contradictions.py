@@ -187,4 +187,4 @@ def test_a_name_that_nobody_offers_has_file_and_line(tmp_path: Path, cluster: st
     with pytest.raises(UsageError) as raised:
         load_campaign(tmp_path / "x.toml")
     assert says in str(raised.value)
-    assert str(raised.value).endswith("is a --plugin missing?")
+    assert str(raised.value).endswith("is a --plugin missing?") == ("x = 1" not in cluster), "not of one that is there"

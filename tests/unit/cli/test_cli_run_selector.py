@@ -28,6 +28,7 @@ class Mine:
     def select(self, partition, reason):
         if self.broker < 0:
             raise RuntimeError("no broker below 0")
+        while self.broker == 6: pass
         if self.broker == 8:
             return LeaderChoice(2, object())
         return LeaderChoice(self.broker, partition.isr[1:]) if self.broker < 9 else "nine"
@@ -186,3 +187,12 @@ def test_a_file_that_is_no_view_is_one_message(
         (tmp_path / "view.json").write_bytes(data)
     assert main(["run-selector", "offline", str(tmp_path / "view.json")]) == 2
     assert says in capsys.readouterr().err
+
+
+def test_a_selector_that_hangs_is_rejected_as_by_a_controller(
+    mine: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    status, said = answer(capsys, *mine, "--option", "broker=6", "--limit-s", "0.1")
+    assert (status, said["instead"]["answer"]["leader"]) == (1, 2)
+    assert said["rejected"].startswith("it gave no answer within")
+    assert "stood at kct_mine.py:12" in said["rejected"]

@@ -1,0 +1,70 @@
+"""A time limit for what a plugin does before it is asked anything: its import, its hooks, the making of what it offers.
+
+Unlike its answers (foreign.py) that stays in the caller's thread: an import may set handlers of signals, or need a module
+that this very thread is importing, and Ctrl-C is to end it as it ends anything.
+"""
+
+from __future__ import annotations
+
+import signal
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TypeVar
+
+from pytest_kcontroller.runtime.foreign import NO_ANSWER, GivenUp, NoAnswerError, parts, place_of, raise_in
+from pytest_kcontroller.runtime.scale import stretched
+from pytest_kcontroller.runtime.starvation import on_core_s, starved_s
+
+T = TypeVar("T")
+
+LOAD_S = 30.0
+"""For each such step, unscaled: large libraries take seconds to import."""
+STOCK = ("kcontroller_plugins.", "kcontroller_chaos.")
+WAKE = signal.SIGURG
+"""Does nothing to a process that has no handler for it."""
+
+
+def loaded_in_time(module: str, call: Callable[[], T]) -> T:
+    """What `call`, code of this module, returns or raises. Raises NoAnswerError after LOAD_S: it says where that stood.
+
+    A wait in C (a sleep, a lock, a socket) is ended only in the main thread."""
+    if module.startswith(STOCK):
+        return call()
+    limit_s, thread, over, places = stretched(LOAD_S), threading.get_ident(), threading.Event(), list[str]()
+    kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
+
+    def watch() -> None:
+        if not any(map(over.wait, parts(limit_s, lambda: starved_s(kernels), lambda: on_core_s(kernels)))):
+            places.append(place_of(thread))
+            raise_in(thread)
+            signal.pthread_kill(thread, WAKE)
+
+    watcher = threading.Thread(target=watch, name="watch over a plugin", daemon=True)
+    try:
+        with _wakeable():
+            try:
+                watcher.start()
+                return call()
+            finally:
+                over.set()
+                if watcher.is_alive():
+                    watcher.join()  # what it raises at the last moment is raised here, and not in the caller
+    except GivenUp:
+        if not places:
+            raise
+        raise NoAnswerError(f"{NO_ANSWER} {limit_s:g} s, and stood at {places[0]}") from None
+
+
+@contextmanager
+def _wakeable() -> Iterator[None]:
+    """A handler is Python, and that is all that it takes: an exception which waits for the thread is raised in it."""
+    if threading.current_thread() is not threading.main_thread() or signal.getsignal(WAKE) != signal.SIG_DFL:
+        yield
+        return
+    signal.signal(WAKE, lambda *_: None)
+    try:
+        yield
+    finally:
+        signal.signal(WAKE, signal.SIG_DFL)

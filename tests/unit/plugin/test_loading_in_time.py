@@ -1,0 +1,103 @@
+"""A plugin that hangs before anything has started: the command ends, and says where it stood."""
+
+from __future__ import annotations
+
+import signal
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import pytest
+
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.runtime import loading
+
+PLUGIN = """\
+import signal, threading
+from dataclasses import dataclass
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.hookspecs import hookimpl
+
+def at(step):
+    if step == {step!r}:
+        {does}
+
+at("import")
+
+class Mine:
+    name = "mine"
+    def __init__(self): at("selector")
+
+class Dry(Invariant):
+    name, kind, expected, source = "dry", "safety", "no water", "common sense"
+    def __init__(self): at("invariant")
+    def check(self, history): pass
+
+@dataclass(frozen=True, kw_only=True)
+class Flood(Fault):
+    kind = "flood"
+    def __post_init__(self): at("fault")
+    def wrong_at(self, placement): at("wrong_at")
+    @classmethod
+    def drawn(cls, draw): return at("drawn") or cls()
+    async def inject(self, on): pass
+    async def observe(self, on): pass
+
+@hookimpl
+def kcontroller_leader_selectors():
+    yield Mine
+    at("hook")
+
+@hookimpl
+def kcontroller_invariants(): return [Dry]
+
+@hookimpl
+def kcontroller_faults(): return [Flood]
+"""
+CAMPAIGN = """
+campaign = { name = "c", duration_s = 30 }
+cluster = { selectors = { offline = "mine" } }
+faults = [{ kind = "flood", at_s = 1 }]
+generator = { faults = ["flood"] }
+"""
+STEPS = ("import", "hook", "selector", "invariant", "fault", "wrong_at", "drawn")
+Plan = Callable[[str, str], int]
+
+
+@pytest.fixture
+def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
+    """The status of `campaign plan` with a plugin that does this at that step."""
+
+    def planned(step: str, does: str) -> int:
+        (tmp_path / "kct_late.py").write_text(PLUGIN.format(step=step, does=does))
+        (tmp_path / "c.toml").write_text(CAMPAIGN)
+        monkeypatch.syspath_prepend(tmp_path)
+        return main(["campaign", "plan", str(tmp_path / "c.toml"), "--plugin", "kct_late"])
+
+    yield planned
+    sys.modules.pop("kct_late", None)
+
+
+@pytest.mark.parametrize(
+    ("step", "does"), [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass")]
+)
+def test_it_is_given_up(
+    plan: Plan, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], step: str, does: str
+) -> None:
+    monkeypatch.setattr(loading, "LOAD_S", 1.0)
+    assert plan(step, does) == 2
+    said = capsys.readouterr().err
+    assert "it gave no answer within" in said
+    assert "and stood at kct_late.py:9" in said
+    assert "missing" not in said
+    assert signal.getsignal(loading.WAKE) == signal.SIG_DFL
+
+
+@pytest.mark.parametrize("step", STEPS)
+def test_ctrl_c_meanwhile_is_not_its_fault(plan: Plan, step: str) -> None:
+    assert plan(step, "signal.raise_signal(signal.SIGINT)") == 130
+
+
+def test_its_import_may_do_what_only_the_main_thread_may(plan: Plan) -> None:
+    assert plan("import", "signal.signal(signal.SIGUSR2, signal.getsignal(signal.SIGUSR2))") == 0
