@@ -24,6 +24,7 @@ from pytest_kcontroller.cli._signals import terminated_as_interrupted
 from pytest_kcontroller.cli._streams import leave, open_closed
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.text import printable_lines, shown
+from pytest_kcontroller.runtime.lingering import ending
 
 INTERNAL_ERROR = 3
 INTERRUPTED = 130
@@ -52,34 +53,38 @@ def main(argv: Sequence[str] | None = None) -> int:
     """Runs one subcommand and returns its exit status; every error is one message on stderr.
 
     The statuses are listed in errors.py; a Ctrl-C is 130. KCONTROLLER_DEBUG=1 shows the traceback of an internal error.
+    Without `argv` the command is this process, which is to end with it.
     """
     open_closed()
     _take_any_text()
     try:
-        return _run(argv)
-    except KControllerError as error:
-        _say(printable_lines(str(error)))
-        return error.exit_status
-    except KeyboardInterrupt:
-        _say("interrupted")
-        try:
-            sys.stdout.flush()
-        except OSError:
-            leave(sys.stdout)
-        return INTERRUPTED
-    except BrokenPipeError:
-        leave(sys.stdout)
-        return BROKEN_PIPE
-    except OSError as full:
-        if full.errno not in UNWRITABLE:
-            return _internal(full)
-        _say(f"nothing more can be written: {full}")
-        leave(sys.stdout)
-        return EnvironmentFailure.exit_status
+        status = _run(argv)
     except SystemExit:  # argparse's own, whose message is out
         raise
-    except BaseException as bug:  # noqa: BLE001 - the last place where one can be turned into a sentence
-        return _internal(bug)
+    except BaseException as failed:  # noqa: BLE001 - the last place where one can be turned into a sentence
+        tell(failed)
+        status = exit_status_of(failed)
+    return ending(status) if argv is None else status
+
+
+def tell(failed: BaseException) -> None:
+    """Says on stderr why a command does not go on."""
+    match failed:
+        case KControllerError():
+            _say(printable_lines(str(failed)))
+        case KeyboardInterrupt():
+            _say("interrupted")
+            try:
+                sys.stdout.flush()
+            except OSError:
+                leave(sys.stdout)
+        case BrokenPipeError():
+            leave(sys.stdout)
+        case OSError() if failed.errno in UNWRITABLE:
+            _say(f"nothing more can be written: {failed}")
+            leave(sys.stdout)
+        case _:
+            _internal(failed)
 
 
 def _run(argv: Sequence[str] | None) -> int:
@@ -101,20 +106,21 @@ def exit_status_of(failed: BaseException) -> int:
         return failed.exit_status
     if isinstance(failed, KeyboardInterrupt):
         return INTERRUPTED
+    if isinstance(failed, BrokenPipeError):
+        return BROKEN_PIPE
     if isinstance(failed, SystemExit):
         return UsageError.exit_status
     full = isinstance(failed, OSError) and failed.errno in UNWRITABLE
     return EnvironmentFailure.exit_status if full else INTERNAL_ERROR
 
 
-def _internal(bug: BaseException) -> int:
+def _internal(bug: BaseException) -> None:
     if os.environ.get("KCONTROLLER_DEBUG") == "1":
         traceback.print_exception(bug)
     _say(
         f"internal error: {type(bug).__name__}: {shown(bug, str)}\n"
         "  -> please report it as a bug, with the output of the same command under KCONTROLLER_DEBUG=1"
     )
-    return INTERNAL_ERROR
 
 
 def _say(text: str) -> None:

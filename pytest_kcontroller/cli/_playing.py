@@ -13,6 +13,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TextIO, TypeVar
 
+from pytest_kcontroller.cli import tell
 from pytest_kcontroller.cli._colour import paint
 from pytest_kcontroller.cli._results import Cause, Planned, Played, again, counts, in_common, line_of, verdict_of, why
 from pytest_kcontroller.cli._signals import run_until_terminated
@@ -71,7 +72,10 @@ class Playing:
 
 def play(playing: Playing) -> list[RunResult]:
     """Plays them and prints. Raises KeyboardInterrupt on Ctrl-C and SIGTERM, and KControllerError if a run could not be
-    played or shows a bug of ours; `played` has what ended before."""
+    played or shows a bug of ours; `played` has what ended before. After a violation such an error is only told: what
+    was proven decides the exit status, else CI would take it for bad luck and try again."""
+    from kcontroller_chaos.judge.outcome import VIOLATED
+
     try:
         run_until_terminated(_play(playing))
     except KeyboardInterrupt:
@@ -79,7 +83,9 @@ def play(playing: Playing) -> list[RunResult]:
         raise
     except Exception as failed:
         playing.stopped = printable(str(failed).partition("\n")[0])
-        raise
+        if all(result.status != VIOLATED for result in playing.results):
+            raise
+        tell(failed)
     return playing.results
 
 

@@ -17,6 +17,8 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TextIO
 
+from pytest_kcontroller.runtime.lingering import ending
+
 GARBAGE = (20_000, 50, 1_000)
 """How often rubbish is looked for: what killed nodes held is none, and to look through all of it again and again took a
 seventh of the time."""
@@ -76,4 +78,4 @@ def _failure(failed: Exception) -> dict[str, Any]:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(ending(main()))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -99,3 +101,41 @@ def test_a_hunt_says_what_it_found_and_how_to_go_on(tmp_path: Path) -> None:
 def test_a_report_of_nothing_is_a_document_too(tmp_path: Path) -> None:
     value = document("report", tmp_path, folder=tmp_path)
     assert (value["status"], value["runs"]) == (5, 0)
+
+
+@pytest.mark.parametrize("jobs", [1, 2])
+def test_a_violation_decides_the_status_whatever_fails_after_it(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, jobs: int
+) -> None:
+    (tmp_path / "kct_broken.py").write_text(BROKEN)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    options = ("--backend", "sim", "--plugin", "kct_broken", "--seeds", "1..2", "--jobs", jobs)
+    value = document("campaign", "run", ZOMBIE, "--mutant", "KAFKA-6082", *options, folder=tmp_path)
+    assert (value["status"], value["verdicts"]) == (1, {"violated": 1})
+    assert value["stopped"].endswith("division by zero")
+
+
+UNRULY = """\
+import os, threading
+from pytest_kcontroller.hookspecs import hookimpl
+
+threading.Thread(target=lambda: threading.Event().wait(), name="metrics").start()
+os.system("echo a child of the plugin")
+
+@hookimpl
+def kcontroller_mutants():
+    return []
+"""
+
+
+def test_a_plugins_child_spoils_no_document_and_its_thread_keeps_nobody_from_ending(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "kct_unruly.py").write_text(UNRULY)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    options = ("--backend", "sim", "--plugin", "kct_unruly", "--mutant", "KAFKA-6082", "--seeds", "1", "--jobs", "2")
+    command = [Path(sys.executable).with_name("kcontroller"), "campaign", "run", ZOMBIE, *options, "--json"]
+    done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=scaled(120), check=False)
+    assert (done.returncode, json.loads(done.stdout)["stopped"]) == (1, None)
+    assert "a child of the plugin" in done.stderr
+    assert "threads that do not end are left: metrics (kct_unruly.py:4)" in done.stderr
