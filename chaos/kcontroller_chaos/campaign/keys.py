@@ -150,7 +150,14 @@ TOPICS = Section(
 WORKLOAD_KEYS = (
     Key("kind", "string", "admin: one action at one time; none: nothing", REQUIRED, choices=("admin", "none")),
     Key("action", "string", "of admin: what to do", None, choices=tuple(ACTIONS)),
-    Key("at_s", "number", "of admin: when, from the start of the run; the seed moves it a little", None, "s", least=0),
+    Key(
+        "at_s",
+        "number",
+        "of admin: when, from the moment at which the cluster is ready; the seed moves it a little",
+        None,
+        "s",
+        least=0,
+    ),
 )
 """What every entry has."""
 

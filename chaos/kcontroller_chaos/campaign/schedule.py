@@ -38,6 +38,13 @@ class Schedule:
         """What the engine draws this action's target from."""
         return NamedRng(self.seed).stream(f"{action.stream}/target")
 
+    def over_before(self, action: Action) -> list[Action]:
+        """The faults that have ended when this one begins, by their times alone."""
+        if action.at_us is None:
+            return []
+        timed = (one for one in self.actions if one.at_us is not None and one.when is None)
+        return [one for one in timed if one.duration_us and _time(one) + one.duration_us <= action.at_us]
+
     def save(self, path: Path) -> None:
         path.write_text(self._text, encoding="utf-8")
 

@@ -25,7 +25,14 @@ FAULT_KEYS = (
         "controller",
     ),
     Key("mode", "string", "how, for kinds that have modes; default: the kind's first", None),
-    Key("at_s", "number", "when, from the start of the run; the seed moves it a little", None, "s", least=0),
+    Key(
+        "at_s",
+        "number",
+        "when, from the moment at which the cluster is ready; the seed moves it a little",
+        None,
+        "s",
+        least=0,
+    ),
     Key(
         "when",
         "string",

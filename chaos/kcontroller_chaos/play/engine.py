@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -79,6 +80,8 @@ class Engine:
     excused: list[int] = field(default_factory=list)
     """Sessions that faults were to end; any other that ZooKeeper gives up shows an overloaded host."""
     claims: Claims = field(default_factory=Claims)
+    going_on: dict[str, asyncio.Event] = field(default_factory=dict)
+    """The actions that are not over, by id; each is set when it is."""
     awaited: tuple[ZnodeInvariant, ...] = ()
     """What is said of znodes at the end gets as long to come about as the cluster has to converge."""
 
@@ -92,6 +95,7 @@ class Engine:
                 await self._create_first(topic)
             await self.converge()
             begin_us = self.clock.now_us()
+            self.going_on = {action.id: asyncio.Event() for action in schedule.actions}
             playing = [
                 tasks.start(self._play(action, begin_us, schedule), name=f"action {action.id}")
                 for action in schedule.actions
@@ -120,6 +124,7 @@ class Engine:
             await self._play_fault(action, action.does, schedule)
         else:
             self._cannot(action, f"{action.when} did not happen in {self.duration_s:g} s")
+        self.going_on.pop(action.id).set()
 
     async def _until(self, at_us: int) -> None:
         await self.clock.sleep_us(max(0, at_us - self.clock.now_us()))
@@ -166,11 +171,27 @@ class Engine:
 
     async def _play_fault(self, action: Action, fault: Fault, schedule: Schedule) -> None:
         try:
+            await self._let_end(action, fault, schedule)
             members = await self._in_turn(action, fault, schedule)
         except KControllerError as failed:
             self._cannot(action, str(failed))
             return
         await self._strike(action, members, fault)
+
+    async def _let_end(self, action: Action, fault: Fault, schedule: Schedule) -> None:
+        """What the file has one after the other stays so on a busy machine: a fault waits for those that were to be over by
+        its time, if they are in its way. Their own steps have limits."""
+        if action.if_possible:  # it takes turns with all
+            return
+        late = {one.id: self.going_on[one.id] for one in schedule.over_before(action) if one.id in self.going_on}
+        if not late:
+            return
+        with suppress(KControllerError):  # its node is not back
+            nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
+            if self._holder(fault, await self._members(action, fault, nodes)) not in late:
+                return
+        for over in late.values():
+            await over.wait()
 
     async def _in_turn(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
         """Who it hits. What need not happen waits until it can, but if it was to come at a moment, which would be over."""

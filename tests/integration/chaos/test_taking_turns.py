@@ -16,12 +16,15 @@ HOLD = 'kind = "hold"\npoint = "controller.before-state-write"'
 KILL, LATENCY = 'kind = "kill"', 'kind = "latency"\nmode = "zookeeper"'
 
 
-def played(folder: Path, *faults: str, duration_s: float, first: str = LATENCY) -> list[dict[str, Any]]:
-    """What was said of faults, in its order. Each is of node 1, and all but the `first` are latencies."""
+def played(
+    folder: Path, *faults: str, duration_s: float, first: str = LATENCY, must: bool = False
+) -> list[dict[str, Any]]:
+    """What was said of faults, in its order. Each is of node 1, and all but the `first` are latencies; `must`: none may
+    be skipped."""
     head = f'[campaign]\nname = "c"\nduration_s = {duration_s}\n[[topics]]\nname = "orders"\nreplication_factor = 3\n'
+    common = f'target = "node:1"\nif_possible = {json.dumps(not must)}\n'
     tables = [
-        f'[[faults]]\n{first if number == 0 else LATENCY}\ntarget = "node:1"\nif_possible = true\n{fault}\n'
-        for number, fault in enumerate(faults)
+        f"[[faults]]\n{first if number == 0 else LATENCY}\n{common}{fault}\n" for number, fault in enumerate(faults)
     ]
     (folder / "c.toml").write_text(head + "".join(tables))
     done = run_kcontroller("campaign", "run", "c.toml", "--backend", "sim", cwd=folder, timeout=scaled(120))
@@ -73,3 +76,17 @@ def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_pat
     (healed,) = (event for event in events if event["kind"] == "fault.healed")
     assert (skipped["fault"], skipped["why"]) == ("fault-1", "node 1 is in the hands of fault-0")
     assert skipped["t_us"] < healed["t_us"]
+
+
+def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path) -> None:
+    """A kill is not healed before it is seen, which takes a session's time."""
+    times = ("at_s = 1\nduration_s = 0.1", "at_s = 1.6\nduration_s = 0.1", "at_s = 2.2\nduration_s = 0.1")
+    events = played(tmp_path, *times, duration_s=8, first=KILL, must=True)
+    each = ["asked", "applied", "observed", "healed"]
+    assert steps(events) == [(f"fault-{number}", step) for number in range(3) for step in each]
+
+
+def test_what_the_file_has_at_once_is_at_once(tmp_path: Path) -> None:
+    times = ("at_s = 1\nduration_s = 4", "at_s = 2\nduration_s = 1")
+    said = steps(played(tmp_path, *times, duration_s=8, first='kind = "latency"', must=True))
+    assert said.index(("fault-1", "healed")) < said.index(("fault-0", "healed"))
