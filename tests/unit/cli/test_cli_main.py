@@ -66,7 +66,7 @@ def test_what_cannot_be_written_is_no_bug_of_ours(number: int) -> None:
 def test_a_largest_size_of_files_is_named(tmp_path: Path) -> None:
     limited = "import resource, sys; resource.setrlimit(resource.RLIMIT_FSIZE, (1000, 1000));"
     run = f"from pytest_kcontroller.cli import main; sys.exit(main({['campaign', 'run', SMOKE, '--backend', 'sim']!r}))"
-    command = [sys.executable, "-c", f"{limited} {run}"]
+    command = [sys.executable, "-B", "-c", f"{limited} {run}"]  # else Python leaves .pyc files that are cut off
     ended = subprocess.run(command, capture_output=True, text=True, cwd=tmp_path, timeout=scaled(60), check=False)
     assert (ended.returncode, ended.stderr) == (
         6,
