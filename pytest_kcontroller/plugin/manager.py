@@ -11,6 +11,7 @@ import hashlib
 import importlib
 import importlib.metadata
 import importlib.util
+import json
 import os
 import pkgutil
 import shlex
@@ -310,7 +311,14 @@ def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any
         return choice, {}
     if not isinstance(choice, Mapping) or not isinstance(choice.get("name"), str):
         raise UsageError(f"{choice!r} is neither a name nor a table with a name", where=where, hint='{ name = "..." }')
-    return choice["name"], {str(key): value for key, value in choice.items() if key != "name"}
+    options = {str(key): value for key, value in choice.items() if key != "name"}
+    for key, value in options.items():
+        try:
+            json.dumps(value)
+        except (TypeError, ValueError) as unwritable:
+            what = f"the option `{key}` is {shown(value)}, which cannot be passed on to a node"
+            raise UsageError(what, where=where, hint="options are what JSON has: write it as a text") from unwritable
+    return choice["name"], options
 
 
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:

@@ -10,9 +10,11 @@ from typing import Any
 from kcontroller_chaos.admin import AdminAction
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
+from kcontroller_chaos.catalogue.placement import EVENTS, POINTS, STEPS, TRIGGERS
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text import whole_number
 
 ADMIN = "admin"
 FAULT = "fault"
@@ -114,9 +116,17 @@ class Action:
                 raise UsageError(f"the key `{name}` is missing", hint="every action has it")
             if name in entry and type(entry[name]) not in kinds:
                 raise UsageError(f"its `{name}` is {json.dumps(entry[name])}, which no action has")
+        for name, points in (("when", POINTS), ("until", ())):
+            if (trigger := entry.get(name)) is not None and not _is_trigger(trigger, points):
+                raise UsageError(f"its `{name}` is {json.dumps(trigger)}, no trigger", hint=nearest(trigger, TRIGGERS))
         rest = {name: value for name, value in entry.items() if name not in ("what", "kind", "mode", "parameters")}
         if entry["what"] not in (ADMIN, FAULT):
             raise UsageError(f"its `what` is {json.dumps(entry['what'])}", hint=f"{FAULT} or {ADMIN}")
         if entry["what"] == ADMIN:
             return cls(does=action_of(entry["kind"], entry["parameters"]), **rest)
         return cls(does=catalogue.kind(entry["kind"]).fault(entry["mode"], entry["parameters"]), **rest)
+
+
+def _is_trigger(text: str, points: tuple[str, ...]) -> bool:
+    name, _, rest = text.partition(":")
+    return text in EVENTS or name in STEPS or (name in points and (whole_number(rest) or 0) > 0)

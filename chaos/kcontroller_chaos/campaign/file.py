@@ -36,7 +36,7 @@ from kcontroller_chaos.catalogue.invariants import invariants_of
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
 from kcontroller_chaos.catalogue.kind import WrongKeyError
 from kcontroller_chaos.catalogue.observable import wrong_at
-from kcontroller_chaos.catalogue.placement import EVENTS, FAULT_KEYS, POINTS, TRIGGERS
+from kcontroller_chaos.catalogue.placement import EVENTS, FAULT_KEYS, POINTS, STEPS, TRIGGERS
 from kcontroller_chaos.catalogue.zookeeper import default_target, wrong_target
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
@@ -470,7 +470,7 @@ class _Reader:
             if row["target"] == "others":
                 self._fail("faults", index, "target", "a crash point is one node's, not that of others", "say `any`")
             return
-        if event not in ("observed", "healed", "answered"):
+        if event not in STEPS:
             self._fail("faults", index, name, f"{trigger!r} is no trigger", nearest(trigger, TRIGGERS))
         if fault not in ids:
             self._fail("faults", index, name, f"no fault has the id {fault!r}", nearest(fault, ids))

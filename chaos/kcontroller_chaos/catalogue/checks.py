@@ -13,6 +13,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import CLAIMS
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
+from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
 from pytest_kcontroller.runtime.foreign import NoAnswerError
@@ -62,11 +63,24 @@ def fault_problem(offer: Any) -> str | None:
         return "is not decorated with @dataclass(frozen=True, kw_only=True)"
     if not isinstance(offer.claims, tuple) or not all(claim in CLAIMS for claim in offer.claims):
         return f"claims {offer.claims!r}: a tuple of {', '.join(CLAIMS)}"
-    return _method_problem(offer) or _parameter_problem(offer)
+    return _attribute_problem(offer) or _method_problem(offer) or _parameter_problem(offer)
+
+
+def _attribute_problem(offer: type[Fault]) -> str | None:
+    """Each is of the type of its default: `(-9)` is soon written for `(-9,)`."""
+    for name, members in (("also_named", str), ("exit_statuses", int), ("needs", Capability)):
+        value = getattr(offer, name)
+        if not isinstance(value, tuple | list) or not all(isinstance(one, members) for one in value):
+            return f"has `{name}` = {shown(value)}, which is no tuple of {members.__name__}"
+    for name in Fault.__annotations__:
+        wanted = type(getattr(Fault, name, None))
+        if wanted in (bool, int, str) and not isinstance(value := getattr(offer, name), wanted):
+            return f"has `{name}` = {shown(value)}, which is no {wanted.__name__}"
+    return None
 
 
 def _method_problem(offer: type[Fault]) -> str | None:
-    for name in ("inject", "observe", "heal", "within_s"):
+    for name in ("inject", "observe", "look_again", "heal", "within_s"):
         method = getattr(offer, name)
         if name in ("inject", "observe") and method is getattr(Fault, name):
             return f"has no method `{name}`"

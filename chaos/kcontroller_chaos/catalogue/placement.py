@@ -13,7 +13,9 @@ TARGETS = (*_NODES, ZOOKEEPER)
 POINTS = ("write", "written", "request", "rare-write", "rare-written")
 """Crash points, which only simulated time has (pytest_kcontroller/sim/crash_points.py): `write:3` is the third one."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
-TRIGGERS = ("observed:FAULT", "healed:FAULT", "answered:FAULT", *EVENTS, *(f"{point}:N" for point in POINTS))
+STEPS = ("observed", "healed", "answered")
+"""Of another fault."""
+TRIGGERS = (*(f"{step}:FAULT" for step in STEPS), *EVENTS, *(f"{point}:N" for point in POINTS))
 
 FAULT_KEYS = (
     Key("kind", "string", "what is done", REQUIRED),

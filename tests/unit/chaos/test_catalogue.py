@@ -189,6 +189,14 @@ def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
         ('kind = "flood"', 'kind = "flood"\n    claims = ("boat",)', "claims ('boat',): a tuple of"),
         ("@dataclass(frozen=True, kw_only=True)\nclass Flood", "class Flood", "is not decorated with @dataclass"),
         ("    async def inject(self, on):\n        pass\n", "", "has no method `inject`"),
+        (
+            'kind = "flood"',
+            'kind = "flood"\n    exit_statuses = (-9)',
+            "`exit_statuses` = -9, which is no tuple of int",
+        ),
+        ('kind = "flood"', 'kind = "flood"\n    needs = ("boat",)', "which is no tuple of Capability"),
+        ('kind = "flood"', 'kind = "flood"\n    least_nodes = "2"', "`least_nodes` = '2', which is no int"),
+        ('kind = "flood"', 'kind = "flood"\n    def look_again(self, on): pass', "`look_again` that is no `async def`"),
         ("async def observe", "def observe", "has a method `observe` that is no `async def`"),
         (
             "observe(self, on)",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 import types
 from collections.abc import Callable, Iterator
+from datetime import date
 from pathlib import Path
 from typing import Any
 
@@ -232,3 +233,9 @@ def test_a_plugin_that_fails_is_named(offer: Offer) -> None:
 def test_an_offer_needs_a_name(offer: Offer) -> None:
     with pytest.raises(UsageError, match="offers a leader selector without a name"):
         load_plugins([offer("nameless", [object()])], installed=False)
+
+
+def test_an_option_that_toml_has_and_json_has_not_is_refused(offer: Offer) -> None:
+    plugins = load_plugins([offer("kct_dated", [Weighted])], installed=False)
+    with pytest.raises(UsageError, match=r"the option `weight` is \[datetime.date.*cannot be passed on to a node"):
+        plugins.selectors.make({"name": "weighted", "weight": [date(2030, 1, 1)]})
