@@ -42,7 +42,17 @@ def run(args: argparse.Namespace) -> int:
     known = load_catalogue(args.plugin)
     entries = [_entry(one, known.plugin_of[one.name], args.plugin) for one in known.invariants]
     entries += _kinds()
+    if args.name is not None and all(entry.name != args.name for entry in entries):
+        args.name = _kind_of(args.name)
     return _catalogue.show("invariants", entries, args, footer=FOOTER, examples_in_list=False)
+
+
+def _kind_of(name: str) -> str:
+    """What a file says for the invariant that a verdict calls so: `one-believer(/my/leader)` is of `one_owner`."""
+    from kcontroller_chaos.znode_invariants import KINDS
+
+    kinds = {one.rule: kind for kind, classes in KINDS.items() for one in classes}
+    return kinds.get(name.partition("(")[0], name)
 
 
 def _kinds() -> Iterator[Entry]:

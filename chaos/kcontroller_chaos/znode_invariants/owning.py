@@ -82,7 +82,7 @@ class OneBeliever(ZnodeInvariant):
 
     rule = "one-believer"
     kind = SAFETY
-    expected = "no two that believe to lead at once with no epoch, or with the same one"
+    expected = "no two that believe to lead at once with no epoch, or ever with the same one"
     source = "the program's own lines: program.said"
     path: str = parameter(..., LEADER_PATH)
 

@@ -55,6 +55,7 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
 
     system.kill(first)
     second = system.wait_for_owner(LEADER, other_than=first)
+    assert asyncio.run(system.aio.wait_for_owner(LEADER)) == second
     assert system.running == (second,)
     system.restart(first)
     system.wait_until_ready()
@@ -430,6 +431,7 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
         "never exercised: one-owner(/x)",
         "never exercised: one-believer(/x)",
     }
+    assert {told.filename for told in idle} == {__file__}
     assert any("objects; node 0: 2 lines were printed that are no JSON object" in str(told.message) for told in idle)
     with pytest.raises(UsageError, match=r"'/x' is no invariant"):
         system.check("/x")  # type: ignore[arg-type]

@@ -205,3 +205,8 @@ def test_the_example_of_a_plugins_mutant_names_the_plugin(
     assert "explore.toml --plugin mutant_of_ours --mutant OURS" in capsys.readouterr().out
     assert main(["mutants", "--plugin", "mutant_of_ours", "KAFKA-7235"]) == 0
     assert "explore.toml --mutant KAFKA-7235" in capsys.readouterr().out
+
+
+def test_an_invariant_is_found_by_the_name_that_a_verdict_gives_it(capsys: pytest.CaptureFixture[str]) -> None:
+    assert main(["invariants", "one-believer(/my/leader)"]) == 0
+    assert capsys.readouterr().out.startswith("one_owner\n")
