@@ -6,7 +6,8 @@ from __future__ import annotations
 import hashlib
 import json
 import random  # noqa: TID251 - the type only; streams come from the runtime
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
@@ -33,17 +34,12 @@ class Schedule:
     """What the cluster has before the run begins: the campaign's, not in schedule.jsonl."""
     no_room: str = ""
     """Why the generator drew no fault; empty: it did, there is none, or nobody knows any more."""
+    follows: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Fault -> those that the file has before it, however the seed has moved them: the campaign's, as the topics."""
 
     def rng(self, action: Action) -> random.Random:
         """What the engine draws this action's target from."""
         return NamedRng(self.seed).stream(f"{action.stream}/target")
-
-    def over_before(self, action: Action) -> list[Action]:
-        """The faults that have ended when this one begins, by their times alone."""
-        if action.at_us is None:
-            return []
-        timed = (one for one in self.actions if one.at_us is not None and one.when is None)
-        return [one for one in timed if one.duration_us and _time(one) + one.duration_us <= action.at_us]
 
     def save(self, path: Path) -> None:
         path.write_text(self._text, encoding="utf-8")
@@ -83,7 +79,7 @@ class Schedule:
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as bad:
                 raise UsageError(f"no action: {bad.what}", where=f"{path}:{number}", hint=bad.hint) from None
-        return cls(seed, tuple(actions), campaign.topics, no_room)
+        return cls(seed, tuple(actions), campaign.topics, no_room, _follows(campaign))
 
 
 def draw(campaign: Campaign, seed: int) -> Schedule:
@@ -95,7 +91,18 @@ def draw(campaign: Campaign, seed: int) -> Schedule:
         actions += generate(campaign, campaign.generator, rng)
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
-    return Schedule(seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions))
+    return Schedule(seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), _follows(campaign))
+
+
+def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
+    """Of faults that must happen at a time: the earlier ones that end by then, or as soon as they are seen."""
+    timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.when is None]
+    spans = [(spec.id, at_s, round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed if spec.until is None]
+    return {
+        spec.id: tuple(other for other, from_s, to_s in spans if from_s < at_s and to_s <= at_s)
+        for spec, at_s in timed
+        if not spec.if_possible
+    }
 
 
 def _time(action: Action) -> int:

@@ -28,13 +28,11 @@ class Claims:
             claims.append((NETWORK, None))  # no link would have somebody at its other end who could be asked
         return claims
 
-    def holder(self, claims: Sequence[Claim]) -> str | None:
-        """The fault that has one of them."""
-        if (EVERYTHING, None) in claims and self.taken:
-            return next(iter(self.taken.values()))
-        if (EVERYTHING, None) in self.taken:
-            return self.taken[EVERYTHING, None]
-        return next((self.taken[claim] for claim in claims if claim in self.taken), None)
+    def holders(self, claims: Sequence[Claim]) -> list[str]:
+        """The faults that have one of them."""
+        if (EVERYTHING, None) in claims:
+            return list(self.taken.values())
+        return [self.taken[claim] for claim in ((EVERYTHING, None), *claims) if claim in self.taken]
 
     def take(self, claims: Sequence[Claim], fault: str) -> list[Claim]:
         """Those that nobody had; to be given back."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -20,15 +19,16 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
 from kcontroller_chaos.history.read import in_order
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import HEALING_S, NOBODY, Injection, Playable, asked, whom
+from kcontroller_chaos.injection import HEALING_S, NOBODY, SESSION, Injection, Playable, asked, whom
 from kcontroller_chaos.play.claims import Claims
+from kcontroller_chaos.play.order import Order
 from kcontroller_chaos.play.player import FaultPlayer
 from kcontroller_chaos.play.targets import TARGET_S, nobody_is, resolve, session_meant
 from kcontroller_chaos.play.triggers import wait_for
 from kcontroller_chaos.play.wrappers import AtPoint, Group, Noop
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS, ZOOKEEPERS
-from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError, WaitTimeoutError
 from pytest_kcontroller.model.assignment import AssignmentError
@@ -57,7 +57,7 @@ DRAWN_TARGET_S = 0.2
 """So long for one that is skipped if there is nobody."""
 TURN_S = 10.0
 """So long a drawn fault waits for another that has what it needs, which takes longer to see and to heal than was planned,
-and for its node to be back from that one."""
+and for its node to be back from that one. A fault that must happen waits so long for the latter."""
 BACK_POLL_S = 0.1
 """Between two looks for the latter."""
 UNTIL_S = 10.0
@@ -80,14 +80,14 @@ class Engine:
     excused: list[int] = field(default_factory=list)
     """Sessions that faults were to end; any other that ZooKeeper gives up shows an overloaded host."""
     claims: Claims = field(default_factory=Claims)
-    going_on: dict[str, asyncio.Event] = field(default_factory=dict)
-    """The actions that are not over, by id; each is set when it is."""
     awaited: tuple[ZnodeInvariant, ...] = ()
     """What is said of znodes at the end gets as long to come about as the cluster has to converge."""
+    _order: Order = field(init=False)
 
     async def play(self, schedule: Schedule) -> None:
         """Every action in a task of its own; cancelled, it heals and raises."""
         self.record(RunStarted())
+        self._order = Order(schedule)
         async with Nursery() as tasks:
             tasks.start(self.feed.follow(), name="feed")
             await self._acquaint()
@@ -95,7 +95,6 @@ class Engine:
                 await self._create_first(topic)
             await self.converge()
             begin_us = self.clock.now_us()
-            self.going_on = {action.id: asyncio.Event() for action in schedule.actions}
             playing = [
                 tasks.start(self._play(action, begin_us, schedule), name=f"action {action.id}")
                 for action in schedule.actions
@@ -115,6 +114,8 @@ class Engine:
         since = self.feed.position
         if action.at_us is not None:
             await self._until(begin_us + action.at_us)
+        elif action.when is not None:  # its limit is not used up while the fault that it names is held up
+            await self._order.wait_for_turn(action.when.partition(":")[2])
         if isinstance(action.does, AdminAction):
             await self._play_admin(action, action.does)
         elif is_crash_point(action.when):
@@ -124,7 +125,7 @@ class Engine:
             await self._play_fault(action, action.does, schedule)
         else:
             self._cannot(action, f"{action.when} did not happen in {self.duration_s:g} s")
-        self.going_on.pop(action.id).set()
+        self._order.end(action.id, self.clock.now_us())
 
     async def _until(self, at_us: int) -> None:
         await self.clock.sleep_us(max(0, at_us - self.clock.now_us()))
@@ -171,40 +172,51 @@ class Engine:
 
     async def _play_fault(self, action: Action, fault: Fault, schedule: Schedule) -> None:
         try:
-            await self._let_end(action, fault, schedule)
-            members = await self._in_turn(action, fault, schedule)
+            members = await (self._in_turn if action.if_possible else self._in_order)(action, fault, schedule)
         except KControllerError as failed:
             self._cannot(action, str(failed))
             return
+        self._order.begin(action.id)
         await self._strike(action, members, fault)
 
-    async def _let_end(self, action: Action, fault: Fault, schedule: Schedule) -> None:
-        """What the file has one after the other stays so on a busy machine: a fault waits for those that were to be over by
-        its time, if they are in its way. Their own steps have limits."""
-        if action.if_possible:  # it takes turns with all
-            return
-        late = {one.id: self.going_on[one.id] for one in schedule.over_before(action) if one.id in self.going_on}
-        if not late:
-            return
-        with suppress(KControllerError):  # its node is not back
-            nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
-            if self._holder(fault, await self._members(action, fault, nodes)) not in late:
-                return
-        for over in late.values():
-            await over.wait()
+    async def _in_order(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
+        """Who it hits. What must happen waits for the faults that it follows, if they are in its way (their own steps have
+        limits), and after them for its node to be back."""
+        waited = False
+        while True:
+            try:
+                nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
+                members = await self._members(action, fault, nodes)
+                if waited and not fault.on_zookeeper:
+                    await self._check_back(members)
+                holders, late = self._holders(fault, members), self._order.late(action.id)
+                if not self._order.overtakes(action.id) and not any(one in late for one in holders):
+                    return members
+            except KControllerError:
+                free_us = self._order.free_since_us(action.id, self.clock.now_us())
+                if free_us is None or self.clock.now_us() - free_us > scaled(TURN_S) * 1e6:
+                    raise
+            waited = True
+            await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
+
+    async def _check_back(self, members: Sequence[Injection]) -> None:
+        """A fault is healed before its node has connected again. One that another fault keeps apart now need not."""
+        for on in members:
+            if (SESSION, on.session) not in self.claims.taken:
+                self._check_connected(on, await session_meant(self.cluster, on.target, on.node))
 
     async def _in_turn(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
         """Who it hits. What need not happen waits until it can, but if it was to come at a moment, which would be over."""
-        patience_s = scaled(TURN_S) if action.if_possible and action.when is None else 0.0
+        patience_s = scaled(TURN_S) if action.when is None else 0.0
         last_us = self.clock.now_us() + round(patience_s * 1e6)
         while True:
             nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
             left_s = (last_us - self.clock.now_us()) / 1e6
             try:
                 members = await self._members(action, fault, nodes)
-                if not action.if_possible or (other := self._holder(fault, members)) is None:
+                if not (holders := self._holders(fault, members)):
                     return members
-                why = _held(members[0], other)
+                why = _held(members[0], holders[0])
             except KControllerError as failed:
                 why, left_s = str(failed), min(left_s, BACK_POLL_S)
             if self.clock.now_us() >= last_us:
@@ -213,8 +225,8 @@ class Engine:
                 async with within(left_s):
                     await self.claims.freed.wait()
 
-    def _holder(self, fault: Fault, members: Sequence[Injection]) -> str | None:
-        return self.claims.holder(self.claims.of(fault.claims, members, self.cluster.running))
+    def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
+        return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
 
     async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
         if not fault.on_zookeeper:
@@ -248,10 +260,10 @@ class Engine:
 
     async def _strike(self, action: Action, members: list[Injection], fault: Fault, *, at_point: bool = False) -> None:
         on = members[0]
-        if action.if_possible and (other := self._holder(fault, members)) is not None:
+        if action.if_possible and (holders := self._holders(fault, members)):
             if at_point:
                 await self.cluster.capability(CRASH_POINTS).thaw(on.node)
-            self._cannot(action, _held(on, other))
+            self._cannot(action, _held(on, holders[0]))
             return
         costs_session = fault.costs_session(self.cluster)
         if costs_session or action.still_us:  # who stands still does not ping
@@ -332,9 +344,13 @@ class Engine:
         found = await session_meant(self.cluster, str(action.target), node)
         begin = partial(Injection.begin, self.cluster, self.feed, self.clock)
         on = begin(node=node, duration_s=duration_s, session=found, **given)
-        if action.if_possible and (found is None or not found.connected or apart(self.feed.events, node, on.session)):
-            raise EnvironmentFailure(f"node {node} is not connected to ZooKeeper now, so it cannot lose it")
+        if action.if_possible:
+            self._check_connected(on, found)
         return on
+
+    def _check_connected(self, on: Injection, found: NodeSession | None) -> None:
+        if found is None or not found.connected or apart(self.feed.events, on.node, on.session):
+            raise EnvironmentFailure(f"node {on.node} is not connected to ZooKeeper now, so it cannot lose it")
 
     def _record_overload(self) -> None:
         """Sessions that ZooKeeper gave up although no fault was on them, and whose process had not ended before either."""

@@ -7,6 +7,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from pytest_kcontroller.cluster.timing import scaled
 from tests.tools.programs import run_kcontroller
 
@@ -78,15 +80,23 @@ def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_pat
     assert skipped["t_us"] < healed["t_us"]
 
 
-def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path) -> None:
-    """A kill is not healed before it is seen, which takes a session's time."""
-    times = ("at_s = 1\nduration_s = 0.1", "at_s = 1.6\nduration_s = 0.1", "at_s = 2.2\nduration_s = 0.1")
-    events = played(tmp_path, *times, duration_s=8, first=KILL, must=True)
+@pytest.mark.parametrize("first", [KILL, 'kind = "session_expiry"\nmode = "natural"'], ids=["kill", "expiry"])
+@pytest.mark.parametrize("lasts", ["duration_s = 0.01", ""])
+def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path, first: str, lasts: str) -> None:
+    """The first is not healed before it is seen, which takes a session's time; the seed moves each by more than it lasts."""
+    times = [f"at_s = {at_s}\n{lasts}" for at_s in (1, 1.01, 1.02, 1.03)]
+    events = played(tmp_path, *times, duration_s=8, first=first, must=True)
     each = ["asked", "applied", "observed", "healed"]
-    assert steps(events) == [(f"fault-{number}", step) for number in range(3) for step in each]
+    assert steps(events) == [(f"fault-{number}", step) for number in range(4) for step in each]
 
 
 def test_what_the_file_has_at_once_is_at_once(tmp_path: Path) -> None:
     times = ("at_s = 1\nduration_s = 4", "at_s = 2\nduration_s = 1")
     said = steps(played(tmp_path, *times, duration_s=8, first='kind = "latency"', must=True))
     assert said.index(("fault-1", "healed")) < said.index(("fault-0", "healed"))
+
+
+def test_who_waits_for_one_that_is_held_up_does_not_give_up_meanwhile(tmp_path: Path) -> None:
+    times = ("at_s = 1", "at_s = 1.1\nduration_s = 0.8", 'when = "healed:fault-1"')
+    events = played(tmp_path, *times, duration_s=2, first=KILL, must=True)
+    assert steps(events)[-1] == ("fault-2", "healed")
