@@ -74,24 +74,24 @@ def tell(failed: BaseException) -> None:
             _say(printable_lines(str(failed)))
         case KeyboardInterrupt():
             _say("interrupted")
-            try:
-                sys.stdout.flush()
-            except OSError:
-                leave(sys.stdout)
         case BrokenPipeError():
-            leave(sys.stdout)
+            pass  # who read has left, as `head` does
         case OSError() if failed.errno in UNWRITABLE:
             _say(f"nothing more can be written: {failed}")
-            leave(sys.stdout)
         case _:
             _internal(failed)
+    try:
+        sys.stdout.flush()
+    except OSError:
+        leave(sys.stdout)
 
 
 def _run(argv: Sequence[str] | None) -> int:
     commands = _commands()
     args = _parser(commands).parse_args(argv)
+    output = only_json(for_good=argv is None) if getattr(args, "json", False) else nullcontext()
     try:
-        with terminated_as_interrupted(), only_json() if getattr(args, "json", False) else nullcontext():
+        with terminated_as_interrupted(), output:
             status: int = commands[args.command].run(args)
             return status
     except SystemExit as left:  # code of others that we ran: its word must not pass for ours

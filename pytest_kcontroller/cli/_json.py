@@ -14,9 +14,10 @@ _stdout: ContextVar[TextIO | None] = ContextVar("_stdout", default=None)
 
 
 @contextmanager
-def only_json() -> Iterator[None]:
-    """What is printed meanwhile goes to stderr, but for `print_json`."""
-    with _set_apart() if sys.stdout is sys.__stdout__ else nullcontext(sys.stdout) as own, redirect_stdout(sys.stderr):
+def only_json(*, for_good: bool) -> Iterator[None]:
+    """What is printed meanwhile goes to stderr, but for `print_json`. `for_good`: the command is the process, so that holds
+    also for its children, for code in C, and for what threads and buffers have to say afterwards."""
+    with _set_apart() if for_good else nullcontext(sys.stdout) as own, redirect_stdout(sys.stderr):
         token = _stdout.set(own)
         try:
             yield
@@ -26,16 +27,13 @@ def only_json() -> Iterator[None]:
 
 @contextmanager
 def _set_apart() -> Iterator[TextIO]:
-    """The stdout of this process by another number: its children, and code in C, know nothing of `sys.stdout`."""
-    number = sys.stdout.fileno()
-    sys.stdout.flush()
-    own = os.fdopen(os.dup(number), "w", encoding="utf-8")
+    """The stdout of this process, by a number that nobody else knows."""
+    own = os.fdopen(os.dup(sys.stdout.fileno()), "w", encoding="utf-8")
     try:
-        os.dup2(sys.stderr.fileno(), number)
+        os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
         yield own
         own.flush()
     finally:
-        os.dup2(own.fileno(), number)
         with suppress(OSError):  # something else has failed before, and that is told
             own.close()
 

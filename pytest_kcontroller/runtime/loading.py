@@ -36,7 +36,8 @@ def loaded_in_time(module: str, call: Callable[[], T]) -> T:
     kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:
-        if not any(map(over.wait, parts(limit_s, lambda: starved_s(kernels), lambda: on_core_s(kernels)))):
+        """Again and again: on its way out it may wait once more, as the end of `with ThreadPoolExecutor()` does."""
+        while not any(map(over.wait, parts(limit_s, lambda: starved_s(kernels), lambda: on_core_s(kernels)))):
             places.append(place_of(thread))
             raise_in(thread)
             signal.pthread_kill(thread, WAKE)
@@ -55,6 +56,8 @@ def loaded_in_time(module: str, call: Callable[[], T]) -> T:
         if not places:
             raise
         raise NoAnswerError(f"{NO_ANSWER} {limit_s:g} s, and stood at {places[0]}") from None
+    finally:
+        over.set()  # it may have been given up just before it did that above
 
 
 @contextmanager

@@ -121,6 +121,7 @@ from pytest_kcontroller.hookspecs import hookimpl
 
 threading.Thread(target=lambda: threading.Event().wait(), name="metrics").start()
 os.system("echo a child of the plugin")
+threading.Thread(target=lambda: (threading.main_thread().join(), print("late")), daemon=True).start()
 
 @hookimpl
 def kcontroller_mutants():

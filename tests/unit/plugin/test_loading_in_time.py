@@ -62,6 +62,7 @@ faults = [{ kind = "flood", at_s = 1 }]
 generator = { faults = ["flood"] }
 """
 STEPS = ("import", "hook", "selector", "invariant", "fault", "wrong_at", "drawn")
+TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
 Plan = Callable[[str, str], int]
 
 
@@ -80,7 +81,8 @@ def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
 
 
 @pytest.mark.parametrize(
-    ("step", "does"), [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass")]
+    ("step", "does"),
+    [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass"), ("hook", TWICE)],
 )
 def test_it_is_given_up(
     plan: Plan, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], step: str, does: str
