@@ -1,0 +1,21 @@
+"""That nothing was left by a suite is the word of one who would have found it."""
+
+from __future__ import annotations
+
+import os
+import signal
+from pathlib import Path
+
+import pytest
+
+from tests.tools import again
+
+
+def test_a_process_and_a_directory_that_stay_are_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(again, "END_S", 0.1)
+    # The shell's fork waits, and executes no program: in the midst of that a process shows no environment.
+    script = 'mkdir "$TMPDIR/forgotten"; mkfifo "$0"; read -t 600 <>"$0" & echo $!; exit 3'
+    status, left = again.left_by(["bash", "-c", script, str(tmp_path / "silent")], tmp_path)
+    pid = int((tmp_path / "output.log").read_text())
+    os.kill(pid, signal.SIGKILL)
+    assert (status, left[:2]) == (3, [f"process {pid} (bash)", "file forgotten"]), "then come other tests' containers"
