@@ -40,7 +40,8 @@ def left_by(command: Sequence[str], place: Path) -> tuple[int, list[str]]:
     marked = [one for one in everybody if (one.info["environ"] or {}).get(MARK) == str(place)]
     _, alive = psutil.wait_procs(marked, timeout=scaled(END_S))
     left = [f"process {one.pid} ({one.info['name']})" for one in alive]
-    left += [f"file {path.name}" for path in sorted(temporary.iterdir())]
+    # pytest keeps the files of its last runs on purpose, also one that a test has started.
+    left += [f"file {path.name}" for path in sorted(temporary.iterdir()) if not path.match("pytest-of-*")]
     return status, left + sorted(_in_docker() - before)
 
 

@@ -15,7 +15,7 @@ import threading
 from collections.abc import Iterator
 from pathlib import Path
 
-from pytest_kcontroller.cluster.children.processes import SESSION, SUPERVISOR, VARIABLE, session_id
+from pytest_kcontroller.cluster.children.processes import SESSION, SUPERVISOR, VARIABLE, session_id, temporary_prefix
 from pytest_kcontroller.cluster.children.supervisor import remove
 from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -28,7 +28,7 @@ _guards: list[_Guard] = []
 
 def temporary_name() -> str:
     """A new name for a temporary directory; it says whose it is, so that `kcontroller gc` knows when nobody's."""
-    return f"kcontroller-{session_id()}-{secrets.token_hex(4)}"
+    return temporary_prefix() + secrets.token_hex(4)
 
 
 def owner_of_temporary(name: str) -> str | None:

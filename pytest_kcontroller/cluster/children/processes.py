@@ -100,6 +100,7 @@ class Supervised:
         it may be a fork (forked.py). Raises EnvironmentFailure if no process can be made; a command that cannot be executed
         ends with status 127 and says so in its log.
         """
+        cleanup = [_whole(directory) for directory in cleanup]
         if is_ours:
             child = await cls._fork(name, command, log, cwd, env, cleanup)
             if child is not None:
@@ -220,6 +221,17 @@ class Supervised:
             os.close(self._owner_pipe)
             self._owner_pipe = None
         return int(line) if line else -signal.SIGKILL
+
+
+def temporary_prefix() -> str:
+    """What the names of this process's temporary directories begin with (directories.py)."""
+    return f"kcontroller-{session_id()}-"
+
+
+def _whole(directory: Path) -> Path:
+    """The temporary directory that it is in, if it is in one. Their guard may be done before a child is killed, which
+    makes again what it writes into, and all above."""
+    return next((above for above in directory.parents if above.name.startswith(temporary_prefix())), directory)
 
 
 _given_up: set[asyncio.Task[None]] = set()

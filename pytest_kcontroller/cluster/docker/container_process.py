@@ -102,8 +102,7 @@ def created(client: Any, spec: ContainerSpec) -> Iterator[Any]:
             name=spec.name,
             environment=dict(spec.environment),
             **_network(client, spec),
-            volumes={here: {"bind": there, "mode": "rw"} for here, there in spec.volumes.items()},
-            mounts=_disks(spec),
+            mounts=[*_shared(spec), *_disks(spec)],
             labels=labels(spec.network),
             user=spec.user or None,
             working_dir=spec.directory or None,
@@ -115,6 +114,13 @@ def created(client: Any, spec: ContainerSpec) -> Iterator[Any]:
             remove(container)
     finally:
         remove_disks(client, spec)
+
+
+def _shared(spec: ContainerSpec) -> list[Any]:
+    """As `--mount`: for `--volume` the engine makes what is not there, as root, also what has just gone with its owner."""
+    from docker.types import Mount
+
+    return [Mount(there, here, type="bind") for here, there in spec.volumes.items()]
 
 
 def _disks(spec: ContainerSpec) -> list[Any]:

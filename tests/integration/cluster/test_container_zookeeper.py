@@ -14,8 +14,9 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.children.processes import session_id
+from pytest_kcontroller.cluster.children.processes import VARIABLE, session_id
 from pytest_kcontroller.cluster.docker.contained_process import ContainedProcess
+from pytest_kcontroller.cluster.docker.container_process import created
 from pytest_kcontroller.cluster.docker.containers import (
     HOST_LABEL,
     SESSION_LABEL,
@@ -232,3 +233,19 @@ def test_a_process_that_cannot_run_is_an_error(tmp_path: Path, monkeypatch: pyte
 
     with pytest.raises(EnvironmentFailure, match="could not be started"):
         asyncio.run(run())
+
+
+def test_the_engine_does_not_make_a_shared_directory_that_has_gone(
+    zookeeper_image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As it has when its owner was killed between the making of a container and its start."""
+    from docker.errors import APIError
+
+    monkeypatch.setenv(VARIABLE, session_id())  # as the process has it that looks after a container
+    (shared := tmp_path / "shared").mkdir()
+    name, volumes = f"kcontroller-shares-{session_id()}", {str(shared): "/data"}
+    with engine() as client, created(client, ContainerSpec(name=name, image=zookeeper_image, volumes=volumes)) as made:
+        shared.rmdir()
+        with pytest.raises(APIError):
+            made.start()
+    assert not shared.exists()

@@ -59,6 +59,35 @@ def test_they_go_however_their_owner_ends(tmp_path: Path, ends: str) -> None:
     until("the guard is gone", lambda: not [left for left in leftovers() if left.session.startswith(f"{owner.pid}-")])
 
 
+WITH_A_CHILD = """
+import asyncio
+from pytest_kcontroller.cluster.children.processes import Supervised
+
+async def main():
+    its = new_directory(pathlib.Path(sys.argv[1])) / "its"
+    await Supervised.start("child", ["sleep", "600"], log=pathlib.Path(os.devnull), cleanup=[its])
+    print(its, flush=True)
+    await asyncio.Event().wait()
+
+asyncio.run(main())
+"""
+
+
+def test_one_goes_that_a_child_has_made_again_after_the_guard_was_done(tmp_path: Path) -> None:
+    """Who writes a file makes the directories above it. The guard has ended before, here: so it is first for certain."""
+    command = [sys.executable, "-c", OWNER + WITH_A_CHILD, str(tmp_path)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
+        try:
+            assert owner.stdout is not None
+            its = Path(owner.stdout.readline().strip())
+            (guard,) = (one for one in psutil.Process(owner.pid).children() if one.cmdline()[-2:] == ["-1", "--"])
+            guard.kill()
+            its.mkdir(parents=True)
+        finally:
+            owner.kill()
+    until("the directory is gone", lambda: not list(tmp_path.iterdir()))
+
+
 def test_one_goes_with_its_block() -> None:
     with session_directory() as directory:
         (directory / "below").mkdir()
