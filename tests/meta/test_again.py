@@ -18,4 +18,4 @@ def test_a_process_and_a_directory_that_stay_are_named(tmp_path: Path, monkeypat
     status, left = again.left_by(["bash", "-c", script, str(tmp_path / "silent")], tmp_path)
     pid = int((tmp_path / "output.log").read_text())
     os.kill(pid, signal.SIGKILL)
-    assert (status, left[:2]) == (3, [f"process {pid} (bash)", "file forgotten"]), "then come other tests' containers"
+    assert (status, left[:2]) == (3, [f"process {pid} (bash)", "file forgotten"]), "then comes what other tests have"

@@ -3,7 +3,7 @@
     make again TIMES=20 WORKERS=6
 
 It looks for what is left by other means than `kcontroller gc`, which is among what is tested. Play it in a clone of its
-own, with the variables of CONTRIBUTING.md, and let nobody else use Docker meanwhile.
+own, with the variables of CONTRIBUTING.md, and let nobody else use Docker or start clusters meanwhile.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ END_S = 5.0
 def left_by(command: Sequence[str], place: Path) -> tuple[int, list[str]]:
     """Its status, and the processes (so ports too), temporary files and things of Docker that outlive it. What it prints
     is `place`/output.log."""
-    temporary, before = place / "t", _in_docker()  # a short name: paths of sockets have a limit
+    temporary, before = place / "t", _elsewhere()  # a short name: paths of sockets have a limit
     temporary.mkdir()
     with (place / "output.log").open("wb") as log:
         env = {**os.environ, MARK: str(place), "TMPDIR": str(temporary)}
@@ -42,7 +42,12 @@ def left_by(command: Sequence[str], place: Path) -> tuple[int, list[str]]:
     left = [f"process {one.pid} ({one.info['name']})" for one in alive]
     # pytest keeps the files of its last runs on purpose, also one that a test has started.
     left += [f"file {path.name}" for path in sorted(temporary.iterdir()) if not path.match("pytest-of-*")]
-    return status, left + sorted(_in_docker() - before)
+    return status, left + sorted(_elsewhere() - before)
+
+
+def _elsewhere() -> set[str]:
+    """A cluster goes to /tmp where a test's own TMPDIR is too long."""
+    return {f"file {path}" for path in Path("/tmp").glob("kcontroller-*")} | _in_docker()
 
 
 def _in_docker() -> set[str]:

@@ -20,7 +20,7 @@ NOBODY = 65534
 @pytest.fixture
 def place() -> Iterator[Path]:
     """A directory that is ours, while we are nobody: root may do everything."""
-    with tempfile.TemporaryDirectory() as folder:
+    with tempfile.TemporaryDirectory(dir="/tmp") as folder:  # TMPDIR may be closed to others
         root = os.geteuid() == 0
         if root:
             os.chown(folder, NOBODY, -1)
