@@ -6,11 +6,9 @@ import os
 import sys
 import threading
 import time
-from contextlib import suppress
 
-from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.runtime.scale import stretched
+from pytest_kcontroller.runtime.scale import stretched_if_possible
 
 LINGER_S = 1.0
 """So long they may take to end, unscaled."""
@@ -30,10 +28,7 @@ def _lingering() -> list[threading.Thread]:
 def _end_without(status: int) -> None:
     from pytest_kcontroller.runtime.foreign import place_of  # `--help` does without asyncio
 
-    limit_s = LINGER_S
-    with suppress(UsageError):  # that the factor is none has been said, if it mattered
-        limit_s = stretched(LINGER_S)
-    time.sleep(limit_s)
+    time.sleep(stretched_if_possible(LINGER_S))
     if not (left := _lingering()):  # looked for anew: a timer that repeats is another thread each time
         return
     named = f"{printable(left[0].name)} ({place_of(left[0].ident)})" + (

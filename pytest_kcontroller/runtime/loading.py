@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from pytest_kcontroller.runtime.foreign import NO_ANSWER, GivenUp, NoAnswerError, parts, place_of, raise_in
-from pytest_kcontroller.runtime.scale import stretched
+from pytest_kcontroller.runtime.scale import stretched_if_possible
 from pytest_kcontroller.runtime.starvation import on_core_s, starved_s
 
 T = TypeVar("T")
@@ -32,7 +32,8 @@ def loaded_in_time(module: str, call: Callable[[], T]) -> T:
     A wait in C (a sleep, a lock, a socket) is ended only in the main thread."""
     if module.startswith(STOCK):
         return call()
-    limit_s, thread, over, places = stretched(LOAD_S), threading.get_ident(), threading.Event(), list[str]()
+    limit_s = stretched_if_possible(LOAD_S)
+    thread, over, places = threading.get_ident(), threading.Event(), list[str]()
     kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:

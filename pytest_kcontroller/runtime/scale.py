@@ -19,3 +19,11 @@ def stretched(seconds: float) -> float:
     if not 0 < factor < 1000:
         raise UsageError(f"{text!r} is not a number above 0", where=f"${VARIABLE}")
     return seconds * factor
+
+
+def stretched_if_possible(seconds: float) -> float:
+    """The same where an error would pass for a plugin's, or reach nobody: a wrong factor is told when a run starts."""
+    try:
+        return stretched(seconds)
+    except UsageError:
+        return seconds

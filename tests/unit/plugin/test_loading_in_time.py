@@ -103,3 +103,9 @@ def test_ctrl_c_meanwhile_is_not_its_fault(plan: Plan, step: str) -> None:
 
 def test_its_import_may_do_what_only_the_main_thread_may(plan: Plan) -> None:
     assert plan("import", "signal.signal(signal.SIGUSR2, signal.getsignal(signal.SIGUSR2))") == 0
+
+
+def test_a_wrong_factor_of_limits_is_not_its_fault(plan: Plan, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as wrong:
+        wrong.setenv("KC_TIMEOUT_SCALE", "x")
+        assert plan("import", "pass") == 0
