@@ -35,12 +35,12 @@ from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.assigning import STOCK_STRATEGY, Assigner
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE, advice, place_in, said
+from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.runtime.foreign import NoAnswerError
 from pytest_kcontroller.runtime.loading import loaded_in_time
 from pytest_kcontroller.seams import Mutant
 
 STOCK = "kcontroller_plugins"
-ENTRY_POINT_GROUP = "kcontroller"
 
 PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
 """Where a child of ours looks for named plugins besides its own import path: it finds what its owner finds."""
@@ -203,7 +203,7 @@ def sources(modules: Sequence[str] = (), *, installed: bool = True, stock: Seque
 
 def _installed() -> list[tuple[str, importlib.metadata.EntryPoint]]:
     """By the name of the entry point; where two distributions have chosen the same, `DISTRIBUTION:NAME`."""
-    points = sorted(importlib.metadata.entry_points(group=ENTRY_POINT_GROUP), key=lambda one: (one.name, one.value))
+    points = entry_points()
     count = Counter(point.name for point in points)
     return [(one.name if count[one.name] == 1 else f"{_distribution(one)}:{one.name}", one) for one in points]
 

@@ -30,7 +30,8 @@ from pytest_kcontroller.cluster.children.supervisor import supervise
 
 IMPORTED = (
     "pytest_kcontroller.node.process",
-    "kcontroller_plugins",
+    "pytest_kcontroller.runtime.lingering",
+    "encodings.idna",  # by the first connection to a host
     "pytest_kcontroller.cluster.zookeeper.relay",
     "pytest_kcontroller.cluster.zookeeper.handshake",
     "pytest_kcontroller.cluster.toxiproxy.api",
@@ -43,15 +44,26 @@ DESCRIPTORS = 3
 def main(fd: int) -> None:
     """Returns at end of file. In a program it returns as the program's own main module does, or raises."""
     with socket.socket(fileno=fd) as requests:
-        for module in IMPORTED:
-            with contextlib.suppress(Exception):
-                importlib.import_module(module)
+        _prepare()
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for supervisors: the kernel does
         gc.collect()
         gc.freeze()  # pages that no program writes to stay shared
         request = _next_forked(requests)
     if request is not None:
         _supervise(*request)
+
+
+def _prepare() -> None:
+    """What each fork would do alike. A plugin of others is imported by each node itself: it may start threads, or hang."""
+    for module in IMPORTED:
+        with contextlib.suppress(Exception):
+            importlib.import_module(module)
+    with contextlib.suppress(Exception):
+        from pytest_kcontroller.plugin.installed import entry_points
+        from pytest_kcontroller.plugin.manager import load_plugins
+
+        load_plugins(installed=False)
+        entry_points()
 
 
 def _next_forked(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:

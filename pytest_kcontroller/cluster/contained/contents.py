@@ -19,7 +19,8 @@ from importlib.metadata import Distribution
 from pathlib import Path, PurePosixPath
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.plugin.manager import ENTRY_POINT_GROUP, PATH_VARIABLE
+from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.manager import PATH_VARIABLE
 
 DISTRIBUTION = "pytest-kcontroller"
 EXTRAS = ("toxiproxy",)
@@ -52,7 +53,7 @@ def others(plugins: Sequence[str]) -> Files:
 
     Raises UsageError.
     """
-    names = [point.dist.name for point in importlib.metadata.entry_points(group=ENTRY_POINT_GROUP) if point.dist]
+    names = [point.dist.name for point in entry_points() if point.dist]
     folders = list[Path]()
     for wanted in requirements():
         (folders if os.sep in wanted or Path(wanted).exists() else names).append(wanted)  # type: ignore[arg-type]

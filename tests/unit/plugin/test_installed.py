@@ -1,0 +1,50 @@
+"""Entry points are remembered, and never longer than they are true."""
+
+from __future__ import annotations
+
+import shutil
+import sys
+from pathlib import Path
+
+import pytest
+
+from pytest_kcontroller.plugin.installed import entry_points
+
+
+def install(folder: Path, module: str | None) -> None:
+    (metadata := folder / "team-1.dist-info").mkdir(parents=True, exist_ok=True)
+    (metadata / "METADATA").write_text("Name: team\nVersion: 1\n")
+    if module is not None:
+        (metadata / "entry_points.txt").write_text(f"[kcontroller]\nteam = {module}\n")
+
+
+def of_team() -> list[str]:
+    return [point.value for point in entry_points() if point.name == "team"]
+
+
+def test_another_directory_without_distributions_changes_nothing(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """As the first of a fork's path is."""
+    install(tmp_path / "site", "first")
+    monkeypatch.syspath_prepend(tmp_path / "site")
+    read = entry_points()
+    sys.path.insert(0, str(tmp_path))
+    assert read
+    assert entry_points() is read
+
+
+def test_every_change_is_seen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(site := tmp_path / "site")
+    monkeypatch.syspath_prepend(before := tmp_path / "before")
+    assert of_team() == []
+    install(site, "first")
+    assert of_team() == ["first"]
+    install(site, "written_again")
+    assert of_team() == ["written_again"]
+    install(before, None)
+    assert of_team() == []
+    monkeypatch.syspath_prepend(archive := shutil.make_archive(str(site), "zip", site))
+    assert of_team() == ["written_again"]
+    Path(archive).unlink()
+    assert of_team() == []
