@@ -10,9 +10,11 @@ one (cluster/class_data.py), a quarter of what a report costs.
 
 from __future__ import annotations
 
+import logging
 import os
 import shlex
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -93,7 +95,7 @@ def spark_session(
         )
     _check_room(Path(tempfile.gettempdir()))
     # The folder is removed also when this process is killed.
-    with session_directory() as folder:
+    with session_directory() as folder, _without_traces_of_py4j():
         java = find_java()
         classes = ClassData.of("spark", java, spark_jars(), folder, after=KEEPING_PAYS)
         if classes.writing_s and shutil.disk_usage(folder).free < _ROOM_FOR_CLASSES:
@@ -174,6 +176,32 @@ def _failures_of_spark(log: Path) -> Iterator[None]:
         ) from failed
 
 
+@contextmanager
+def _without_traces_of_py4j() -> Iterator[None]:
+    """It tells the root logger of a call that is interrupted or fails, with a traceback, and raises that besides."""
+
+    def is_shown(record: logging.LogRecord) -> bool:
+        return Path(record.pathname).parent.name != "py4j" or os.environ.get("KCONTROLLER_DEBUG") == "1"
+
+    root = logging.getLogger()
+    root.addFilter(is_shown)
+    try:
+        yield
+    finally:
+        root.removeFilter(is_shown)
+
+
+@contextmanager
+def _ctrl_c_as_it_was() -> Iterator[None]:
+    """Spark's own handler calls the JVM on the connection that the interrupted call still reads from, which breaks it."""
+    before = signal.getsignal(signal.SIGINT)
+    try:
+        yield
+    finally:
+        if before is not None and signal.getsignal(signal.SIGINT) != before:
+            signal.signal(signal.SIGINT, before)
+
+
 def _last_lines(log: Path) -> str:
     lines = log.read_text(errors="replace").splitlines()[-_LOG_LINES:] if log.exists() else []
     return "".join(f"\n    {line}" for line in lines)
@@ -245,9 +273,9 @@ def _start(
     log = folder / _LOG
     conf = folder / "conf"
     conf.mkdir()
-    logging = conf / "log4j2.properties"
-    logging.write_text(_LOG4J)
-    home = _java_home(folder, java, log, watched, [*options, f"-Dlog4j2.configurationFile={logging}"])
+    log4j = conf / "log4j2.properties"
+    log4j.write_text(_LOG4J)
+    home = _java_home(folder, java, log, watched, [*options, f"-Dlog4j2.configurationFile={log4j}"])
     settings = SparkConf().setAll(list(given.items()))
     ours = {
         VARIABLE: session_id(),
@@ -257,7 +285,7 @@ def _start(
         "PYSPARK_PYTHON": sys.executable,  # else Spark's workers are any `python3` of the path
         "SPARK_LAUNCHER_OPTS": _JVM_OPTIONS,
     }
-    with _environment(ours, folder):
+    with _environment(ours, folder), _ctrl_c_as_it_was():
         try:
             gateway = launch_gateway(settings, {"pass_fds": watched.inherited, "process_group": 0})
             SparkContext._ensure_initialized(gateway=gateway, conf=settings)

@@ -1,5 +1,5 @@
-"""`kcontroller report` that is told to end while Spark starts, or cannot start it: nothing of it is left, neither processes
-nor directories, and `--json` has its document."""
+"""`kcontroller report` that is told to end while Spark starts or works, or cannot start it: nothing of it is left, neither
+processes nor directories, and `--json` has its document."""
 
 from __future__ import annotations
 
@@ -84,6 +84,36 @@ def test_nothing_is_left(number: signal.Signals, tmp_path: Path) -> None:
     _, alive = psutil.wait_procs(children, timeout=scaled(30))
     assert not alive
     assert list(temporary.iterdir()) == []
+
+
+WAITING = """
+import os, sys, threading
+from kcontroller_reports import report
+from pytest_kcontroller.cli import main
+
+def signal_once_asked():
+    with open(os.environ["FIFO"], "w"):  # when the JVM has opened it: who has asked for that waits for the answer
+        os.kill(os.getpid(), int(os.environ["NUMBER"]))
+        threading.Event().wait()
+
+def write_report(spark, *_):
+    threading.Thread(target=signal_once_asked, daemon=True).start()
+    spark._jvm.java.nio.file.Files.readAllBytes(spark._jvm.java.io.File(os.environ["FIFO"]).toPath())
+
+report.write_report = write_report
+sys.exit(main())
+"""
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_while_spark_works_it_is_one_line(number: signal.Signals, tmp_path: Path) -> None:
+    os.mkfifo(fifo := tmp_path / "fifo")
+    words = [WAITING if word == PROGRAM else word for word in reporting_of(tmp_path)]
+    surroundings = {**os.environ, "FIFO": str(fifo), "NUMBER": str(number.value)}
+    done = subprocess.run(words, env=surroundings, capture_output=True, timeout=scaled(240), check=False)
+    said = [line for line in done.stderr.decode().splitlines() if not line.startswith("...")]
+    assert (done.returncode, said) == (130, ["kcontroller: interrupted"])
+    check_document(done.stdout, 130)
 
 
 def test_where_spark_cannot_start_there_is_a_document_too(tmp_path: Path) -> None:
