@@ -16,9 +16,10 @@ Claim = tuple[str, int | None]
 
 @dataclass(slots=True)
 class Claims:
-    """`taken`: claim -> the id of the fault that has it. `freed` is set when some are given back next."""
+    """`taken`: the id of a fault -> what it has; those that a file has at once may have the same. `freed` is set when some
+    are given back next."""
 
-    taken: dict[Claim, str] = field(default_factory=dict)
+    taken: dict[str, Sequence[Claim]] = field(default_factory=dict)
     freed: asyncio.Event = field(default_factory=asyncio.Event)
 
     def of(self, names: Sequence[str], members: Sequence[Injection], running: Sequence[int]) -> list[Claim]:
@@ -31,24 +32,23 @@ class Claims:
     def holders(self, claims: Sequence[Claim]) -> list[str]:
         """The faults that have one of them."""
         if (EVERYTHING, None) in claims:
-            return list(self.taken.values())
-        return [self.taken[claim] for claim in ((EVERYTHING, None), *claims) if claim in self.taken]
+            return [fault for fault, its in self.taken.items() if its]
+        return [fault for claim in ((EVERYTHING, None), *claims) for fault, its in self.taken.items() if claim in its]
 
-    def take(self, claims: Sequence[Claim], fault: str) -> list[Claim]:
-        """Those that nobody had; to be given back."""
-        mine = [claim for claim in dict.fromkeys(claims) if claim not in self.taken]
-        self.taken.update(dict.fromkeys(mine, fault))
-        return mine
+    def is_taken(self, claim: Claim) -> bool:
+        return any(claim in its for its in self.taken.values())
 
-    def give_back(self, claims: Sequence[Claim]) -> None:
-        for claim in claims:
-            del self.taken[claim]
+    def take(self, claims: Sequence[Claim], fault: str) -> None:
+        self.taken[fault] = claims
+
+    def give_back(self, fault: str) -> None:
+        self.taken.pop(fault, None)
         self.freed.set()
         self.freed = asyncio.Event()
 
     def _free(self, running: Sequence[int], but: set[int]) -> list[int]:
         """The running nodes, but these, that are in the hands of no fault."""
-        return [node for node in running if node not in but and (PROCESS, node) not in self.taken]
+        return [node for node in running if node not in but and not self.is_taken((PROCESS, node))]
 
 
 def _whose(claim: str, member: Injection) -> int | None:

@@ -19,7 +19,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
 from kcontroller_chaos.history.read import in_order
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import HEALING_S, NOBODY, SESSION, Injection, Playable, asked, whom
+from kcontroller_chaos.injection import HEALING_S, NOBODY, PROCESS, SESSION, Injection, Playable, asked, whom
 from kcontroller_chaos.play.claims import Claims
 from kcontroller_chaos.play.order import Order
 from kcontroller_chaos.play.player import FaultPlayer
@@ -44,6 +44,7 @@ from pytest_kcontroller.model.history import (
     Record,
     RunEnded,
     RunStarted,
+    ScheduleDelayed,
     TriggerMissed,
     ZkState,
 )
@@ -87,22 +88,20 @@ class Engine:
     async def play(self, schedule: Schedule) -> None:
         """Every action in a task of its own; cancelled, it heals and raises."""
         self.record(RunStarted())
-        self._order = Order(schedule)
         async with Nursery() as tasks:
             tasks.start(self.feed.follow(), name="feed")
             await self._acquaint()
             for topic in schedule.topics:
                 await self._create_first(topic)
             await self.converge()
-            begin_us = self.clock.now_us()
+            self._order = Order(schedule, self.clock)
             playing = [
-                tasks.start(self._play(action, begin_us, schedule), name=f"action {action.id}")
-                for action in schedule.actions
+                tasks.start(self._play(action, schedule), name=f"action {action.id}") for action in schedule.actions
             ]
             for task in playing:
                 await task
             if not self.cluster.has(BROKERS):  # nobody knows whether a program of others has done what it will do
-                await self._until(begin_us + round(self.duration_s * 1e6))
+                await self._order.wait_until(round(self.duration_s * 1e6))
             await self.converge()
             await self.settle()
             self.feed.poll()
@@ -110,12 +109,12 @@ class Engine:
             await record_state(self.cluster, self.record)
             self.record(RunEnded())
 
-    async def _play(self, action: Action, begin_us: int, schedule: Schedule) -> None:
+    async def _play(self, action: Action, schedule: Schedule) -> None:
         since = self.feed.position
         if action.at_us is not None:
-            await self._until(begin_us + action.at_us)
-        elif action.when is not None:  # its limit is not used up while the fault that it names is held up
-            await self._order.wait_for_turn(action.when.partition(":")[2])
+            await self._order.wait_until(action.at_us)
+        elif action.when is not None and not is_crash_point(action.when):
+            await self._order.wait_for_named(action.id, action.when.partition(":")[2])
         if isinstance(action.does, AdminAction):
             await self._play_admin(action, action.does)
         elif is_crash_point(action.when):
@@ -125,10 +124,7 @@ class Engine:
             await self._play_fault(action, action.does, schedule)
         else:
             self._cannot(action, f"{action.when} did not happen in {self.duration_s:g} s")
-        self._order.end(action.id, self.clock.now_us())
-
-    async def _until(self, at_us: int) -> None:
-        await self.clock.sleep_us(max(0, at_us - self.clock.now_us()))
+        self._order.end(action.id)
 
     def _cannot(self, action: Action, why: str) -> None:
         """A fault that has nothing to hit."""
@@ -176,33 +172,49 @@ class Engine:
         except KControllerError as failed:
             self._cannot(action, str(failed))
             return
-        self._order.begin(action.id)
         await self._strike(action, members, fault)
 
     async def _in_order(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
         """Who it hits. What must happen waits for the faults that it follows, if they are in its way (their own steps have
         limits), and after them for its node to be back."""
-        waited = False
-        while True:
-            try:
-                nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
-                members = await self._members(action, fault, nodes)
-                if waited and not fault.on_zookeeper:
-                    await self._check_back(members)
-                holders, late = self._holders(fault, members), self._order.late(action.id)
-                if not self._order.overtakes(action.id) and not any(one in late for one in holders):
-                    return members
-            except KControllerError:
-                free_us = self._order.free_since_us(action.id, self.clock.now_us())
-                if free_us is None or self.clock.now_us() - free_us > scaled(TURN_S) * 1e6:
-                    raise
-            waited = True
-            await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
+        await self._order.wait_for_turn(action.id)
+        if members := await self._unless_held_up(action, fault, schedule, waited=False):
+            return members
+        since_us = self.clock.now_us()
+        with self._order.standing():
+            while not members:
+                await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
+                members = await self._unless_held_up(action, fault, schedule, waited=True)
+        self.record(ScheduleDelayed(action=action.id, waited_s=round((self.clock.now_us() - since_us) / 1e6, 3)))
+        return members
+
+    async def _unless_held_up(
+        self, action: Action, fault: Fault, schedule: Schedule, *, waited: bool
+    ) -> list[Injection]:
+        """Who it hits; empty: not yet. Raises KControllerError where no earlier fault can be why there is nobody."""
+        nodes: tuple[int, ...] = ()
+        try:
+            nodes = () if fault.on_zookeeper else await self._resolve(action, schedule)
+            members = await self._members(action, fault, nodes)
+            if waited and not fault.on_zookeeper:
+                await self._check_back(members)
+        except KControllerError:
+            free_us = self._order.free_for_us(action.id)
+            if free_us is None or free_us > scaled(TURN_S) * 1e6 or self._kept_down(action, nodes):
+                raise
+            return []
+        return [] if any(self._order.follows(action.id, one) for one in self._holders(fault, members)) else members
+
+    def _kept_down(self, action: Action, nodes: Sequence[int]) -> bool:
+        """Whether the file itself has one of them dead or paused at this time: to wait would hide its mistake."""
+        down = [node for node in nodes if node not in self.cluster.running or self.cluster.process_state(node) == "T"]
+        holders = self.claims.holders([(PROCESS, node) for node in down])
+        return bool(down and holders) and all(self._order.overlaps(action.id, one) for one in holders)
 
     async def _check_back(self, members: Sequence[Injection]) -> None:
         """A fault is healed before its node has connected again. One that another fault keeps apart now need not."""
         for on in members:
-            if (SESSION, on.session) not in self.claims.taken:
+            if not self.claims.is_taken((SESSION, on.session)):
                 self._check_connected(on, await session_meant(self.cluster, on.target, on.node))
 
     async def _in_turn(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
@@ -259,6 +271,7 @@ class Engine:
         await self._strike(action, members, fault, at_point=True)
 
     async def _strike(self, action: Action, members: list[Injection], fault: Fault, *, at_point: bool = False) -> None:
+        self._order.begin(action.id)
         on = members[0]
         if action.if_possible and (holders := self._holders(fault, members)):
             if at_point:
@@ -270,7 +283,7 @@ class Engine:
             self.excused += [member.session for member in members]
         fields = _identity(action) | whom(members)
         self._asked(fields, action, members, fault.statuses(self.cluster))
-        mine = self.claims.take(self.claims.of(fault.claims, members, self.cluster.running), action.id)
+        self.claims.take(self.claims.of(fault.claims, members, self.cluster.running), action.id)
         noop = not {action.kind, f"{action.kind}:{action.mode}"}.isdisjoint((self.noop or "").split(","))
         player = FaultPlayer(
             self.record,
@@ -286,7 +299,7 @@ class Engine:
         try:
             await player.play()
         finally:
-            self.claims.give_back(mine)
+            self.claims.give_back(action.id)
             if costs_session:  # and those that were granted meanwhile
                 self.excused += [session for session in self._granted(nodes) if session not in known]
             if fault.on_zookeeper:
@@ -306,14 +319,15 @@ class Engine:
         return lambda: self._happened(until, since, scaled(UNTIL_S))
 
     async def _happened(self, trigger: str, since: int, limit_s: float) -> bool:
-        """Waits for it; False if it did not come in time, which is recorded."""
-        try:
-            async with within(limit_s):
-                await wait_for(trigger, self.feed, since=since)
-        except TimeoutError:
-            self.record(TriggerMissed(trigger=trigger, waited_s=limit_s))
-            return False
-        return True
+        """Waits for it; False if it did not come in so much of the schedule's time, which is recorded."""
+        last_us = self._order.now_us() + round(limit_s * 1e6)
+        while (left_us := last_us - self._order.now_us()) > 0:
+            with suppress(TimeoutError):
+                async with within(max(left_us, POLL_US) / 1e6):
+                    await wait_for(trigger, self.feed, since=since)
+                return True
+        self.record(TriggerMissed(trigger=trigger, waited_s=limit_s))
+        return False
 
     async def _resolve(self, action: Action, schedule: Schedule) -> tuple[int, ...]:
         limit_s = scaled(DRAWN_TARGET_S if action.if_possible else TARGET_S)

@@ -157,6 +157,16 @@ class StrategyBadAnswer(EngineEvent):
 
 
 @event
+class ScheduleDelayed(EngineEvent):
+    """A fault has waited for an earlier one, or for its node to be back from that; all after it comes later too."""
+
+    kind = "schedule.delayed"
+    text = "{action} has waited {waited_s} s for the faults before it, and so has the rest of the schedule"
+    action: Annotated[str, About("the id of the fault")]
+    waited_s: Annotated[float, About("how long", unit="seconds")]
+
+
+@event
 class TriggerMissed(EngineEvent):
     """What a fault, or the run before its first topic, waited for did not come."""
 

@@ -16,6 +16,7 @@ PATIENCE_S = 10
 """Simulated time is not stretched."""
 HOLD = 'kind = "hold"\npoint = "controller.before-state-write"'
 KILL, LATENCY = 'kind = "kill"', 'kind = "latency"\nmode = "zookeeper"'
+PAUSE, EXPIRY = 'kind = "pause"', 'kind = "session_expiry"\nmode = "natural"'
 
 
 def played(
@@ -23,17 +24,31 @@ def played(
 ) -> list[dict[str, Any]]:
     """What was said of faults, in its order. Each is of node 1, and all but the `first` are latencies; `must`: none may
     be skipped."""
-    head = f'[campaign]\nname = "c"\nduration_s = {duration_s}\n[[topics]]\nname = "orders"\nreplication_factor = 3\n'
     common = f'target = "node:1"\nif_possible = {json.dumps(not must)}\n'
     tables = [
         f"[[faults]]\n{first if number == 0 else LATENCY}\n{common}{fault}\n" for number, fault in enumerate(faults)
     ]
+    return [event for event in history_of(folder, tables, duration_s) if event["kind"].startswith("fault.")]
+
+
+def history_of(folder: Path, tables: list[str], duration_s: float = 12, status: int = 0) -> list[dict[str, Any]]:
+    head = f'[campaign]\nname = "c"\nduration_s = {duration_s}\n[[topics]]\nname = "orders"\nreplication_factor = 3\n'
     (folder / "c.toml").write_text(head + "".join(tables))
     done = run_kcontroller("campaign", "run", "c.toml", "--backend", "sim", cwd=folder, timeout=scaled(120))
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == status, done.stdout + done.stderr
     (history,) = folder.glob("runs/c/*/history/engine.jsonl")
-    events = [json.loads(line) for line in history.read_text().splitlines()]
-    return [event for event in events if event["kind"].startswith("fault.")]
+    return [json.loads(line) for line in history.read_text().splitlines()]
+
+
+def table(name: str, kind: str, node: int, at_s: float, **more: object) -> str:
+    keys = {"id": name, "target": f"node:{node}", "at_s": at_s, **more}
+    return f"[[faults]]\n{kind}\n" + "".join(f"{key} = {json.dumps(value)}\n" for key, value in keys.items())
+
+
+def check_order(events: list[dict[str, Any]], *expected: str) -> None:
+    """Each as "a healed"."""
+    said = map(" ".join, steps([event for event in events if event["kind"].startswith("fault.")]))
+    assert [step for step in said if step in expected] == list(expected)
 
 
 def steps(events: list[dict[str, Any]]) -> list[tuple[str, str]]:
@@ -80,7 +95,7 @@ def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_pat
     assert skipped["t_us"] < healed["t_us"]
 
 
-@pytest.mark.parametrize("first", [KILL, 'kind = "session_expiry"\nmode = "natural"'], ids=["kill", "expiry"])
+@pytest.mark.parametrize("first", [KILL, EXPIRY], ids=["kill", "expiry"])
 @pytest.mark.parametrize("lasts", ["duration_s = 0.01", ""])
 def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path, first: str, lasts: str) -> None:
     """The first is not healed before it is seen, which takes a session's time; the seed moves each by more than it lasts."""
@@ -97,6 +112,38 @@ def test_what_the_file_has_at_once_is_at_once(tmp_path: Path) -> None:
 
 
 def test_who_waits_for_one_that_is_held_up_does_not_give_up_meanwhile(tmp_path: Path) -> None:
-    times = ("at_s = 1", "at_s = 1.1\nduration_s = 0.8", 'when = "healed:fault-1"')
+    times = ("at_s = 1", "at_s = 1.1\nduration_s = 0.8", 'when = "healed:fault-1"', 'when = "healed:fault-2"')
     events = played(tmp_path, *times, duration_s=2, first=KILL, must=True)
-    assert steps(events)[-1] == ("fault-2", "healed")
+    assert steps(events)[-1] == ("fault-3", "healed")
+
+
+def test_what_was_to_come_during_one_that_is_held_up_still_does(tmp_path: Path) -> None:
+    tables = [
+        table("a", KILL, 1, 1),
+        table("b", PAUSE, 1, 1.5, duration_s=1.5),
+        table("c", PAUSE, 2, 2, duration_s=0.3),
+    ]
+    events = history_of(tmp_path, tables)
+    check_order(events, "a healed", "b applied", "c applied", "c healed", "b healed")
+    (delayed,) = (event for event in events if event["kind"] == "schedule.delayed")
+    assert (delayed["action"], delayed["waited_s"] > 2) == ("b", True)
+
+
+def test_one_is_waited_for_that_began_during_another(tmp_path: Path) -> None:
+    tables = [table("a", LATENCY, 1, 1, duration_s=1.2), table("b", EXPIRY, 1, 1.7), table("c", KILL, 1, 2.7)]
+    check_order(history_of(tmp_path, tables), "b applied", "a healed", "b healed", "c applied")
+
+
+def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path) -> None:
+    tables = [table("a", LATENCY, 2, 0.2), table("b", KILL, 1, 1, duration_s=8), table("c", PAUSE, 1, 3, duration_s=1)]
+    check_order(history_of(tmp_path, tables, status=6), "c not-applied", "b healed")
+
+
+def test_until_outlasts_faults_that_are_held_up(tmp_path: Path) -> None:
+    kills = [table(f"k{number}", KILL, 1, 1 + number / 2) for number in range(5)]
+    check_order(history_of(tmp_path, [*kills, table("a", LATENCY, 2, 0.5, until="healed:k4")]), "k4 healed", "a healed")
+
+
+def test_one_that_need_not_happen_holds_nobody_up_while_it_waits(tmp_path: Path) -> None:
+    first, optional = table("a", LATENCY, 1, 0.5, until="observed:c"), table("b", LATENCY, 1, 1, if_possible=True)
+    check_order(history_of(tmp_path, [first, optional, table("c", KILL, 2, 2)]), "c observed", "a healed", "b applied")
