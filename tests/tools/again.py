@@ -36,13 +36,16 @@ def left_by(command: Sequence[str], place: Path) -> tuple[int, list[str]]:
     with (place / "output.log").open("wb") as log:
         env = {**os.environ, MARK: str(place), "TMPDIR": str(temporary)}
         status = subprocess.run(command, env=env, stdout=log, stderr=log, check=False).returncode
-    everybody = psutil.process_iter(["environ", "name"])
-    marked = [one for one in everybody if (one.info["environ"] or {}).get(MARK) == str(place)]
-    _, alive = psutil.wait_procs(marked, timeout=scaled(END_S))
-    left = [f"process {one.pid} ({one.info['name']})" for one in alive]
+    psutil.wait_procs(_marked(place), timeout=scaled(END_S))
+    left = [f"process {one.pid} ({one.info['name']})" for one in _marked(place)]  # anew: one may have left a child
     # pytest keeps the files of its last runs on purpose, also one that a test has started.
     left += [f"file {path.name}" for path in sorted(temporary.iterdir()) if not path.match("pytest-of-*")]
     return status, left + sorted(_elsewhere() - before)
+
+
+def _marked(place: Path) -> list[psutil.Process]:
+    everybody = psutil.process_iter(["environ", "name"])
+    return [one for one in everybody if (one.info["environ"] or {}).get(MARK) == str(place)]
 
 
 def _elsewhere() -> set[str]:
@@ -51,14 +54,16 @@ def _elsewhere() -> set[str]:
 
 
 def _in_docker() -> set[str]:
-    if shutil.which("docker") is None:
-        return set()
+    """That there is no answer counts as left, unless there was none before either."""
     kinds = {"container": "-aq", "network": "-q", "volume": "-q"}
-    return {f"{kind} {name}" for kind, flags in kinds.items() for name in _said("docker", kind, "ls", flags).split()}
+    try:
+        return {f"{kind} {name}" for kind, flag in kinds.items() for name in _said("docker", kind, "ls", flag).split()}
+    except (OSError, subprocess.CalledProcessError):
+        return {"whatever is in Docker, which does not answer"}
 
 
 def _said(*command: str) -> str:
-    return subprocess.run(command, capture_output=True, text=True, check=False).stdout.strip()
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 
 
 def play(workers: int) -> bool:
