@@ -43,7 +43,9 @@ NO_NUL = "which no process can be given"
 
 SHELLS = ("sh", "bash", "dash", "zsh")
 _VARIABLE = re.compile(r"\$\{?[A-Za-z_]\w*\}?|^~(?=/|$)")
-_PLACE = re.compile(r"\{\{([a-z_]+|peer:\d+)\}\}|\{([a-z_]+|peer:\d+)\}")
+_NAME = r"[a-z_]+|peer:\d+|python[\d.]+"
+"""What is taken for a place. Other words with digits are the program's own, as in `${x1}`."""
+_PLACE = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
 _UNCLOSED = re.compile(rf"\{{({'|'.join(name for name in PLACES if name != 'peer:N')}|peer:\d+)\b(?=[^{{}}]*(?:\{{|$))")
 """The beginning of a place, with no brace behind it that ends it."""
 _OF_A_SHELL = re.compile(r"[|&;]|\|\||&&|\|&|;;|\d*[<>].*|&>.*", re.DOTALL)

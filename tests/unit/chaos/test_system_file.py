@@ -121,6 +121,7 @@ def test_a_file_with_a_program(tmp_path: Path) -> None:
             "proxies)\n  -> name {peers} in its command or env; or `mode = ",
         ),
         (SYSTEM.replace("{zk}", "{peer:3}"), "`system.command`: {peer:3} is no node: there are 3\n  -> ids are 0 to 2"),
+        (SYSTEM.replace("{zk}", "{python3}"), "nothing is filled in for {python3}\n  -> did you mean `python`?"),
         (SYSTEM.replace("{zk}", "{peer}"), "nothing is filled in for {peer}\n  -> did you mean `peers`?"),
         (SYSTEM + FAULT.replace("pause", "partition"), 'or `mode = "zookeeper"` or another kind'),
         (SYSTEM + FAULT.replace("pause", "clock_jump"), "\n  -> another kind"),
