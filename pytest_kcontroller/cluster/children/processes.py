@@ -295,18 +295,33 @@ async def start_guard(
 
     Returns it, our end of the first pipe (whoever has it closes it) and a reader of the second.
     """
-    with _pipes(name) as (read, write, told, tell), log.open("ab") as errors, (output or log).open("ab") as out:
-        process = await asyncio.create_subprocess_exec(
-            *command(read, tell),
-            stdin=asyncio.subprocess.DEVNULL,
-            stdout=out,
-            stderr=errors,
-            cwd=cwd,
-            env=_environment(env),
-            pass_fds=(read, tell),
-            process_group=0,  # what kills the owner's whole group (Ctrl-C, a CI job's limit) leaves it to its task
-        )
-    return process, write, await _reader(told, write, process.wait)
+
+    async def start() -> tuple[asyncio.subprocess.Process, int, asyncio.StreamReader]:
+        with _pipes(name) as (read, write, told, tell), log.open("ab") as errors, (output or log).open("ab") as out:
+            process = await asyncio.create_subprocess_exec(
+                *command(read, tell),
+                stdin=asyncio.subprocess.DEVNULL,
+                stdout=out,
+                stderr=errors,
+                cwd=cwd,
+                env=_environment(env),
+                pass_fds=(read, tell),
+                process_group=0,  # what kills the owner's whole group (Ctrl-C, a CI job's limit) leaves it to its task
+            )
+        return process, write, await _reader(told, write, process.wait)
+
+    # asyncio kills a process whose start is cancelled, and what a guard has made by then would be nobody's.
+    starting = asyncio.create_task(start(), name=f"start of {name}")
+    try:
+        return await asyncio.shield(starting)
+    except asyncio.CancelledError:
+        while not starting.done():  # a few turns of the loop
+            with contextlib.suppress(asyncio.CancelledError, EnvironmentFailure):
+                await asyncio.shield(starting)
+        if not starting.cancelled() and starting.exception() is None:
+            guard, owner_pipe, reader = starting.result()
+            _give_up(owner_pipe, reader, guard.wait)
+        raise
 
 
 def expect_ours() -> None:

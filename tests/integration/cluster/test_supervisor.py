@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import Callable, Coroutine
 from functools import wraps
+from itertools import count
 from pathlib import Path
 from typing import Any
 
@@ -20,6 +21,7 @@ import pytest
 
 from pytest_kcontroller.cluster.children import processes
 from pytest_kcontroller.cluster.children.processes import VARIABLE, Supervised, leftovers, session_id
+from pytest_kcontroller.cluster.children.supervisor import ready
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -255,17 +257,19 @@ async def test_an_ended_child_removes_nothing_and_carries_the_session(tmp_path: 
 @asyncio_run
 async def test_a_start_that_is_given_up_ends_it_and_leaves_what_others_use(tmp_path: Path) -> None:
     """Its owner lives, and so does the cluster whose directory is removed only when the owner dies."""
-    await give_up(tmp_path)
-    await until("all of it has ended", lambda: not given_up())
-    await asyncio.gather(*processes._given_up)
-    assert (tmp_path / "used").exists()
+    turns = count()
+    while await give_up(tmp_path, next(turns)):
+        await until("all of it has ended", lambda: not given_up())
+        await asyncio.gather(*processes._given_up)
+        assert (tmp_path / "used").exists()
 
 
 def test_a_loop_ends_after_the_starts_that_were_given_up(tmp_path: Path) -> None:
     """Whom nobody waits for, nobody reaps; and the end of its pipe would say that its owner has died."""
-    asyncio.run(give_up(tmp_path))
-    assert not given_up()
-    assert (tmp_path / "used").exists()
+    turns = count()
+    while asyncio.run(give_up(tmp_path, next(turns))):
+        assert not given_up()
+        assert (tmp_path / "used").exists()
 
 
 def test_a_given_up_start_that_does_not_end_shows_no_traceback(
@@ -284,14 +288,27 @@ def test_a_given_up_start_that_does_not_end_shows_no_traceback(
     assert not caplog.records
 
 
-async def give_up(folder: Path) -> None:
-    (used := folder / "used").mkdir()
-    start = Supervised.start("given up", ["sleep", "604"], log=folder / "log", cleanup=[used])
-    starting = asyncio.create_task(start)
-    await until("its supervisor runs", given_up)
-    starting.cancel()
+async def give_up(folder: Path, turns: int) -> bool:
+    """So many turns of the loop after the program runs, and has a child. False: the start was over by then."""
+    (used := folder / "used").mkdir(exist_ok=True)
+    log = folder / f"log-{turns}"
+    os.mkfifo(runs := folder / f"runs-{turns}")
+    command = ["sh", "-c", 'sleep 604 & echo > "$0"; wait', str(runs)]
+    with os.fdopen(os.open(runs, os.O_RDWR), "rb") as told:
+        starting = asyncio.create_task(Supervised.start("given up", command, log=log, cleanup=[used]))
+        while not (starting.done() or log.exists()):  # noqa: ASYNC110 - it is made in the turn that makes the process
+            await asyncio.sleep(0)
+        assert ready(told.fileno(), limit_s=scaled(LIMIT_S)), "the loop stands meanwhile, as on a busy machine"
+    for _ in range(turns):
+        await asyncio.sleep(0)
+    if not starting.cancel():
+        assert turns, "nothing was given up"
+        await starting.result().kill()
+        await until("all of it has ended", lambda: not given_up())
+        return False
     with pytest.raises(asyncio.CancelledError):
         await starting
+    return True
 
 
 def given_up() -> bool:
