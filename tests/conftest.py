@@ -32,7 +32,7 @@ BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--part", metavar="N/PARTS", default="1/1", help="1/2: the first half of the files")
+    parser.addoption("--part", metavar="N/PARTS", default="1/1", help="1/2: the first half of the files; or real")
 
 
 def pytest_configure(config: pytest.Config) -> None:

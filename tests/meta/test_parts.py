@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.tools.parts import files_of
+from tests.tools.parts import NOT_REAL, REAL, TESTS, files_of
 
 ROOT = Path(__file__).parents[2]
 FILES = [Path(f"tests/{folder}/test_{name}.py") for folder in ("unit", "docs") for name in "abcde"]
@@ -24,6 +24,12 @@ def test_each_file_is_in_one_part(parts: int) -> None:
 def test_another_part_is_refused(wrong: str) -> None:
     with pytest.raises(pytest.UsageError, match="--part"):
         files_of(wrong, FILES)
+
+
+def test_the_real_part_is_all_that_is_not_named() -> None:
+    assert [name for name in NOT_REAL if not (TESTS / name).exists()] == []
+    real = {TESTS / "integration/chaos/test_every_fault_for_real.py", TESTS / "new/test_it.py"}
+    assert files_of(REAL, [*real, TESTS / "integration/chaos/test_every_fault.py", TESTS / "unit/test_it.py"]) == real
 
 
 def test_both_halves_together_are_what_a_person_plays() -> None:

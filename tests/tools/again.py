@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import platform
 import shutil
 import subprocess
 import sys
@@ -75,7 +76,8 @@ def play(workers: int) -> bool:
     counts = ElementTree.parse(junit).getroot()[0].attrib if junit.exists() else {}
     tests, skipped, seconds = (float(counts.get(name, 0)) for name in ("tests", "skipped", "time"))
     red = "; ".join([*([f"status {status}"] if status else []), *(f"left: {one}" for one in left)])
-    how = f"`-n {workers}`, {skipped:.0f} skipped"
+    part = f" --part={named}" if (named := os.environ.get("KC_TEST_PART")) else ""
+    how = f"`-n {workers}{part}`, Python {platform.python_version()}, {skipped:.0f} skipped"
     print(f"| {commit} | {how} | {tests:,.0f} | {red or 'none'} | {seconds:,.0f} |", flush=True)
     if red:
         print(f"see {place / 'output.log'}", file=sys.stderr)
