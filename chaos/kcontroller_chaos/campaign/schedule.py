@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -36,6 +37,8 @@ class Schedule:
     """Why the generator drew no fault; empty: it did, there is none, or nobody knows any more."""
     follows: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Fault -> those that the file has before it, however the seed has moved them: the campaign's, as the topics."""
+    during: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """Action -> the faults that the file has going on at its time; likewise."""
 
     def rng(self, action: Action) -> random.Random:
         """What the engine draws this action's target from."""
@@ -79,7 +82,7 @@ class Schedule:
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as bad:
                 raise UsageError(f"no action: {bad.what}", where=f"{path}:{number}", hint=bad.hint) from None
-        return cls(seed, tuple(actions), campaign.topics, no_room, _follows(campaign))
+        return cls(seed, tuple(actions), campaign.topics, no_room, _follows(campaign), _during(campaign))
 
 
 def draw(campaign: Campaign, seed: int) -> Schedule:
@@ -91,7 +94,9 @@ def draw(campaign: Campaign, seed: int) -> Schedule:
         actions += generate(campaign, campaign.generator, rng)
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
-    return Schedule(seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), _follows(campaign))
+    return Schedule(
+        seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), _follows(campaign), _during(campaign)
+    )
 
 
 def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
@@ -102,6 +107,21 @@ def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
         spec.id: tuple(other for other, from_s, to_s in spans if from_s < at_s and to_s <= at_s)
         for spec, at_s in timed
         if not spec.if_possible
+    }
+
+
+def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
+    """Among faults that must happen at a time. Of an admin action: only those that lie in wait for what it brings about."""
+    needed = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
+    timed = [(spec, spec.at_s) for spec in needed if spec.at_s is not None]
+
+    def going_on(at_s: float) -> list[FaultSpec]:
+        spans = ((spec, from_s, math.inf if spec.until else spec.duration_s or 0) for spec, from_s in timed)
+        return [spec for spec, from_s, for_s in spans if from_s < at_s < round(from_s + for_s, 6)]
+
+    return {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed} | {
+        f"admin-{n}": tuple(other.id for other in going_on(spec.at_s) if other.fault.may_miss)
+        for n, spec in enumerate(campaign.workload)
     }
 
 

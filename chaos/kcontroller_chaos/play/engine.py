@@ -37,8 +37,10 @@ from pytest_kcontroller.model.history import (
     AdminInfo,
     AdminInvoke,
     AdminOk,
+    FaultApplied,
     FaultNotApplied,
     FaultSkipped,
+    HistoryEvent,
     HostOverload,
     ProcessExited,
     Record,
@@ -112,14 +114,12 @@ class Engine:
     async def _play(self, action: Action, schedule: Schedule) -> None:
         since = self.feed.position
         if action.at_us is not None:
-            await self._order.wait_until(action.at_us)
-        elif action.when is not None and not is_crash_point(action.when):
-            await self._order.wait_for_named(action.id, action.when.partition(":")[2])
+            await self._order.wait_for_turn(action, action.at_us)
         if isinstance(action.does, AdminAction):
             await self._play_admin(action, action.does)
         elif is_crash_point(action.when):
             await self._play_at_point(action, action.does, schedule)
-        elif action.when is None or await self._happened(action.when, since, scaled(self.duration_s)):
+        elif action.when is None or await self._happened(action, action.when, since, scaled(self.duration_s)):
             await self.clock.sleep_us(action.after_us)
             await self._play_fault(action, action.does, schedule)
         else:
@@ -177,15 +177,10 @@ class Engine:
     async def _in_order(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
         """Who it hits. What must happen waits for the faults that it follows, if they are in its way (their own steps have
         limits), and after them for its node to be back."""
-        await self._order.wait_for_turn(action.id)
-        if members := await self._unless_held_up(action, fault, schedule, waited=False):
-            return members
-        since_us = self.clock.now_us()
-        with self._order.standing():
-            while not members:
-                await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
-                members = await self._unless_held_up(action, fault, schedule, waited=True)
-        self.record(ScheduleDelayed(action=action.id, waited_s=round((self.clock.now_us() - since_us) / 1e6, 3)))
+        members = await self._unless_held_up(action, fault, schedule, waited=False)
+        while not members:
+            await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
+            members = await self._unless_held_up(action, fault, schedule, waited=True)
         return members
 
     async def _unless_held_up(
@@ -209,7 +204,7 @@ class Engine:
         """Whether the file itself has one of them dead or paused at this time: to wait would hide its mistake."""
         down = [node for node in nodes if node not in self.cluster.running or self.cluster.process_state(node) == "T"]
         holders = self.claims.holders([(PROCESS, node) for node in down])
-        return bool(down and holders) and all(self._order.overlaps(action.id, one) for one in holders)
+        return bool(down and holders) and all(self._order.is_during(action.id, one) for one in holders)
 
     async def _check_back(self, members: Sequence[Injection]) -> None:
         """A fault is healed before its node has connected again. One that another fault keeps apart now need not."""
@@ -271,13 +266,14 @@ class Engine:
         await self._strike(action, members, fault, at_point=True)
 
     async def _strike(self, action: Action, members: list[Injection], fault: Fault, *, at_point: bool = False) -> None:
-        self._order.begin(action.id)
         on = members[0]
         if action.if_possible and (holders := self._holders(fault, members)):
             if at_point:
                 await self.cluster.capability(CRASH_POINTS).thaw(on.node)
             self._cannot(action, _held(on, holders[0]))
             return
+        if late_us := self._order.begin(action):
+            self.record(ScheduleDelayed(action=action.id, waited_s=round(late_us / 1e6, 3)))
         costs_session = fault.costs_session(self.cluster)
         if costs_session or action.still_us:  # who stands still does not ping
             self.excused += [member.session for member in members]
@@ -286,7 +282,7 @@ class Engine:
         self.claims.take(self.claims.of(fault.claims, members, self.cluster.running), action.id)
         noop = not {action.kind, f"{action.kind}:{action.mode}"}.isdisjoint((self.noop or "").split(","))
         player = FaultPlayer(
-            self.record,
+            self._record_step,
             _wrapped(fault, members, still_us=action.still_us if at_point else None, noop=noop),
             on,
             fields,
@@ -306,6 +302,11 @@ class Engine:
                 self.excused += self._granted(self.cluster.nodes)
                 self.excused += self.cluster.capability(ZOOKEEPERS).harness_sessions
 
+    def _record_step(self, step: HistoryEvent, /) -> None:
+        self.record(step)
+        if isinstance(step, FaultApplied):
+            self._order.apply(step.fault)
+
     def _granted(self, nodes: Sequence[int]) -> list[int]:
         """The sessions that ZooKeeper has granted them so far."""
         return [session.session_id for node in nodes for session in self.cluster.sessions(node)]
@@ -316,16 +317,17 @@ class Engine:
         if (until := action.until) is None:
             return None
         since = self.feed.position
-        return lambda: self._happened(until, since, scaled(UNTIL_S))
+        return lambda: self._happened(action, until, since, scaled(UNTIL_S))
 
-    async def _happened(self, trigger: str, since: int, limit_s: float) -> bool:
-        """Waits for it; False if it did not come in so much of the schedule's time, which is recorded."""
-        last_us = self._order.now_us() + round(limit_s * 1e6)
-        while (left_us := last_us - self._order.now_us()) > 0:
+    async def _happened(self, action: Action, trigger: str, since: int, limit_s: float) -> bool:
+        """Waits for it; False if it did not come in time, or cannot any more, which is recorded."""
+        if await self._order.wait_for_named(action.id, trigger.partition(":")[2]):
             with suppress(TimeoutError):
-                async with within(max(left_us, POLL_US) / 1e6):
+                async with within(limit_s):
                     await wait_for(trigger, self.feed, since=since)
                 return True
+        else:
+            limit_s = 0.0
         self.record(TriggerMissed(trigger=trigger, waited_s=limit_s))
         return False
 

@@ -1,87 +1,87 @@
-"""What a file has one after the other stays so, although to see and to heal a fault takes longer than it says.
-
-While a fault is held up the schedule's time stands still: nothing overtakes it, what was to come during it still does, and
-nobody's patience is used up. Nobody waits in a ring: it stands only for faults that have begun and end by themselves.
-"""
+"""What a file has one after the other stays so, and what it has during a fault does not come before it, although to see and
+to heal a fault takes longer than it says. All else keeps its time."""
 
 from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
 
-from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.schedule import JITTER_US, Schedule
+from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.runtime.ports import Clock
+
+LATE_US = 2 * JITTER_US
+"""Less than this is what the seed does to two actions anyway."""
 
 
 class Order:
-    """The time of a schedule, which begins now, and how far its actions have come, by id."""
+    """How far the actions of a schedule, which begins now, have come, by id. Each waits only for earlier ones to begin."""
 
     def __init__(self, schedule: Schedule, clock: Clock) -> None:
-        self._places = {action.id: at for at, action in enumerate(schedule.actions)}  # shrunk: fewer than its file
-        self._follows: Mapping[str, Sequence[str]] = {
-            fault: [one for one in before if one in self._places] for fault, before in schedule.follows.items()
-        }
-        self._needed = {action.id for action in schedule.actions if not action.if_possible}
+        self._follows, self._during = schedule.follows, schedule.during
+        self._played = {action.id: action for action in schedule.actions}  # one that is shrunk has fewer than its file
+        self._places = {name: at for at, name in enumerate(self._played)}
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
+        self._applied = defaultdict[str, asyncio.Event](asyncio.Event)
+        self._late_us: dict[str, int] = {}
+        """Of those that have struck."""
         self._over_us: dict[str, int] = {}
         self._clock, self._zero_us = clock, clock.now_us()
-        self._held_up = self._stands_at_us = 0
-        self._goes = asyncio.Event()
-        self._goes.set()
 
-    def now_us(self) -> int:
-        return self._stands_at_us if self._held_up else self._clock.now_us() - self._zero_us
+    def begin(self, fault: Action) -> int:
+        """By how many microseconds earlier ones have made it late; 0: not worth a word."""
+        may_wait = self._follows.get(fault.id) or self._during.get(fault.id)
+        late_us = self._clock.now_us() - self._zero_us - (fault.at_us or 0) if may_wait else 0
+        self._late_us[fault.id] = late_us if late_us > LATE_US else 0
+        self._begun[fault.id].set()
+        return self._late_us[fault.id]
 
-    async def wait_until(self, at_us: int) -> None:
-        await self._clock.sleep_us(max(0, at_us - self.now_us()))
-        while self.now_us() < at_us:
-            await self._goes.wait()
-            await self._clock.sleep_us(max(0, at_us - self.now_us()))
-
-    @contextmanager
-    def standing(self) -> Iterator[None]:
-        """While a fault is held up; there may be several."""
-        self._stands_at_us = self.now_us()
-        self._held_up += 1
-        self._goes.clear()
-        try:
-            yield
-        finally:
-            self._held_up -= 1
-            if not self._held_up:
-                self._zero_us = self._clock.now_us() - self._stands_at_us
-                self._goes.set()
-
-    def begin(self, action: str) -> None:
-        self._begun[action].set()
+    def apply(self, fault: str) -> None:
+        self._applied[fault].set()
 
     def end(self, action: str) -> None:
-        """Also of one that could not begin."""
-        self.begin(action)
+        """Also of one that could not begin: nobody waits for it any more."""
+        self._begun[action].set()
+        self.apply(action)
         self._over_us[action] = self._clock.now_us()
 
-    async def wait_for_turn(self, fault: str) -> None:
-        """Until those have begun that it follows and that must happen: the seed may have moved them behind it."""
-        for one in self._follows.get(fault, ()):
-            if one in self._needed:
+    async def wait_until(self, at_us: int) -> None:
+        await self._clock.sleep_us(max(0, self._zero_us + at_us - self._clock.now_us()))
+
+    async def wait_for_turn(self, action: Action, at_us: int) -> None:
+        """Until its time, and as much longer as a fault was late that it comes during. It overtakes none that it follows."""
+        await self.wait_until(at_us)
+        ready = self._begun if isinstance(action.does, Fault) else self._applied
+        for one in self._during.get(action.id, ()):
+            if self._is_before(one, action.id):  # which of two that overlap is the first, the seed may say
+                await ready[one].wait()
+                if late_us := self._late_us.get(one):
+                    await self.wait_until(at_us + late_us)
+        for one in self._follows.get(action.id, ()):
+            if one in self._played and not self._played[one].if_possible:
                 await self._begun[one].wait()
 
-    async def wait_for_named(self, fault: str, named: str) -> None:
-        """Until the one has begun that its `when` names, if that is an earlier one: its patience counts from then."""
-        if self._places.get(named, len(self._places)) < self._places[fault]:
+    async def wait_for_named(self, fault: str, named: str) -> bool:
+        """Until the one has begun that its `when` or `until` names, if that cannot be waiting for it in turn: its patience
+        counts from then. False: it never will."""
+        has_its_time = named in self._follows and named in self._played
+        if has_its_time or (self._is_before(named, fault) and not self._begun[fault].is_set()):
             await self._begun[named].wait()
+            return named in self._late_us
+        return True
 
     def follows(self, fault: str, other: str) -> bool:
         return other in self._follows.get(fault, ())
 
-    def overlaps(self, fault: str, other: str) -> bool:
-        """Whether the file itself has `other`, which goes on, at the same time."""
-        return other in self._needed and not self.follows(fault, other)
+    def is_during(self, fault: str, other: str) -> bool:
+        return other in self._during.get(fault, ())
 
     def free_for_us(self, fault: str) -> int | None:
         """For how long all that it follows are over: 0, if one goes on. None: none has begun."""
-        begun = [one for one in self._follows.get(fault, ()) if self._begun[one].is_set()]
+        begun = [one for one in self._follows.get(fault, ()) if one in self._late_us]
         now_us = self._clock.now_us()
         return min((now_us - self._over_us.get(one, now_us) for one in begun), default=None)
+
+    def _is_before(self, one: str, other: str) -> bool:
+        return one in self._places and self._places[one] < self._places[other]

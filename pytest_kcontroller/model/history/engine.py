@@ -158,10 +158,10 @@ class StrategyBadAnswer(EngineEvent):
 
 @event
 class ScheduleDelayed(EngineEvent):
-    """A fault has waited for an earlier one, or for its node to be back from that; all after it comes later too."""
+    """A fault has waited for an earlier one, or for its node to be back from that."""
 
     kind = "schedule.delayed"
-    text = "{action} has waited {waited_s} s for the faults before it, and so has the rest of the schedule"
+    text = "{action} has waited {waited_s} s for the faults before it"
     action: Annotated[str, About("the id of the fault")]
     waited_s: Annotated[float, About("how long", unit="seconds")]
 

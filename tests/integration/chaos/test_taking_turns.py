@@ -125,8 +125,8 @@ def test_what_was_to_come_during_one_that_is_held_up_still_does(tmp_path: Path) 
     ]
     events = history_of(tmp_path, tables)
     check_order(events, "a healed", "b applied", "c applied", "c healed", "b healed")
-    (delayed,) = (event for event in events if event["kind"] == "schedule.delayed")
-    assert (delayed["action"], delayed["waited_s"] > 2) == ("b", True)
+    delayed = [(event["action"], round(event["waited_s"])) for event in events if event["kind"] == "schedule.delayed"]
+    assert delayed == [("b", 3), ("c", 3)]
 
 
 def test_one_is_waited_for_that_began_during_another(tmp_path: Path) -> None:
@@ -147,3 +147,27 @@ def test_until_outlasts_faults_that_are_held_up(tmp_path: Path) -> None:
 def test_one_that_need_not_happen_holds_nobody_up_while_it_waits(tmp_path: Path) -> None:
     first, optional = table("a", LATENCY, 1, 0.5, until="observed:c"), table("b", LATENCY, 1, 1, if_possible=True)
     check_order(history_of(tmp_path, [first, optional, table("c", KILL, 2, 2)]), "c observed", "a healed", "b applied")
+
+
+def creating(at_s: float) -> str:
+    return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "more"\nat_s = {at_s}\n'
+
+
+def test_an_admin_action_keeps_its_time(tmp_path: Path) -> None:
+    events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", PAUSE, 1, 1.5, duration_s=1), creating(2)])
+    kinds = [event["kind"] for event in events]
+    assert kinds.index("admin.invoke") < kinds.index("fault.healed")
+
+
+def test_an_admin_action_comes_when_what_lies_in_wait_for_it_is_in_place(tmp_path: Path) -> None:
+    first = [table("a", KILL, 1, 1), table("b", LATENCY, 1, 1.5)]
+    events = history_of(tmp_path, [*first, table("c", HOLD, 0, 2, target="controller", duration_s=2), creating(3)])
+    said = [(event["kind"], event.get("fault")) for event in events]
+    assert said.index(("fault.applied", "c")) < said.index(("admin.invoke", None))
+
+
+def test_a_chain_whose_first_never_begins_is_over_at_once(tmp_path: Path) -> None:
+    chain = [f'[[faults]]\n{KILL}\nid = "k{n + 1}"\ntarget = "node:1"\nwhen = "healed:k{n}"\n' for n in range(3)]
+    events = history_of(tmp_path, [table("k0", KILL, 1, 1, target="owner-of:/nothing"), *chain], status=6)
+    first, *_, last = (event["t_us"] for event in events if event["kind"] == "fault.not-applied")
+    assert first == last
