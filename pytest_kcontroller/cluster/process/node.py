@@ -204,7 +204,11 @@ class SupervisedNode(ABC):
         root = failing.kept(self.data)
         moved = {failing.kept(root / name).name: name for name in self._log_dir_names if name}
         found = (path for path in root.rglob("*") if path.is_file() and not path.is_symlink())
-        sizes = {path.relative_to(root): path.stat().st_size for path in found if path.name not in moved.values()}
+        sizes: dict[Path, int] = {}
+        for path in found:
+            if path.name not in moved.values():
+                with contextlib.suppress(FileNotFoundError):  # a node that runs has just renamed it
+                    sizes[path.relative_to(root)] = path.stat().st_size
         names = {path: Path(moved.get(path.parts[0], path.parts[0]), *path.parts[1:]) for path in sizes}
         return {str(names[path]): sizes[path] for path in sorted(sizes, key=names.__getitem__)}
 

@@ -11,7 +11,6 @@ import json
 import re
 import secrets
 import shlex
-import socket
 import subprocess
 import sys
 from collections.abc import Callable
@@ -26,6 +25,7 @@ from pytest_kcontroller.cluster.docker.containers import ContainerSpec
 from pytest_kcontroller.cluster.process.proxy_choice import BINARY, OPTION, Choice, chosen, parse_choice
 from pytest_kcontroller.cluster.process.toxiproxy_client import NoToxiproxyError, ToxiproxyClient
 from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.zookeeper.seats import HeldPort
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
 from pytest_kcontroller.model.cluster import Address
 
@@ -102,10 +102,17 @@ async def start_server(log: Path, seed: int, choice: Choice | None = None) -> tu
     """A server of our own and its URL. The embedded one draws from `seed`: the real one's `-seed` has no effect. Raises
     StartError."""
     choice = choice or parse_choice("")
-    if choice.kind == "container":
-        return await _start_container(choice.what, log)
+    held = HeldPort()  # until it listens there: the real one cannot say which port it has got
+    try:
+        if choice.kind == "container":
+            return await _start_container(choice.what, held.number, log)
+        return await _start_process(choice, held.number, log, seed)
+    finally:
+        held.release()
+
+
+async def _start_process(choice: Choice, port: int, log: Path, seed: int) -> tuple[Serving, str]:
     if choice.kind == "path":
-        port = _free_port()
         command = [choice.what, "-host", "127.0.0.1", "-port", str(port)]
     else:
         port = 0
@@ -115,9 +122,8 @@ async def start_server(log: Path, seed: int, choice: Choice | None = None) -> tu
     return process, url
 
 
-async def _start_container(image: str, log: Path) -> tuple[Serving, str]:
+async def _start_container(image: str, port: int, log: Path) -> tuple[Serving, str]:
     """It listens on this machine's loopback, as its proxies do: a port that is published is not what they could be told."""
-    port = _free_port()
     spec = ContainerSpec(
         name=f"kcontroller-toxiproxy-{session_id()}-{secrets.token_hex(4)}",
         image=image,
@@ -169,12 +175,6 @@ async def _ready(log: Path, api: Address) -> str | None:
     except EnvironmentFailure:
         return None
     return url
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
 
 
 async def in_thread(work: Callable[[], T]) -> T:
