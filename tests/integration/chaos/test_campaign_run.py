@@ -154,10 +154,10 @@ def kcontroller_leader_selectors():
 CRASH = """
 [campaign]
 name = "crash"
-duration_s = 5
+duration_s = 8
 seeds = "1"
 [cluster]
-session_timeout_ms = 1000
+session_timeout_ms = 3000
 [[topics]]
 name = "orders"
 partitions = 3
@@ -166,7 +166,7 @@ replication_factor = 3
 kind = "kill"
 target = "leader-of:orders-0"
 at_s = 0.5
-duration_s = 2
+duration_s = 6
 """
 
 

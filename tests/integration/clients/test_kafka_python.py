@@ -52,8 +52,8 @@ def test_a_client_is_told_the_addresses_of_its_own_links(kcluster_module: KClust
 def test_a_topic_is_created_described_enlarged_and_deleted(kcluster_module: KCluster, admin: AdminClient) -> None:
     path = "/brokers/topics/orders"
     admin.create_topics([NewTopic("orders", num_partitions=2, replication_factor=3)])
+    kcluster_module.wait_until_converged()  # the client asks any broker
     assert "orders" in admin.list_topics()
-    kcluster_module.wait_until_converged()
     (told,) = admin.describe_topics(["orders"])
     for partition in told["partitions"]:
         state = in_zookeeper(kcluster_module, f"{path}/partitions/{partition['partition_index']}/state")
@@ -63,13 +63,14 @@ def test_a_topic_is_created_described_enlarged_and_deleted(kcluster_module: KClu
     kcluster_module.wait_until_converged()
     assert len(admin.describe_topics(["orders"])[0]["partitions"]) == 4
     admin.delete_topics(["orders"])
-    assert "orders" not in admin.list_topics()
     kcluster_module.wait_until_converged()
+    assert "orders" not in admin.list_topics()
     assert kcluster_module.zk.exists(path) is None
 
 
 def test_configs_are_altered(kcluster_module: KCluster, admin: AdminClient) -> None:
     admin.create_topics([NewTopic("configured", num_partitions=1, replication_factor=3)])
+    kcluster_module.wait_until_converged()
     admin.alter_configs([ConfigResource("TOPIC", "configured", configs={UNCLEAN: "true"})])
     assert in_zookeeper(kcluster_module, "/config/topics/configured")["config"] == {UNCLEAN: "true"}
     (described,) = admin.describe_configs([ConfigResource("TOPIC", "configured")], config_filter="all").values()

@@ -27,6 +27,7 @@ def made(name):
     directory = new_directory(pathlib.Path(sys.argv[1]))
     (directory / "below").mkdir()
     (directory / "below" / name).write_text("x")
+    return directory / "below" / name
 
 """
 """Makes directories below its first argument, and leaves them there."""
@@ -37,12 +38,12 @@ ENDS = {
     "by os._exit": "made('one'); os._exit(0)",
     "in a fork": "made('one'); os.fork() or made('two'); os.kill(os.getpid(), signal.SIGKILL)",
     "after a fork that has made one": """
-made('one')
+one = made('one')
 if (child := os.fork()) == 0:
     made('two')
     os._exit(0)
 os.waitpid(child, 0)
-assert [file.name for file in pathlib.Path(sys.argv[1]).glob('*/below/*') if file.name == 'one']
+assert one.exists()
 os.kill(os.getpid(), signal.SIGKILL)
 """,
 }
@@ -101,6 +102,7 @@ def test_one_goes_with_its_block() -> None:
 
 def test_one_guard_does_for_all_and_another_replaces_it(tmp_path: Path) -> None:
     new_directory(tmp_path)
+    until("a guard runs", lambda: bool(guards()))
     (guard,) = guards()
     new_directory(tmp_path)
     assert guards() == [guard]
@@ -108,6 +110,7 @@ def test_one_guard_does_for_all_and_another_replaces_it(tmp_path: Path) -> None:
     psutil.wait_procs([guard], timeout=scaled(LIMIT_S))
     third = new_directory(tmp_path)
     assert third.is_dir()
+    until("another runs", lambda: bool(guards()))
     (second,) = guards()
     assert second != guard
 

@@ -20,10 +20,10 @@ CLOSE_SESSION = -11
 LIMIT_S = 10
 
 
-async def opened(zookeeper: TestZooKeeper) -> tuple[KazooSession, asyncio.Event]:
+async def opened(zookeeper: TestZooKeeper, by: Address | None = None) -> tuple[KazooSession, asyncio.Event]:
     """A session, and what is set when its owner has been told that it expired."""
     over = asyncio.Event()
-    connector = KazooConnector(zookeeper.connect_string, timeout_ms=30_000)
+    connector = KazooConnector(f"{by or zookeeper.server}{zookeeper.chroot}", timeout_ms=30_000)
     session = await connector.open(lambda _: over.set() if session.state == SessionState.EXPIRED else None)
     await session.submit(Create("/of-this-session", ephemeral=True))
     return session, over
@@ -36,21 +36,24 @@ async def opened(zookeeper: TestZooKeeper) -> tuple[KazooSession, asyncio.Event]
 def test_a_second_client_that_loses_its_connection_closes_the_session_all_the_same(
     zookeeper: TestZooKeeper, cutting_proxy: Any, phase: str, what: str
 ) -> None:
-    """What the session's owner does when it resumes it first: ZooKeeper closes the other one's connection. On a busy machine
-    the owner may do so besides: then there is one more."""
+    """What the session's owner does when it resumes it first: ZooKeeper closes the other one's connection. The owner itself
+    is kept from doing so besides."""
 
     async def main() -> None:
-        session, over = await opened(zookeeper)
-        try:
-            async with cutting_proxy(zookeeper.server) as proxy, within(scaled(LIMIT_S)):
-                proxy.cut_at(phase, CLOSE_SESSION)
-                await close_session(proxy.address, session.session_id, session.password, timeout_s=scaled(LIMIT_S))
-                assert proxy.cuts == 1, what
-                assert len(proxy.handshakes) > 1
-                assert {*proxy.handshakes} == {session.session_id}
-                await over.wait()
-        finally:
-            await session.close()
+        async with cutting_proxy(zookeeper.server) as owners, cutting_proxy(zookeeper.server) as proxy:
+            session, over = await opened(zookeeper, owners.address)
+            try:
+                async with within(scaled(LIMIT_S)):
+                    owners.hold()
+                    proxy.cut_at(phase, CLOSE_SESSION)
+                    await close_session(proxy.address, session.session_id, session.password, timeout_s=scaled(LIMIT_S))
+                    owners.release()
+                    assert proxy.cuts == 1, what
+                    assert len(proxy.handshakes) > 1
+                    assert {*proxy.handshakes} == {session.session_id}
+                    await over.wait()
+            finally:
+                await session.close()
 
     asyncio.run(main())
 

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
@@ -166,9 +167,18 @@ def test_kill_9_leaves_nothing_in_the_engine(campaign: list[str]) -> None:
     wait("containers, network and volumes are gone", running.pid, lambda found: not found)
 
 
-def test_a_start_that_fails_says_why_and_leaves_nothing(campaign: list[str]) -> None:
-    """ZooKeeper's image has no Python."""
-    without = campaign[campaign.index("--zookeeper-image") + 1]
+@pytest.fixture
+def without(zookeeper_image: str) -> Iterator[str]:
+    """A base without Python. What is made from it has its label: other tests build on ZooKeeper's image meanwhile."""
+    name = f"kcontroller-without-python:{os.getpid()}"
+    recipe = f"FROM {zookeeper_image}\nLABEL base={name}"
+    with engine() as client:
+        client.images.build(fileobj=io.BytesIO(recipe.encode()), tag=name, rm=True)
+        yield name
+        client.images.remove(name, noprune=True)
+
+
+def test_a_start_that_fails_says_why_and_leaves_nothing(campaign: list[str], without: str) -> None:
     outside, before = {**os.environ, BASE_VARIABLE: without}, nameless(without)
     with subprocess.Popen(
         campaign, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=outside
@@ -184,9 +194,7 @@ def test_a_start_that_fails_says_why_and_leaves_nothing(campaign: list[str]) -> 
 def nameless(base: str) -> set[str]:
     """The images without a name that were made from it."""
     with engine() as client:
-        layers = client.images.get(base).attrs["RootFS"]["Layers"]
-        found = client.images.list(filters={"dangling": True})
-        return {image.id for image in found if image.attrs["RootFS"]["Layers"][: len(layers)] == layers}
+        return set(client.api.images(quiet=True, filters={"dangling": True, "label": f"base={base}"}))
 
 
 def test_fixtures_are_the_same(pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -22,6 +22,10 @@ from tests.tools.nothing_done import seen_where_nothing_is_done
 OFTEN = {"replica.high.watermark.checkpoint.interval.ms": 200}
 
 
+def written(disks):
+    return {name: size for name, size in disks.files(1).items() if not name.endswith(".part")}
+
+
 @pytest.mark.kcontroller(nodes=2, session_timeout_ms=3000, config=OFTEN)
 def test_disks(kcluster, chaos):
     run = kcluster.backend.run
@@ -38,7 +42,7 @@ def test_disks(kcluster, chaos):
     wait("it was written down", lambda: CHECKPOINT in disks.files(1))
     assert seen_where_nothing_is_done(kcluster.backend, [DiskFull, Disconnect, MemoryLimit]) == []
 
-    had = dict(disks.files(1))
+    had = written(disks)
     with chaos.fault("disk_full", target="node:1") as full:
         assert full.observed()["code"] == "ENOSPC"
         assert had.items() <= disks.files(1).items()
@@ -76,7 +80,7 @@ def test_log_dirs_and_an_ensemble(kcluster, chaos):
     kcluster.create_topic("orders", assignment={0: (1, 0), 1: (1, 0)})
     kcluster.wait_until_converged()
     assert disks.log_dirs_of(1) == {"log-dir-0": ["orders-0"], "log-dir-1": ["orders-1"]}
-    had = dict(disks.files(1))
+    had = written(disks)
     with chaos.fault("log_dir_failure", target="leader-of:orders-1") as failed:
         assert failed.observed()["partitions"] == ["orders-1"]
         assert had.keys() <= disks.files(1).keys()

@@ -70,7 +70,7 @@ def assert_links_are_hit_and_seen(system: KSystem) -> None:
 @pytest.mark.kcontroller(backends=["process"])
 def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=3, ready="port")
-    told = system.said(1)[0]
+    told = system.wait_until_said(1)
     hosts = [told["peers"][name].rpartition(":")[0] for name in "012"]
     assert hosts == ["127.2.2.1", "127.0.0.1", "127.2.2.3"], "proxies, and where it listens itself"
     assert told["first"] == told["peers"]["0"]

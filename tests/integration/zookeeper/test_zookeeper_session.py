@@ -347,9 +347,9 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
                 old.submit(SetData("/x", b"old")).add_done_callback(
                     lambda done, number=number: order.append((number, type(done.exception())))
                 )
-            await close_session(zookeeper.server, old.session_id, old.password, timeout_s=scaled(LIMIT_S))
             proxy.cut()
             await until(lambda: old.state == SessionState.SUSPENDED)
+            await close_session(zookeeper.server, old.session_id, old.password, timeout_s=scaled(LIMIT_S))
             waiting = old.submit(SetData("/x", b"old"))  # would be the first request of a new connection
             proxy.release()
             with pytest.raises(SessionExpiredError):

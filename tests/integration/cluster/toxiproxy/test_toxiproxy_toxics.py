@@ -51,7 +51,9 @@ def test_latency_delays_data_and_not_the_connect(proxy: Any, upstream: Upstream)
 
 
 def test_reset_peer_resets_new_connections_and_ends_old_ones(proxy: Any, upstream: Upstream) -> None:
-    old, _ = upstream.connect(proxy.listen)
+    old, old_far = upstream.connect(proxy.listen)
+    passes(old, old_far)  # the real server sets up each direction a moment after it has connected
+    passes(old_far, old)
     proxy.add_toxic(type="reset_peer", stream="upstream", attributes={"timeout": 0})
     new, new_far = upstream.connect(proxy.listen)
     silent_until_data(new)
@@ -202,10 +204,12 @@ def test_a_toxicity_that_is_raised_has_effect_on_open_connections(
     proxy: Any, server: Server, upstream: Upstream, toxicity: float
 ) -> None:
     near, far = upstream.connect(proxy.listen)
+    other = upstream.connect(proxy.listen)  # what is lost may be read late, and come through after all
     proxy.add_toxic(type="timeout", stream="upstream", toxicity=toxicity)
     passes(near, far)
+    passes(*other)
     server.call("PATCH", "/proxies/p/toxics/timeout_upstream", {"toxicity": 7})
-    silent(near, far)
+    silent(*other)
     server.call("PATCH", "/proxies/p/toxics/timeout_upstream", {"toxicity": toxicity})
     passes(near, far)
 
@@ -213,6 +217,7 @@ def test_a_toxicity_that_is_raised_has_effect_on_open_connections(
 @pytest.mark.parametrize("toxicity", [0.0, 1.0])
 def test_a_timeout_that_is_removed_closes_every_connection(proxy: Any, upstream: Upstream, toxicity: float) -> None:
     near, far = upstream.connect(proxy.listen)
+    passes(far, near)
     proxy.add_toxic(type="timeout", stream="downstream", toxicity=toxicity)
     passes(near, far)
     proxy.destroy_toxic("timeout_downstream")
