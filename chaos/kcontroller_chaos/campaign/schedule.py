@@ -88,7 +88,7 @@ class Schedule:
 def draw(campaign: Campaign, seed: int) -> Schedule:
     """The schedule of this campaign and seed."""
     rng = NamedRng(seed)
-    actions = [_admin(spec, f"schedule/admin-{n}", rng, f"admin-{n}") for n, spec in enumerate(campaign.workload)]
+    actions = [_admin(spec, f"schedule/admin-{n}", rng, admin_id(n)) for n, spec in enumerate(campaign.workload)]
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
     if campaign.generator is not None:
         actions += generate(campaign, campaign.generator, rng)
@@ -97,6 +97,11 @@ def draw(campaign: Campaign, seed: int) -> Schedule:
     return Schedule(
         seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), _follows(campaign), _during(campaign)
     )
+
+
+def admin_id(number: int) -> str:
+    """Of the file's admin actions, from 0."""
+    return f"admin-{number}"
 
 
 def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
@@ -112,6 +117,7 @@ def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
 
 def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
     """Among faults that must happen at a time. Of an admin action: only those that lie in wait for what it brings about."""
+    follows = _follows(campaign)
     needed = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in needed if spec.at_s is not None]
 
@@ -119,10 +125,15 @@ def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
         spans = ((spec, from_s, math.inf if spec.until else spec.duration_s or 0) for spec, from_s in timed)
         return [spec for spec, from_s, for_s in spans if from_s < at_s < round(from_s + for_s, 6)]
 
-    return {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed} | {
-        f"admin-{n}": tuple(other.id for other in going_on(spec.at_s) if other.fault.may_miss)
-        for n, spec in enumerate(campaign.workload)
-    }
+    def in_wait(at_s: float) -> tuple[str, ...]:
+        """Not one that follows another of them, which is not over before the action."""
+        last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
+        since = [spec for spec, from_s in timed if last_s <= from_s < at_s]
+        found = dict.fromkeys(spec.id for spec in (*going_on(at_s), *since) if spec.fault.may_miss)
+        return tuple(one for one in found if found.keys().isdisjoint(follows[one]))
+
+    of_faults = {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed}
+    return of_faults | {admin_id(n): in_wait(spec.at_s) for n, spec in enumerate(campaign.workload)}
 
 
 def _time(action: Action) -> int:

@@ -6,11 +6,13 @@ import json
 import re
 import tomllib
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import date
 from typing import Any
 
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
+from kcontroller_chaos.campaign.schedule import admin_id
 
 _BARE = re.compile(r"[A-Za-z0-9_-]+")
 PLACED = ("faults", "workload", "generator")
@@ -20,6 +22,7 @@ PLACED = ("faults", "workload", "generator")
 def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, about: str) -> str:
     """Everything else of the file is as it was, with thresholds that these actions can reach. The seed moves the times a
     little, as in every file, so that it need not come out as this schedule does. `about` is its first line."""
+    actions = [_unmoved(action, campaign) for action in actions]
     told = {name: value for name, value in tomllib.loads(campaign.text).items() if name not in PLACED}
     faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]
     told["campaign"] = {**told["campaign"], "seeds": f"{seed}"}
@@ -31,6 +34,13 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     told["faults"] = faults
     told["workload"] = workload
     return "".join(f"{line}\n" for line in [f"# {about}", *_sections(told)])
+
+
+def _unmoved(action: Action, campaign: Campaign) -> Action:
+    """At the time that the file has for it, which says what comes after it and what during it. A drawn one has none."""
+    times = {spec.id: spec.at_s for spec in campaign.faults}
+    times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
+    return action if (at_s := times.get(action.id)) is None else replace(action, at_us=round(at_s * 1e6))
 
 
 def _fault(action: Action, duration_s: float) -> dict[str, Any]:
@@ -55,7 +65,7 @@ def _admin(action: Action, duration_s: float) -> dict[str, Any]:
 
 
 def _at_s(at_us: int, duration_s: float) -> float:
-    """The seed may have moved it to a time after the end, which no file may say."""
+    """One that is drawn may have a time after the end, which no file may say."""
     return min(at_us / 1e6, duration_s)
 
 

@@ -177,7 +177,7 @@ class Engine:
     async def _in_order(self, action: Action, fault: Fault, schedule: Schedule) -> list[Injection]:
         """Who it hits. What must happen waits for the faults that it follows, if they are in its way (their own steps have
         limits), and after them for its node to be back."""
-        members = await self._unless_held_up(action, fault, schedule, waited=False)
+        members = await self._unless_held_up(action, fault, schedule, waited=self._order.has_waited(action.id))
         while not members:
             await self.clock.sleep_us(round(BACK_POLL_S * 1e6))
             members = await self._unless_held_up(action, fault, schedule, waited=True)
@@ -198,7 +198,7 @@ class Engine:
             if free_us is None or free_us > scaled(TURN_S) * 1e6 or self._kept_down(action, nodes):
                 raise
             return []
-        return [] if any(self._order.follows(action.id, one) for one in self._holders(fault, members)) else members
+        return [] if any(self._order.gives_way(action.id, one) for one in self._holders(fault, members)) else members
 
     def _kept_down(self, action: Action, nodes: Sequence[int]) -> bool:
         """Whether the file itself has one of them dead or paused at this time: to wait would hide its mistake."""

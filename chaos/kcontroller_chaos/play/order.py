@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import defaultdict
+from collections.abc import Sequence
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import JITTER_US, Schedule
@@ -27,6 +28,7 @@ class Order:
         self._late_us: dict[str, int] = {}
         """Of those that have struck."""
         self._over_us: dict[str, int] = {}
+        self._held_up: list[str] = []
         self._clock, self._zero_us = clock, clock.now_us()
 
     def begin(self, fault: Action) -> int:
@@ -50,17 +52,33 @@ class Order:
         await self._clock.sleep_us(max(0, self._zero_us + at_us - self._clock.now_us()))
 
     async def wait_for_turn(self, action: Action, at_us: int) -> None:
-        """Until its time, and as much longer as a fault was late that it comes during. It overtakes none that it follows."""
+        """Until its time, and until it overtakes nothing."""
         await self.wait_until(at_us)
-        ready = self._begun if isinstance(action.does, Fault) else self._applied
-        for one in self._during.get(action.id, ()):
-            if self._is_before(one, action.id):  # which of two that overlap is the first, the seed may say
-                await ready[one].wait()
-                if late_us := self._late_us.get(one):
+        during = [one for one in self._during.get(action.id, ()) if one in self._played]
+        if isinstance(action.does, Fault):
+            await self._turn_of_fault(action.id, at_us, during)
+            return
+        held = [one for one in self._held_up if not isinstance(self._played[one].does, Fault)]
+        await self._wait_for(action.id, [self._applied[one] for one in (*held, *during)])
+
+    async def _turn_of_fault(self, fault: str, at_us: int, during: Sequence[str]) -> None:
+        for one in during:
+            if self._is_before(one, fault):  # which of two that overlap is the first, the seed may say
+                await self._wait_for(fault, [self._begun[one]])
+                if one not in self._over_us and (late_us := self._late_us.get(one)):
                     await self.wait_until(at_us + late_us)
-        for one in self._follows.get(action.id, ()):
-            if one in self._played and not self._played[one].if_possible:
-                await self._begun[one].wait()
+        before = [self._played[one] for one in self._follows.get(fault, ()) if one in self._played]
+        await self._wait_for(fault, [self._begun[one.id] for one in before if not one.if_possible])
+
+    async def _wait_for(self, action: str, steps: Sequence[asyncio.Event]) -> None:
+        for step in steps:
+            if not step.is_set():
+                self._held_up.append(action)
+                await step.wait()
+
+    def has_waited(self, fault: str) -> bool:
+        """Whether it did for its turn, after faults that its node may have to come back from."""
+        return fault in self._held_up and self.free_for_us(fault) is not None
 
     async def wait_for_named(self, fault: str, named: str) -> bool:
         """Until the one has begun that its `when` or `until` names, if that cannot be waiting for it in turn: its patience
@@ -71,11 +89,15 @@ class Order:
             return named in self._late_us
         return True
 
-    def follows(self, fault: str, other: str) -> bool:
-        return other in self._follows.get(fault, ())
+    def gives_way(self, fault: str, other: str) -> bool:
+        """To one that it follows, and to a later one that need not happen, and has slipped in while it waited."""
+        its = self._played[other]
+        slipped_in = fault in self._follows and its.if_possible and not (its.until or its.when)
+        return other in self._follows.get(fault, ()) or (slipped_in and self._is_before(fault, other))
 
     def is_during(self, fault: str, other: str) -> bool:
-        return other in self._during.get(fault, ())
+        """For certain: when one with `until` ends, the file does not say."""
+        return other in self._during.get(fault, ()) and self._played[other].until is None
 
     def free_for_us(self, fault: str) -> int | None:
         """For how long all that it follows are over: 0, if one goes on. None: none has begun."""

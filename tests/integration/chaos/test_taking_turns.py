@@ -150,7 +150,7 @@ def test_one_that_need_not_happen_holds_nobody_up_while_it_waits(tmp_path: Path)
 
 
 def creating(at_s: float) -> str:
-    return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "more"\nat_s = {at_s}\n'
+    return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "more-{at_s}"\nat_s = {at_s}\n'
 
 
 def test_an_admin_action_keeps_its_time(tmp_path: Path) -> None:
@@ -161,9 +161,21 @@ def test_an_admin_action_keeps_its_time(tmp_path: Path) -> None:
 
 def test_an_admin_action_comes_when_what_lies_in_wait_for_it_is_in_place(tmp_path: Path) -> None:
     first = [table("a", KILL, 1, 1), table("b", LATENCY, 1, 1.5)]
-    events = history_of(tmp_path, [*first, table("c", HOLD, 0, 2, target="controller", duration_s=2), creating(3)])
+    events = history_of(tmp_path, [*first, table("c", HOLD, 0, 2, target="controller"), creating(3), creating(3.5)])
     said = [(event["kind"], event.get("fault")) for event in events]
     assert said.index(("fault.applied", "c")) < said.index(("admin.invoke", None))
+    assert [event["op"] for event in events if event["kind"] == "admin.invoke"] == ["admin-0", "admin-1"]
+
+
+def test_two_holds_and_their_admin_actions_wait_in_no_ring(tmp_path: Path) -> None:
+    holds = [table("a", HOLD, 0, 1, target="controller"), table("b", HOLD, 0, 2, target="controller", duration_s=4)]
+    check_order(history_of(tmp_path, [*holds, creating(3), creating(5)]), "a healed", "b applied", "b observed")
+
+
+def test_one_that_is_late_waits_for_one_that_has_slipped_in(tmp_path: Path) -> None:
+    first = [table("a", KILL, 1, 1), table("b", PAUSE, 1, 1.5, duration_s=1), table("c", LATENCY, 2, 2, duration_s=1)]
+    optional = table("d", LATENCY, 2, 4, duration_s=2, if_possible=True)
+    check_order(history_of(tmp_path, [*first, optional]), "d healed", "c applied")
 
 
 def test_a_chain_whose_first_never_begins_is_over_at_once(tmp_path: Path) -> None:

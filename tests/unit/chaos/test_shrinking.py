@@ -121,14 +121,14 @@ at_s = 10
 """
 
 
-def test_what_a_seed_moves_to_after_the_end_is_written_at_the_end(tmp_path: Path) -> None:
+def test_what_a_seed_moves_to_after_the_end_is_written_before_it(tmp_path: Path) -> None:
     (tmp_path / "late.toml").write_text(LATE)
     campaign = load_campaign(tmp_path / "late.toml")
     drawn = [draw(campaign, seed).actions for seed in range(1, 51)]
     late = next(actions for actions in drawn if all((action.at_us or 0) > 10_000_000 for action in actions))
     (tmp_path / "x.toml").write_text(campaign_text(campaign, late, 7, "what is left"))
     again = load_campaign(tmp_path / "x.toml")
-    assert (again.workload[0].at_s, again.faults[0].at_s) == (10, 10)
+    assert (again.workload[0].at_s, again.faults[0].at_s) == (9.9, 10)
 
 
 @pytest.mark.parametrize("name", ["smoke", "zombie", "links", "everything", "explore"])
@@ -158,7 +158,18 @@ def test_the_file_of_a_schedule_has_the_same_actions(name: str, seed: int, tmp_p
             action.after_us,
             action.still_us,
         )
-        assert abs((other.at_us or 0) - (action.at_us or 0)) <= JITTER_US
+        written = next(
+            (spec.at_s * 1e6 for spec in campaign.faults if spec.id == action.id and spec.at_s), action.at_us
+        )
+        assert abs((other.at_us or 0) - (written or 0)) <= JITTER_US
     assert not found
     admin = sorted(str(action.does) for action in drawn.actions if action.what == "admin")
     assert sorted(str(action.does) for action in draw(again, 7).actions if action.what == "admin") == admin
+
+
+def test_faults_that_are_back_to_back_are_written_so(tmp_path: Path) -> None:
+    kills = "".join(f'[[faults]]\nkind = "kill"\nat_s = {at_s}\nduration_s = 1\n' for at_s in range(1, 7))
+    (file := tmp_path / "x.toml").write_text(f'[campaign]\nname = "x"\nduration_s = 9\n{kills}')
+    played = draw(campaign := load_campaign(file), 7)
+    file.write_text(campaign_text(campaign, played.actions, 7, "all is left"))
+    assert draw(load_campaign(file), 7).follows == played.follows
