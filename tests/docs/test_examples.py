@@ -56,7 +56,9 @@ def test_every_file_that_a_page_includes_is_there() -> None:
 def test_the_examples_of_fixtures_pass_in_a_simulated_world(docs_project: Callable[..., Any]) -> None:
     """But for those that use a real server, and the two that say that they are not for it."""
     fixtures = ROOT / "docs/fixtures.md"
-    examples = [block for block in of("python") if block.page == fixtures and "zookeeper, zk" not in block.text]
+    examples = [
+        block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)
+    ]
     ran = docs_project(examples).pytest("--kc-backend=sim")
     passed(ran, tests=7)
     assert "2 deselected" in ran.stdout

@@ -94,9 +94,9 @@ async def all_granted(server: ZooKeeper) -> bool:
     try:
         for client in clients:
             await loop.run_in_executor(None, client.start, scaled(LIMIT_S))
-        sessions = [client.client_id[0] for client in clients if client.client_id]
+        sessions = [known[0] for client in clients if (known := client.client_id)]
         granted = await server.session_timeouts_ms()
-        if not granted.keys() >= set(sessions):
+        if len(sessions) < len(clients) or granted.keys() != set(sessions):
             return False
         assert granted == dict(zip(sessions, GRANTED_MS, strict=True))
         return True

@@ -71,16 +71,16 @@ class RealServer:
         self._relays: dict[str, Relay] = {}
 
     async def open(self, client: str, listener: Listener) -> ZkSession:
-        address = self._address
-        if self._timeout_ms == SILENT_TIMEOUT_MS:
-            if client in self._relays:
-                await self._relays[client].stop()
-            relay = self._relays[client] = Relay(self._address)
-            address = await relay.start()
+        if client in self._relays:
+            await self._relays[client].stop()
+        relay = self._relays[client] = Relay(self._address)
+        address = await relay.start()
         return await KazooConnector(f"{address}{self._root}", timeout_ms=self._timeout_ms).open(listener)
 
     async def expire(self, client: str, session: ZkSession) -> None:
+        await self.silence(client)  # else it may take its session back for a moment, and tell of that
         await close_session(self._address, session.session_id, session.password, timeout_s=scaled(LIMIT_S))
+        await self.heal(client)
 
     def lose(self, client: str, request: Request, done: bool) -> None:
         raise AssertionError("only behind a cutting proxy")
@@ -173,6 +173,12 @@ class LossyServer(RealServer):
 
     def lose(self, client: str, request: Request, done: bool) -> None:
         self._proxies[client].cut_at("reply" if done else "request", OPCODES[type(request)])
+
+    async def silence(self, client: str) -> None:
+        self._proxies[client].hold()
+
+    async def heal(self, client: str) -> None:
+        self._proxies[client].release()
 
 
 def test_transcripts_with_lost_connections_are_equal(
