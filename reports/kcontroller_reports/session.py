@@ -178,17 +178,20 @@ def _failures_of_spark(log: Path) -> Iterator[None]:
 
 @contextmanager
 def _without_traces_of_py4j() -> Iterator[None]:
-    """It tells the root logger of a call that is interrupted or fails, with a traceback, and raises that besides."""
+    """It logs a call that is interrupted or fails, with a traceback, and raises that besides."""
 
     def is_shown(record: logging.LogRecord) -> bool:
         return Path(record.pathname).parent.name != "py4j" or os.environ.get("KCONTROLLER_DEBUG") == "1"
 
-    root = logging.getLogger()
-    root.addFilter(is_shown)
+    # A logger's filter does not see what those below it hand up.
+    loggers = [logging.getLogger(name) for name in (None, "py4j.clientserver", "py4j.java_gateway")]
+    for logger in loggers:
+        logger.addFilter(is_shown)
     try:
         yield
     finally:
-        root.removeFilter(is_shown)
+        for logger in loggers:
+            logger.removeFilter(is_shown)
 
 
 @contextmanager
