@@ -193,7 +193,15 @@ class Source:
 
 def sources(modules: Sequence[str] = (), *, installed: bool = True, stock: Sequence[str] = ()) -> list[Source]:
     """The stock plugins, more `stock` ones, the installed ones unless `installed` is false, and `modules` by import name."""
-    found = [_of_module(name, "stock") for name in (*stock_modules(), *stock)]
+    return _stock(stock_modules()) + _others(modules, installed=installed, stock=stock)
+
+
+def _stock(names: Sequence[str]) -> list[Source]:
+    return [_of_module(name, "stock") for name in names]
+
+
+def _others(modules: Sequence[str], *, installed: bool, stock: Sequence[str]) -> list[Source]:
+    found = _stock(stock)
     for name, point in _installed() if installed else ():
         dist = _distribution(point)
         hint = f"uninstall or mend {dist}, which has this entry point"
@@ -292,10 +300,26 @@ def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, stock: 
     Raises UsageError for a plugin that cannot be imported, implements no hook or one that does not exist, or offers a name
     that another one offers.
     """
-    manager = new_manager()
-    for source in sources(modules, installed=installed, stock=stock):
+    manager = _prepared.pop() if _prepared else _with_stock()
+    for source in _others(modules, installed=installed, stock=stock):
         register(manager, source)
     return Plugins(manager)
+
+
+_prepared: list[pluggy.PluginManager] = []
+
+
+def prepare_plugins() -> None:
+    """Does ahead of the next `load_plugins`, of this process and of each of its forks, all that runs no code of others."""
+    _prepared[:] = [_with_stock()]
+    entry_points()
+
+
+def _with_stock() -> pluggy.PluginManager:
+    manager = new_manager()
+    for source in _stock(stock_modules()):
+        register(manager, source)
+    return manager
 
 
 def new_manager() -> pluggy.PluginManager:

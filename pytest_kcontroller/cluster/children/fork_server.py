@@ -59,11 +59,9 @@ def _prepare() -> None:
         with contextlib.suppress(Exception):
             importlib.import_module(module)
     with contextlib.suppress(Exception):
-        from pytest_kcontroller.plugin.installed import entry_points
-        from pytest_kcontroller.plugin.manager import load_plugins
+        from pytest_kcontroller.plugin.manager import prepare_plugins
 
-        load_plugins(installed=False)
-        entry_points()
+        prepare_plugins()
 
 
 def _next_forked(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.manager import load_plugins, prepare_plugins
 
 
 def install(folder: Path, module: str | None) -> None:
@@ -48,3 +49,21 @@ def test_every_change_is_seen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
     assert of_team() == ["written_again"]
     Path(archive).unlink()
     assert of_team() == []
+
+
+def test_what_is_prepared_has_nothing_of_others_and_is_used_once(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    install(tmp_path, "kct_prepared_for")
+    (tmp_path / "kct_prepared_for.py").write_text(
+        "from pytest_kcontroller.hookspecs import hookimpl\n"
+        "class Theirs: name = 'theirs'\n"
+        "@hookimpl\n"
+        "def kcontroller_leader_selectors(): return [Theirs]\n"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    prepare_plugins()
+    assert "kct_prepared_for" not in sys.modules
+    assert {"offline", "theirs"} <= {*load_plugins().selectors.names}
+    del sys.modules["kct_prepared_for"]
+    assert "theirs" not in load_plugins(installed=False).selectors.names
