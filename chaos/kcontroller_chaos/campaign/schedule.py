@@ -7,8 +7,8 @@ import hashlib
 import json
 import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
-from collections.abc import Mapping
-from dataclasses import dataclass, field
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -88,7 +88,7 @@ class Schedule:
 def draw(campaign: Campaign, seed: int) -> Schedule:
     """The schedule of this campaign and seed."""
     rng = NamedRng(seed)
-    actions = [_admin(spec, f"schedule/admin-{n}", rng, admin_id(n)) for n, spec in enumerate(campaign.workload)]
+    actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
     if campaign.generator is not None:
         actions += generate(campaign, campaign.generator, rng)
@@ -117,7 +117,6 @@ def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
 
 def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
     """Among faults that must happen at a time. Of an admin action: only those that lie in wait for what it brings about."""
-    follows = _follows(campaign)
     needed = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in needed if spec.at_s is not None]
 
@@ -126,11 +125,9 @@ def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
         return [spec for spec, from_s, for_s in spans if from_s < at_s < round(from_s + for_s, 6)]
 
     def in_wait(at_s: float) -> tuple[str, ...]:
-        """Not one that follows another of them, which is not over before the action."""
         last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
         since = [spec for spec, from_s in timed if last_s <= from_s < at_s]
-        found = dict.fromkeys(spec.id for spec in (*going_on(at_s), *since) if spec.fault.may_miss)
-        return tuple(one for one in found if found.keys().isdisjoint(follows[one]))
+        return tuple(dict.fromkeys(spec.id for spec in (*going_on(at_s), *since) if spec.fault.awaits_work))
 
     of_faults = {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed}
     return of_faults | {admin_id(n): in_wait(spec.at_s) for n, spec in enumerate(campaign.workload)}
@@ -138,6 +135,13 @@ def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
 
 def _time(action: Action) -> int:
     return action.at_us or 0
+
+
+def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
+    """Two that the seed has moved past each other swap their times: a topic is not deleted before it is made."""
+    drawn = [(spec.at_s, _admin(spec, f"schedule/admin-{n}", rng, admin_id(n))) for n, spec in enumerate(specs)]
+    actions = [action for _, action in sorted(drawn, key=lambda one: (one[0], _time(one[1])))]
+    return [replace(action, at_us=at_us) for action, at_us in zip(actions, sorted(map(_time, actions)), strict=True)]
 
 
 def _admin(spec: AdminSpec, stream: str, rng: NamedRng, name: str) -> Action:

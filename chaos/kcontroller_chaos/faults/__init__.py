@@ -71,6 +71,8 @@ class Fault(ABC):
     """What of its node nobody else may touch meanwhile (injection.py): a drawn fault that meets one is skipped."""
     may_miss: ClassVar[bool] = False
     """Whether it lies in wait for something that need not come; a drawn fault that missed is skipped."""
+    awaits_work: ClassVar[bool] = False
+    """Whether it is seen only once the cluster has something to do: a later admin action waits until it is in place."""
     needs: ClassVar[tuple[Capability[object], ...]] = ()
     """What a backend must have so that this can be done, besides what every one has (cluster/capabilities.py)."""
 

@@ -28,6 +28,7 @@ class Inside(Fault):
 
     claims = (TASKS,)
     may_miss = True
+    awaits_work = True
     needs = (HOLDS, REPORTS)
 
     @property

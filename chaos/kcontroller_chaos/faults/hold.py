@@ -37,6 +37,7 @@ at_s = 2
 """
     claims = (TASKS,)
     may_miss = True
+    awaits_work = True
     needs = (HOLDS,)
 
     point: str = parameter(BEFORE_STATE_WRITE, "the hold point", choices=POINTS)

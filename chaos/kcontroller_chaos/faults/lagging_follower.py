@@ -30,6 +30,7 @@ duration_s = 2
     ends_session = True
     claims = (PROCESS, SESSION)
     may_miss = True
+    awaits_work = True
     needs = (POWERS,)
 
     lag_ms: int = parameter(300, "how late it has a transaction", unit="ms", least=1, most=60_000)

@@ -19,9 +19,19 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
 from kcontroller_chaos.history.read import in_order
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import HEALING_S, NOBODY, PROCESS, SESSION, Injection, Playable, asked, whom
+from kcontroller_chaos.injection import (
+    EVERYTHING,
+    HEALING_S,
+    NOBODY,
+    PROCESS,
+    SESSION,
+    Injection,
+    Playable,
+    asked,
+    whom,
+)
 from kcontroller_chaos.play.claims import Claims
-from kcontroller_chaos.play.order import Order
+from kcontroller_chaos.play.order import POLL_US, Order
 from kcontroller_chaos.play.player import FaultPlayer
 from kcontroller_chaos.play.targets import TARGET_S, nobody_is, resolve, session_meant
 from kcontroller_chaos.play.triggers import wait_for
@@ -39,6 +49,7 @@ from pytest_kcontroller.model.history import (
     AdminOk,
     FaultApplied,
     FaultNotApplied,
+    FaultObserved,
     FaultSkipped,
     HistoryEvent,
     HostOverload,
@@ -65,7 +76,6 @@ BACK_POLL_S = 0.1
 """Between two looks for the latter."""
 UNTIL_S = 10.0
 """What a fault is healed on (`until`) comes within this time, or it is healed without it."""
-POLL_US = 20_000
 SETTLE_US = 100_000
 
 
@@ -198,7 +208,7 @@ class Engine:
             if free_us is None or free_us > scaled(TURN_S) * 1e6 or self._kept_down(action, nodes):
                 raise
             return []
-        return [] if any(self._order.gives_way(action.id, one) for one in self._holders(fault, members)) else members
+        return [] if any(self._order.follows(action.id, one) for one in self._holders(fault, members)) else members
 
     def _kept_down(self, action: Action, nodes: Sequence[int]) -> bool:
         """Whether the file itself has one of them dead or paused at this time: to wait would hide its mistake."""
@@ -208,6 +218,9 @@ class Engine:
 
     async def _check_back(self, members: Sequence[Injection]) -> None:
         """A fault is healed before its node has connected again. One that another fault keeps apart now need not."""
+        sessions = map(self.cluster.session, self.cluster.running)
+        if self.claims.is_taken((EVERYTHING, None)) and not any(one and one.connected for one in sessions):
+            return  # ZooKeeper serves nobody
         for on in members:
             if not self.claims.is_taken((SESSION, on.session)):
                 self._check_connected(on, await session_meant(self.cluster, on.target, on.node))
@@ -221,9 +234,12 @@ class Engine:
             left_s = (last_us - self.clock.now_us()) / 1e6
             try:
                 members = await self._members(action, fault, nodes)
-                if not (holders := self._holders(fault, members)):
+                if holders := self._holders(fault, members):
+                    why = _held(members[0], holders[0])
+                elif earlier := self._order.overtaken_by(action, fault):
+                    why, left_s = f"{earlier} comes first, and has not begun", min(left_s, BACK_POLL_S)
+                else:
                     return members
-                why = _held(members[0], holders[0])
             except KControllerError as failed:
                 why, left_s = str(failed), min(left_s, BACK_POLL_S)
             if self.clock.now_us() >= last_us:
@@ -306,6 +322,8 @@ class Engine:
         self.record(step)
         if isinstance(step, FaultApplied):
             self._order.apply(step.fault)
+        elif isinstance(step, FaultObserved):
+            self._order.observe(step.fault)
 
     def _granted(self, nodes: Sequence[int]) -> list[int]:
         """The sessions that ZooKeeper has granted them so far."""

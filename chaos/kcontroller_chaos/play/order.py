@@ -10,10 +10,15 @@ from collections.abc import Sequence
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import JITTER_US, Schedule
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.injection import EVERYTHING
+from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.runtime.ports import Clock
 
 LATE_US = 2 * JITTER_US
 """Less than this is what the seed does to two actions anyway."""
+WORK_DUE_S = 4.0
+"""A fault that awaits work has 5 s to be seen. After so many of them it gets an admin action that waits for another."""
+POLL_US = 20_000
 
 
 class Order:
@@ -24,11 +29,13 @@ class Order:
         self._played = {action.id: action for action in schedule.actions}  # one that is shrunk has fewer than its file
         self._places = {name: at for at, name in enumerate(self._played)}
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
-        self._applied = defaultdict[str, asyncio.Event](asyncio.Event)
+        self._applied: set[str] = set()
+        self._work_due_us: dict[str, int] = {}
+        """Of those that are in place, and still await it."""
         self._late_us: dict[str, int] = {}
         """Of those that have struck."""
         self._over_us: dict[str, int] = {}
-        self._held_up: list[str] = []
+        self._held_up: dict[str, None] = {}
         self._clock, self._zero_us = clock, clock.now_us()
 
     def begin(self, fault: Action) -> int:
@@ -40,12 +47,18 @@ class Order:
         return self._late_us[fault.id]
 
     def apply(self, fault: str) -> None:
-        self._applied[fault].set()
+        self._applied.add(fault)
+        if isinstance(does := self._played[fault].does, Fault) and does.awaits_work:
+            self._work_due_us[fault] = self._clock.now_us() + round(scaled(WORK_DUE_S) * 1e6)
+
+    def observe(self, fault: str) -> None:
+        self._work_due_us.pop(fault, None)
 
     def end(self, action: str) -> None:
         """Also of one that could not begin: nobody waits for it any more."""
         self._begun[action].set()
-        self.apply(action)
+        self._applied.add(action)
+        self._work_due_us.pop(action, None)
         self._over_us[action] = self._clock.now_us()
 
     async def wait_until(self, at_us: int) -> None:
@@ -54,15 +67,30 @@ class Order:
     async def wait_for_turn(self, action: Action, at_us: int) -> None:
         """Until its time, and until it overtakes nothing."""
         await self.wait_until(at_us)
-        during = [one for one in self._during.get(action.id, ()) if one in self._played]
         if isinstance(action.does, Fault):
-            await self._turn_of_fault(action.id, at_us, during)
-            return
-        held = [one for one in self._held_up if not isinstance(self._played[one].does, Fault)]
-        await self._wait_for(action.id, [self._applied[one] for one in (*held, *during)])
+            await self._turn_of_fault(action.id, at_us)
+        else:
+            await self._turn_of_admin(action.id)
 
-    async def _turn_of_fault(self, fault: str, at_us: int, during: Sequence[str]) -> None:
-        for one in during:
+    def _going_on(self, *actions: str) -> list[str]:
+        return [one for action in actions for one in self._during.get(action, ()) if one in self._played]
+
+    async def _turn_of_admin(self, action: str) -> None:
+        held = [one for one in self._held_up if not isinstance(self._played[one].does, Fault)]
+        during = self._going_on(*held, action)  # an earlier one may have had to leave a fault without work
+        while not (self._applied.issuperset(held) and (self._applied.issuperset(during) or self._serve_overdue())):
+            self._held_up[action] = None
+            await self._clock.sleep_us(POLL_US)
+
+    def _serve_overdue(self) -> bool:
+        """Whether a fault cannot wait any longer for work, which is said once: what the action waits for may wait for it."""
+        overdue = [one for one, due_us in self._work_due_us.items() if due_us <= self._clock.now_us()]
+        for one in overdue:
+            del self._work_due_us[one]
+        return bool(overdue)
+
+    async def _turn_of_fault(self, fault: str, at_us: int) -> None:
+        for one in self._going_on(fault):
             if self._is_before(one, fault):  # which of two that overlap is the first, the seed may say
                 await self._wait_for(fault, [self._begun[one]])
                 if one not in self._over_us and (late_us := self._late_us.get(one)):
@@ -73,7 +101,7 @@ class Order:
     async def _wait_for(self, action: str, steps: Sequence[asyncio.Event]) -> None:
         for step in steps:
             if not step.is_set():
-                self._held_up.append(action)
+                self._held_up[action] = None
                 await step.wait()
 
     def has_waited(self, fault: str) -> bool:
@@ -89,15 +117,25 @@ class Order:
             return named in self._late_us
         return True
 
-    def gives_way(self, fault: str, other: str) -> bool:
-        """To one that it follows, and to a later one that need not happen, and has slipped in while it waited."""
-        its = self._played[other]
-        slipped_in = fault in self._follows and its.if_possible and not (its.until or its.when)
-        return other in self._follows.get(fault, ()) or (slipped_in and self._is_before(fault, other))
+    def follows(self, fault: str, other: str) -> bool:
+        return other in self._follows.get(fault, ())
+
+    def overtaken_by(self, action: Action, fault: Fault) -> str | None:
+        """An earlier one that must happen, has not begun, and could lose to this one what it needs."""
+        if action.when is not None:
+            return None
+        for one in self._follows:
+            if self._is_before(one, action.id) and not self._begun[one].is_set():
+                its = self._played[one].does
+                # What awaits work would miss it: that gives way only where it has to.
+                if not fault.awaits_work or (isinstance(its, Fault) and {*its.claims} & {*fault.claims, EVERYTHING}):
+                    return one
+        return None
 
     def is_during(self, fault: str, other: str) -> bool:
-        """For certain: when one with `until` ends, the file does not say."""
-        return other in self._during.get(fault, ()) and self._played[other].until is None
+        """Not of one that is to be over with a third, which it follows."""
+        ends_with = (self._played[other].until or "").partition(":")[2]
+        return other in self._during.get(fault, ()) and not self.follows(fault, ends_with)
 
     def free_for_us(self, fault: str) -> int | None:
         """For how long all that it follows are over: 0, if one goes on. None: none has begun."""

@@ -9,6 +9,8 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.campaign.schedule import draw
 from pytest_kcontroller.cluster.timing import scaled
 from tests.tools.programs import run_kcontroller
 
@@ -134,8 +136,13 @@ def test_one_is_waited_for_that_began_during_another(tmp_path: Path) -> None:
     check_order(history_of(tmp_path, tables), "b applied", "a healed", "b healed", "c applied")
 
 
-def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path) -> None:
-    tables = [table("a", LATENCY, 2, 0.2), table("b", KILL, 1, 1, duration_s=8), table("c", PAUSE, 1, 3, duration_s=1)]
+@pytest.mark.parametrize("lasts", [{"duration_s": 8}, {"until": "epoch.changed"}], ids=str)
+def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path, lasts: dict[str, object]) -> None:
+    tables = [
+        table("a", LATENCY, 2, 0.2, duration_s=2.5),
+        table("b", KILL, 1, 1, **lasts),
+        table("c", PAUSE, 1, 3, duration_s=1),
+    ]
     check_order(history_of(tmp_path, tables, status=6), "c not-applied", "b healed")
 
 
@@ -153,8 +160,18 @@ def creating(at_s: float) -> str:
     return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "more-{at_s}"\nat_s = {at_s}\n'
 
 
-def test_an_admin_action_keeps_its_time(tmp_path: Path) -> None:
-    events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", PAUSE, 1, 1.5, duration_s=1), creating(2)])
+def test_no_seed_turns_admin_actions_round(tmp_path: Path) -> None:
+    (file := tmp_path / "c.toml").write_text(
+        '[campaign]\nname = "c"\nduration_s = 3\n' + "".join(map(creating, (2.1, 2, 2.2)))
+    )
+    campaign = load_campaign(file)
+    orders = {tuple(action.id for action in draw(campaign, seed).actions) for seed in range(50)}
+    assert orders == {("admin-1", "admin-0", "admin-2")}
+
+
+@pytest.mark.parametrize("late", [PAUSE, 'kind = "late_ephemerals"'])
+def test_an_admin_action_keeps_its_time(tmp_path: Path, late: str) -> None:
+    events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", late, 1, 1.5, duration_s=1), creating(2)])
     kinds = [event["kind"] for event in events]
     assert kinds.index("admin.invoke") < kinds.index("fault.healed")
 
@@ -167,15 +184,42 @@ def test_an_admin_action_comes_when_what_lies_in_wait_for_it_is_in_place(tmp_pat
     assert [event["op"] for event in events if event["kind"] == "admin.invoke"] == ["admin-0", "admin-1"]
 
 
-def test_two_holds_and_their_admin_actions_wait_in_no_ring(tmp_path: Path) -> None:
-    holds = [table("a", HOLD, 0, 1, target="controller"), table("b", HOLD, 0, 2, target="controller", duration_s=4)]
-    check_order(history_of(tmp_path, [*holds, creating(3), creating(5)]), "a healed", "b applied", "b observed")
+def holding(name: str, at_s: float, **more: object) -> str:
+    return table(name, HOLD, 0, at_s, target="controller", **more)
 
 
-def test_one_that_is_late_waits_for_one_that_has_slipped_in(tmp_path: Path) -> None:
+IN_VAIN = '[[workload]]\nkind = "admin"\naction = "elect_preferred"\ntopic = "orders"\nat_s = 1.5\n'
+LATE = [table("kill", KILL, 1, 0.2, duration_s=0.2), table("next", LATENCY, 1, 0.5)]
+
+
+@pytest.mark.parametrize(
+    "first",
+    [[holding("a", 1)], [holding("a", 1), IN_VAIN], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
+    ids=["plain", "after an action in vain", "optional", "late"],
+)
+def test_two_holds_and_their_admin_actions_wait_in_no_ring(tmp_path: Path, first: list[str]) -> None:
+    events = history_of(tmp_path, [*first, holding("b", 2), creating(3), creating(5)])
+    check_order(events, "a observed", "a healed", "b applied", "b observed")
+
+
+def test_a_hold_that_a_fault_serves_does_not_take_the_action_of_the_next(tmp_path: Path) -> None:
+    between = [table("b", KILL, 1, 1), table("c", LATENCY, 1, 1.5), table("d", PAUSE, 1, 2, duration_s=0.1)]
+    events = history_of(tmp_path, [holding("a", 0.5), *between, holding("e", 2.5, duration_s=4), creating(3.5)])
+    check_order(events, "a observed", "e observed")
+
+
+@pytest.mark.parametrize(
+    "optional",
+    [
+        table("d", LATENCY, 2, 4, duration_s=2, if_possible=True),
+        table("d", LATENCY, 2, 4, until="healed:c", if_possible=True),
+        table("d", KILL, 2, 4, duration_s=14, if_possible=True),
+    ],
+    ids=["short", "until", "long"],
+)
+def test_one_that_need_not_happen_overtakes_none_that_must(tmp_path: Path, optional: str) -> None:
     first = [table("a", KILL, 1, 1), table("b", PAUSE, 1, 1.5, duration_s=1), table("c", LATENCY, 2, 2, duration_s=1)]
-    optional = table("d", LATENCY, 2, 4, duration_s=2, if_possible=True)
-    check_order(history_of(tmp_path, [*first, optional]), "d healed", "c applied")
+    check_order(history_of(tmp_path, [*first, optional], duration_s=20), "c applied", "d applied")
 
 
 def test_a_chain_whose_first_never_begins_is_over_at_once(tmp_path: Path) -> None:
@@ -183,3 +227,17 @@ def test_a_chain_whose_first_never_begins_is_over_at_once(tmp_path: Path) -> Non
     events = history_of(tmp_path, [table("k0", KILL, 1, 1, target="owner-of:/nothing"), *chain], status=6)
     first, *_, last = (event["t_us"] for event in events if event["kind"] == "fault.not-applied")
     assert first == last
+
+
+def test_a_node_that_is_dead_until_an_earlier_fault_is_healed_is_waited_for(tmp_path: Path) -> None:
+    tables = [
+        table("a", KILL, 1, 1, until="healed:b"),
+        table("b", EXPIRY, 2, 2),
+        table("c", PAUSE, 1, 3, duration_s=0.2),
+    ]
+    check_order(history_of(tmp_path, tables), "a healed", "c applied")
+
+
+def test_a_hold_that_need_not_happen_does_not_miss_its_action_for_what_is_late_elsewhere(tmp_path: Path) -> None:
+    events = history_of(tmp_path, [*LATE, holding("a", 1, if_possible=True), creating(1.5)])
+    check_order(events, "a observed", "next applied")
