@@ -4,9 +4,8 @@
 
 Cold: the first cluster of a process, which starts a fork server, a JVM, proxies and nodes. Alone: the same, but each
 program starts by itself (KCONTROLLER_FORKS=0). Next: another cluster of that process that takes nothing over. Warm: one that
-takes over ZooKeeper and proxies from the one before. Tenth: the tenth that does so, when the JVM has compiled what it uses.
-Each until all nodes are registered and the cluster has converged; CPU seconds are those of this process and of all that it
-has started until then. Medians; each round is a process of its own.
+takes over ZooKeeper and proxies from the one before. Each until all nodes are registered and the cluster has converged; CPU
+seconds are those of this process and of all that it has started until then. Medians; each round is a process of its own.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ from pytest_kcontroller.cluster.children.processes import leftovers, session_id
 from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.process.ground import Grounds
 
-KINDS = ("alone", "cold", "next", "warm", "tenth")
+KINDS = ("alone", "cold", "next", "warm")
 LIMIT_S = 60.0
 
 
@@ -62,8 +61,6 @@ async def rounds(nodes: int) -> dict[str, tuple[float, float]]:
         found = {"cold": await one(Path(place, "cold"), nodes, None)}
         found["next"] = await one(Path(place, "next"), nodes, grounds)
         found["warm"] = await one(Path(place, "warm"), nodes, grounds)
-        for number in range(2, 11):
-            found["tenth"] = await one(Path(place, f"warm-{number}"), nodes, grounds)
         await grounds.close()
         return found
 
