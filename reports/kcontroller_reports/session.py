@@ -18,6 +18,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import warnings
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -327,7 +328,9 @@ def _stop(spark: SparkSession, limit_s: float) -> bool:
     from pyspark import SparkContext
 
     gateway: Any = spark.sparkContext._gateway
-    with suppress(Exception):  # the JVM may be gone already, and that has been said
+    with suppress(Exception), warnings.catch_warnings():  # the JVM may be gone already, and that has been said
+        # An interrupted call can leave its connection half closed. Spark fears for its JVM then, which is ended below.
+        warnings.filterwarnings("ignore", "Unable to cleanly shutdown Spark JVM", RuntimeWarning)
         spark.stop()
         gateway.shutdown()
     process: subprocess.Popen[bytes] | None = getattr(gateway, "proc", None)
