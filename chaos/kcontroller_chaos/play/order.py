@@ -17,7 +17,7 @@ from pytest_kcontroller.runtime.ports import Clock
 LATE_US = 2 * JITTER_US
 """Less than this is what the seed does to two actions anyway."""
 WORK_DUE_S = 4.0
-"""A fault that awaits work has 5 s to be seen. After so many of them it gets an admin action that waits for another."""
+"""After so long a fault that awaits work gets an admin action that waits for another. Stock ones give up after 5 s."""
 POLL_US = 20_000
 
 

@@ -197,8 +197,11 @@ LATE = [table("kill", KILL, 1, 0.2, duration_s=0.2), table("next", LATENCY, 1, 0
     [[holding("a", 1)], [holding("a", 1), IN_VAIN], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
     ids=["plain", "after an action in vain", "optional", "late"],
 )
-def test_two_holds_and_their_admin_actions_wait_in_no_ring(tmp_path: Path, first: list[str]) -> None:
-    events = history_of(tmp_path, [*first, holding("b", 2), creating(3), creating(5)])
+@pytest.mark.parametrize("lasts", [{}, {"duration_s": 4}], ids=str)
+def test_two_holds_and_their_admin_actions_wait_in_no_ring(
+    tmp_path: Path, first: list[str], lasts: dict[str, object]
+) -> None:
+    events = history_of(tmp_path, [*first, holding("b", 2, **lasts), creating(3), creating(5)])
     check_order(events, "a observed", "a healed", "b applied", "b observed")
 
 
