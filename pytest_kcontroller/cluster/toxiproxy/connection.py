@@ -51,6 +51,9 @@ class End(asyncio.Protocol):
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
+        # As all of Go's sockets. Without it a second small answer waits 40 ms for the first one's acknowledgement, and
+        # asyncio does not see to it for a socket that it has not made.
+        transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.transport.pause_reading()
         asyncio.get_running_loop().call_soon(self._stay_paused)
 
