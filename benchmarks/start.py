@@ -4,8 +4,9 @@
 
 Cold: the first cluster of a process, which starts a fork server, a JVM, proxies and nodes. Alone: the same, but each
 program starts by itself (KCONTROLLER_FORKS=0). Next: another cluster of that process that takes nothing over. Warm: one that
-takes over ZooKeeper and proxies from the one before. Each until all nodes are registered and the cluster has converged; CPU
-seconds are those of this process and of all that it has started until then. Medians; each round is a process of its own.
+takes over ZooKeeper and proxies from the one before. Tenth: the tenth to do so, as most tests of a suite have it: the JVM
+has compiled by then. Each until all nodes are registered and the cluster has converged; CPU seconds are those of this
+process and of all that it has started until then. Medians; each round is a process of its own.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ from pytest_kcontroller.cluster.children.processes import leftovers, session_id
 from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.process.ground import Grounds
 
-KINDS = ("alone", "cold", "next", "warm")
+KINDS = ("alone", "cold", "next", "warm", "tenth")
 LIMIT_S = 60.0
 
 
@@ -61,6 +62,8 @@ async def rounds(nodes: int) -> dict[str, tuple[float, float]]:
         found = {"cold": await one(Path(place, "cold"), nodes, None)}
         found["next"] = await one(Path(place, "next"), nodes, grounds)
         found["warm"] = await one(Path(place, "warm"), nodes, grounds)
+        later = [await one(Path(place, f"warm-{number}"), nodes, grounds) for number in range(2, 11)]
+        found["tenth"] = later[-1]
         await grounds.close()
         return found
 

@@ -322,9 +322,18 @@ def _with_stock() -> pluggy.PluginManager:
     return manager
 
 
+class _Manager(pluggy.PluginManager):
+    def parse_hookimpl_opts(self, plugin: object, name: str) -> pluggy.HookimplOpts | None:
+        """To look at every name of every stock module is most of the cost of `load_plugins`. What others have marked is
+        found under any name, so that they can be told of a wrong one."""
+        if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(f"{STOCK}."):
+            return None
+        return super().parse_hookimpl_opts(plugin, name)
+
+
 def new_manager() -> pluggy.PluginManager:
     """One that knows the hooks and no plugin."""
-    manager = pluggy.PluginManager(PROJECT)
+    manager = _Manager(PROJECT)
     manager.add_hookspecs(hookspecs)
     return manager
 

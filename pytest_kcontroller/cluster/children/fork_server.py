@@ -62,6 +62,14 @@ def _prepare() -> None:
         from pytest_kcontroller.plugin.manager import prepare_plugins
 
         prepare_plugins()
+    _keep_imported()
+
+
+def _keep_imported() -> None:
+    """Python takes every module apart at its end, for which a fork has to copy most of the pages that it shares: that costs
+    more than a node's whole start. What is there now is never freed; what a program makes itself is, as ever."""
+    kept = [dict(getattr(module, "__dict__", ())) for module in list(sys.modules.values())]
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(kept))
 
 
 def _next_forked(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:

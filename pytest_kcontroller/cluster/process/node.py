@@ -36,6 +36,7 @@ START_S = 15.0
 ANSWER_S = 2.0
 POLL_S = 0.02
 STOP_S = 2.0
+FIRST_LINE_S, FIRST_LINE_POLL_S = 0.5, 0.005
 
 
 def short_temporary() -> Path:
@@ -115,6 +116,7 @@ class SupervisedNode(ABC):
         assert self._process is not None
         patience = Patience(scaled(self._start_s), self._process.pid)
         why: str | None = "it was not looked at"
+        await self._until_worth_a_look()
         while self.alive:
             if not (left_s := patience.left_s):
                 raise self.start_error(f"{why}{self._too_late}", patience.seconds)
@@ -125,6 +127,9 @@ class SupervisedNode(ABC):
                 return
             await asyncio.sleep(POLL_S)
         raise self.start_error(f"it ended with status {self._process.returncode}", patience.seconds)
+
+    async def _until_worth_a_look(self) -> None:  # noqa: B027 - at once, where nothing is known of the program
+        """Looks take the cores from those who start."""
 
     @abstractmethod
     def _prepare(self) -> None:
@@ -389,6 +394,13 @@ class NodeProcess(SupervisedNode):
     @property
     def settings_file(self) -> Path:
         return self._run / "logs" / f"{self._name}.settings.json"
+
+    async def _until_worth_a_look(self) -> None:
+        """Its first line says that it is ready, or why it is not; it is looked at without that too, a little later."""
+        with contextlib.suppress(TimeoutError, OSError):
+            async with within(FIRST_LINE_S):
+                while self.alive and not self.log.stat().st_size:  # noqa: ASYNC110 - nobody tells
+                    await asyncio.sleep(FIRST_LINE_POLL_S)
 
     def _prepare(self) -> None:
         history = self._run / "history" / f"{self._name}.jsonl"

@@ -83,6 +83,7 @@ def test_a_fork_finds_what_a_program_of_its_own_finds(tmp_path: Path, monkeypatc
         ("os.kill(os.getpid(), signal.SIGTERM)", -signal.SIGTERM, None),
         ("os.kill(os.getpid(), signal.SIGINT)", -signal.SIGINT, "KeyboardInterrupt"),
         ("import atexit; atexit.register(print, 'the last words', flush=True)", 0, "the last words"),
+        ("import csv; csv.left = open(os.dup(1), 'w'); csv.left.write('not flushed')", 0, "not flushed"),
     ],
 )
 def test_a_fork_ends_as_a_program_of_its_own(tmp_path: Path, end: str, status: int, last: str | None) -> None:
