@@ -14,8 +14,8 @@ import pytest
 from kcontroller_chaos import backends
 from tests.tools import fault_table
 
-PLAYED = ("sim", "process")
-"""The others take minutes of many processors: of those the newest times are kept, and what is said of them holds here."""
+PLAYED = ("sim", "process", "docker")
+"""Kafka's brokers take minutes of many processors: their newest times are kept, and what is said of them holds here."""
 BYTES = ("bandwidth", "limit_data", "slicer", "slow_close", "timeout")
 CONTAINED = ("disconnect", "memory_limit")
 SERVERS = ("zookeeper_kill_leader", "zookeeper_lose_quorum", "zookeeper_pause", "zookeeper_restart")
@@ -33,9 +33,12 @@ HOLES = {
 
 
 @pytest.mark.parametrize("name", PLAYED)
-def test_every_fault_is_seen_and_healed_on_one_cluster(tmp_path: Path, name: str) -> None:
+def test_every_fault_is_seen_and_healed_on_one_cluster(
+    request: pytest.FixtureRequest, tmp_path: Path, name: str
+) -> None:
     backend = backends.backend(name)
-    results = fault_table.play(tmp_path, backend)
+    image = request.getfixturevalue("in_containers") if backend.containers else None
+    results = fault_table.play(tmp_path, backend, image=image)
     parts = [result.details["parts"] for result in results]
     assert sorted(fault_table.seen(results)) == sorted(fault_table.possible(backend)), parts
     assert {result.verdict for result in results} == {"held"}, parts

@@ -54,9 +54,9 @@ class OnBackend:
         asyncio.run(module.play(made, directory, work, scaled(RUN_S)))
 
 
-def not_in_containers(needed: Iterable[Capability[object]] = ()) -> pytest.MarkDecorator:
-    """On the others that have these: it is nothing about where nodes are, and starts of containers take seconds."""
-    there = [backend for backend in backends.with_all(needed) if not backend.containers]
+def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
+    """On the backends that have these."""
+    there = backends.with_all(needed)
     return pytest.mark.parametrize("on_backend", there, indirect=True, ids=lambda backend: backend.name)
 
 

@@ -12,7 +12,7 @@ from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
 from tests.integration.cluster.conftest import LIMIT_S, OnBackend
 
-OURS = [backends.backend(name) for name in ("sim", "process")]
+OURS = [backends.backend(name) for name in ("sim", "process", "docker")]
 
 
 @pytest.mark.parametrize("on_backend", OURS, indirect=True, ids=lambda backend: backend.name)

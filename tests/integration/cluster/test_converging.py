@@ -20,7 +20,7 @@ from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.session import Create, Delete
 from pytest_kcontroller.zookeeper.znodes import broker_path, encode_broker
-from tests.integration.cluster.conftest import OnBackend, not_in_containers
+from tests.integration.cluster.conftest import OnBackend, on_those_with
 
 
 async def zookeeper_state(cluster: SimCluster, node: int) -> str:
@@ -92,7 +92,7 @@ def test_what_the_controller_has_yet_to_tell_is_waited_for(tmp_path: Path) -> No
     assert heard_later == [False] * 100
 
 
-@not_in_containers([REPORTS])
+@on_those_with([REPORTS])
 def test_a_watch_that_is_on_its_way_to_the_controller_is_waited_for(on_backend: OnBackend) -> None:
     """It has fired, and the controller has not heard of it: nothing else shows that there is anything to do."""
     late: list[int] = []

@@ -9,9 +9,9 @@ import pytest
 from pytest_kcontroller.cluster.capabilities import DISKS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from tests.integration.cluster.conftest import not_in_containers
+from tests.integration.cluster.conftest import on_those_with
 
-pytestmark = not_in_containers([DISKS, REPORTS])  # a broker of Kafka's is under the same hands as our nodes
+pytestmark = on_those_with([DISKS, REPORTS])  # a broker of Kafka's is under the same hands as our nodes
 
 
 def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_it_is_a_new_one(on_backend: Any) -> None:

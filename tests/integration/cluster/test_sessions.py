@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster.capabilities import OPTIONAL, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster, NodeSession
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
-from tests.integration.cluster.conftest import not_in_containers
+from tests.integration.cluster.conftest import on_those_with
 
 LIMIT_S = 20
 ASKED_MS = 90_000
@@ -28,7 +28,7 @@ async def changes(cluster: Cluster, node: int, what: Callable[[NodeSession | Non
     return cluster.session(node)
 
 
-@not_in_containers([REPORTS])
+@on_those_with([REPORTS])
 def test_the_session_is_what_zookeeper_granted_and_the_node_reports(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         for node in cluster.nodes:
@@ -43,7 +43,6 @@ def test_the_session_is_what_zookeeper_granted_and_the_node_reports(on_backend: 
     on_backend(script, session_timeout_ms=ASKED_MS)
 
 
-@not_in_containers()
 def test_an_expired_session_is_followed_by_another_one(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(1)
@@ -69,7 +68,6 @@ def test_a_cluster_has_what_the_registry_says(on_backend: Any) -> None:
     on_backend(script)
 
 
-@not_in_containers()
 def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
@@ -86,7 +84,6 @@ def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) 
     on_backend(script, session_timeout_ms=10_000)
 
 
-@not_in_containers()
 def test_who_is_cut_off_is_not_connected_once_it_gives_the_connection_up(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
