@@ -5,9 +5,9 @@
 Campaigns on real nodes and a real ZooKeeper: the broker that is the controller is killed, and the next one elects leaders of
 30 partitions. `stock`: with the stock selectors. The others ask a plugin that loops for ever, sleeps in C, raises, answers
 garbage; `later` loops only for the campaign's topic, not when it is tried at the start of a node. Recovery is from the
-moment at which the session is gone until all have heard of their new leaders, as `kcontroller campaign run` says it; `bad`
-counts runs in which ZooKeeper's log has a leader that was not in the ISR. Medians; a round is all kinds one after the
-other, with one seed.
+moment at which the session is gone until all have heard of their new leaders, as `kcontroller campaign run` says it; the
+outage is from the kill until then, so with the session's time-out in it; `bad` counts runs in which ZooKeeper's log has a
+leader that was not in the ISR. Medians; a round is all kinds one after the other, with one seed.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ import subprocess
 import sys
 import tempfile
 from pathlib import Path
+from typing import NamedTuple
 
 KINDS = {
     "stock": "",
@@ -68,8 +69,13 @@ at_s = 1
 MINE = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
 
 
-def one(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) -> tuple[float, bool]:
-    """Seconds until the cluster has recovered, and whether a leader outside the ISR was written."""
+class Measured(NamedTuple):
+    recovery_s: float
+    outage_s: float
+    bad: bool
+
+
+def one(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) -> Measured:
     body = KINDS[kind]
     plugin = f"kct_{kind}"
     (directory / f"{plugin}.py").write_text(PLUGIN.format(body=body or "pass"))
@@ -90,8 +96,9 @@ def one(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) 
     verdicts = json.loads(path.read_text())
     shutil.rmtree(directory / "runs")
     verdict = {entry["name"]: entry["verdict"] for entry in verdicts["invariants"]}
-    (recovery,) = verdicts["recovery"]
-    return recovery["recovery_us"] / 1e6, verdict["leader-in-isr"] != "held"
+    (recovery,), (kill,) = verdicts["recovery"], verdicts["faults"]
+    outage_us = recovery["effect_us"] + recovery["recovery_us"] - kill["asked_us"]
+    return Measured(recovery["recovery_us"] / 1e6, outage_us / 1e6, verdict["leader-in-isr"] != "held")
 
 
 def main() -> None:
@@ -103,23 +110,26 @@ def main() -> None:
     parser.add_argument("--limit", type=float, default=1.0, help="plugin_limit_s, the time that a plugin has")
     parser.add_argument("--json", action="store_true", help="one object instead of a table")
     args = parser.parse_args()
-    taken: dict[str, list[tuple[float, bool]]] = {kind: [] for kind in KINDS}
+    taken: dict[str, list[Measured]] = {kind: [] for kind in KINDS}
     with tempfile.TemporaryDirectory() as place:
         for seed in range(1, args.rounds + 1):
             for kind, found in taken.items():
                 found.append(one(Path(place), kind, seed, args.session_ms, args.limit))
-    stock_s = statistics.median(s for s, _ in taken["stock"])
+    stock_s = statistics.median(run.recovery_s for run in taken["stock"])
+    stock_outage_s = statistics.median(run.outage_s for run in taken["stock"])
     rows = []
     for kind, found in taken.items():
-        seconds = [s for s, _ in found]
-        median = statistics.median(seconds)
+        seconds = [run.recovery_s for run in found]
+        median, outage_s = statistics.median(seconds), statistics.median(run.outage_s for run in found)
         rows.append(
             {
                 "kind": kind,
                 "recovery_s": median,
                 "longest_s": max(seconds),
                 "of_stock": median / stock_s,
-                "bad": sum(bad for _, bad in found),
+                "outage_s": outage_s,
+                "outage_of_stock": outage_s / stock_outage_s,
+                "bad": sum(run.bad for run in found),
             }
         )
     about = {
@@ -132,10 +142,11 @@ def main() -> None:
         print(json.dumps({**about, "rows": rows}))
         return
     print(", ".join(f"{name} {value:g}" for name, value in about.items()))
-    print(f"\n{'':<8}{'recovery s':>11}{'longest':>9}{'of stock':>10}{'bad':>5}")
+    print(f"\n{'':<8}{'recovery s':>11}{'longest':>9}{'of stock':>10}{'outage s':>10}{'of stock':>10}{'bad':>5}")
     for row in rows:
         print(
-            f"{row['kind']:<8}{row['recovery_s']:>11.2f}{row['longest_s']:>9.2f}{row['of_stock']:>10.2f}{row['bad']:>5}"
+            f"{row['kind']:<8}{row['recovery_s']:>11.2f}{row['longest_s']:>9.2f}{row['of_stock']:>10.2f}"
+            f"{row['outage_s']:>10.2f}{row['outage_of_stock']:>10.2f}{row['bad']:>5}"
         )
 
 

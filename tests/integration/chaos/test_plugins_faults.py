@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.history.read import read_history
 from pytest_kcontroller.cli import main
 
 PLUGIN = """
@@ -100,3 +101,18 @@ def test_what_a_fault_raises_is_told_and_the_other_seeds_are_played(
         found = json.loads(path.read_text())
         assert found["overall"] == "environment"
         assert why in found["parts"][part]["detail"]
+
+
+@pytest.mark.kcontroller(backends=["process"])
+@pytest.mark.usefixtures("_kc_image")
+def test_one_that_hangs_on_real_nodes_is_given_up_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "kct_hangs.py").write_text(PLUGIN.format(inject="pass", observe="while True: pass", heal="pass"))
+    (tmp_path / "odd.toml").write_text(CAMPAIGN.replace("TARGET", "random") + "[cluster]\nsession_timeout_ms = 30000\n")
+    monkeypatch.syspath_prepend(str(tmp_path))
+    monkeypatch.setattr("kcontroller_chaos.backends.process.HELD_UP_S", 3.0)
+    run = ["campaign", "run", str(tmp_path / "odd.toml"), "--seeds", "1", "--out", str(tmp_path / "runs")]
+    assert main([*run, "--plugin", "kct_hangs"]) == 6
+    (path,) = tmp_path.glob("runs/odd/*/verdicts.json")
+    why = json.loads(path.read_text())["parts"]["observed"]["detail"]
+    assert "its observe let nobody else go on, and was given up (kct_hangs.py:14)" in why
+    assert len(read_history(path.parent / "history").of("fault.healed")) == 1

@@ -34,7 +34,7 @@ duration_s = 4
 
 [cluster]
 nodes = 3
-session_timeout_ms = 1000
+session_timeout_ms = {session_ms}
 {selectors}
 plugin_limit_s = 0.2
 
@@ -55,10 +55,11 @@ NO_ANSWER = f"it gave no answer within {scaled(0.2):g} s, and stood at"
 STUCK = "when it was tried at the start of the node; it is not asked in any term"
 
 
-def played(directory: Path, selectors: str, *options: str) -> tuple[int, dict[str, Any]]:
+def played(directory: Path, selectors: str, *options: str, backend: str = "sim") -> tuple[int, dict[str, Any]]:
     """The status, and what was found of the one run."""
-    (directory / "led.toml").write_text(CAMPAIGN.format(selectors=selectors))
-    run = ["campaign", "run", str(directory / "led.toml"), "--backend", "sim", "--out", str(directory / "runs")]
+    session_ms = 1000 if backend == "sim" else 6000  # a busy machine loses short ones by itself
+    (directory / "led.toml").write_text(CAMPAIGN.format(selectors=selectors, session_ms=session_ms))
+    run = ["campaign", "run", str(directory / "led.toml"), "--backend", backend, "--out", str(directory / "runs")]
     status = main([*run, *options])
     (path,) = directory.glob("runs/led/*/verdicts.json")
     return status, json.loads(path.read_text())
@@ -118,3 +119,17 @@ def test_the_stock_rule_decides_and_the_invariant_says_who_was_stuck(
     assert "of mine could not be used" in entries["selectors-answer"]["seen"]
     assert (why[: len(begins)], why[len(why) - len(ends) :]) == (begins, ends)
     assert recovery_us(verdicts) == stock_us, "with the stock selectors, of the same seed: their rule decides, at once"
+
+
+@pytest.mark.kcontroller(backends=["process"])
+@pytest.mark.usefixtures("_kc_image")
+def test_one_that_hangs_in_an_election_of_real_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """It has passed its trial. How long the recovery takes is measured in benchmarks/stuck.py."""
+    (tmp_path / "kct_led_later.py").write_text(PLUGIN.format(body="while partition.topic == 't': pass"))
+    monkeypatch.syspath_prepend(str(tmp_path))
+    status, verdicts = played(tmp_path, MINE, "--plugin", "kct_led_later", backend="process")
+    assert status == 1
+    entries = {entry["name"]: entry for entry in verdicts["invariants"]}
+    assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
+    assert entries["leader-in-isr"]["verdict"] == "held", "by ZooKeeper's own log"
+    assert f"{NO_ANSWER} kct_led_later.py:10; it is not asked again in this term" in entries["selectors-answer"]["seen"]
