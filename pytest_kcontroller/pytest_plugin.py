@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Generator
+from collections.abc import Generator, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING
@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from kcontroller_chaos.backends import backend
-from pytest_kcontroller.fixtures import campaign_items, marker
+from pytest_kcontroller.fixtures import campaign_items, campaign_marker, marker
+from pytest_kcontroller.fixtures.campaign_marker import _kc_campaign, khistory
+from pytest_kcontroller.fixtures.campaign_run import HELD
 from pytest_kcontroller.fixtures.definitions import (
     _kc_grounds,
     _kc_image,
@@ -28,7 +30,6 @@ from pytest_kcontroller.fixtures.definitions import (
     kcluster_class,
     kcluster_module,
     kcontroller,
-    khistory,
     toxiproxy,
     zk,
     zk_proxy,
@@ -51,7 +52,8 @@ if TYPE_CHECKING:
 MARKERS = (
     f"kcontroller({', '.join(f'{name}={value}' for name, value in marker.NAMES.items())}): what kcluster "
     "is made of, and the backends that the test is for (deselected on others)",
-    "chaos: a chaos campaign (set on collected campaign files)",
+    "chaos(campaign, seeds=...): plays this campaign file with each seed, and gives the run to the test in khistory; "
+    "collected campaign files have it too",
 )
 
 OURS = ("pytest_kcontroller", "kcontroller_chaos", "kcontroller_plugins", contextlib.__name__)
@@ -68,6 +70,7 @@ FIXTURES = (
 a suite's own that has the name is not."""
 
 __all__ = [
+    "_kc_campaign",
     "_kc_grounds",
     "_kc_image",
     "_kc_loop",
@@ -139,6 +142,10 @@ def _needs_no_word(error: BaseException) -> tuple[bool, bool]:
     return isinstance(error, UsageError), isinstance(error, InvariantError)
 
 
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    campaign_marker.parametrize(metafunc)
+
+
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     marker.deselect(config, items)
@@ -149,12 +156,15 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     """After pytest's own, which skips: a test that does not run needs no cluster."""
     item.stash[failed_key] = False  # it may be run again (pytest-rerunfailures)
     marker.check(item)
+    campaign_marker.check(item)
     for name, cluster in _clusters(item, also_by="request"):  # which may ask for any
         _begin(name, cluster)
 
 
 @pytest.hookimpl(wrapper=True, trylast=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
+    if (run := item.stash.get(campaign_marker.run_key, None)) is not None:
+        run.judge()
     if read_settings(item.config).leaks != "off" and _uses_ours(item):
         from pytest_kcontroller.fixtures.leaks import Before
 
@@ -230,8 +240,8 @@ def _begin(name: str, cluster: KCluster) -> None:
         pytest.fail(f"{name}: {failed}", pytrace=False)
 
 
-def pytest_report_collectionfinish(config: pytest.Config) -> str | None:
-    return marker.report_deselected(config)
+def pytest_report_collectionfinish(config: pytest.Config, items: Sequence[pytest.Item]) -> list[str]:
+    return [line for line in (marker.report_deselected(config), marker.report_own_zookeeper(config, items)) if line]
 
 
 def _sections(item: pytest.Item, cluster: KCluster, failure: BaseException) -> list[tuple[str, str]]:
@@ -304,5 +314,7 @@ def pytest_runtest_makereport(
             for name, cluster in _nearest(item):
                 named = _sections(item, cluster, call.excinfo.value)
                 report.sections += [(f"{name}: {title}", text) for title, text in named]
+            if (run := item.stash.get(campaign_marker.run_key, None)) is not None and run.status == HELD:
+                report.sections.append(("chaos: the run that the test has read", run.where()))
             report.sections += _logs(item, call.excinfo.value)
     return report

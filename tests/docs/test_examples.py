@@ -16,11 +16,14 @@ import pytest
 from pages import PAGES, ROOT, Block, Command, blocks, commands
 
 from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.history.read import read_history
 from pytest_kcontroller import cli
 from pytest_kcontroller.fixtures.options import OPTIONS
 from tests.tools.programs import run_pytest
 
 EXTENDING = ROOT / "docs/extending.md"
+OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
+"""Campaign files that examples name."""
 PARSER = cli._parser(cli._commands())
 
 _INCLUDED = "--8<--"
@@ -43,7 +46,7 @@ def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     examples = of("python")
     assert len({block.page for block in examples}) > 3
     written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
-    passed(docs_project(examples).pytest(), written)
+    passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
 
 def test_every_file_that_a_page_includes_is_there() -> None:
@@ -59,8 +62,8 @@ def test_the_examples_of_fixtures_pass_in_a_simulated_world(docs_project: Callab
     examples = [
         block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)
     ]
-    ran = docs_project(examples).pytest("--kc-backend=sim")
-    passed(ran, tests=7)
+    ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
+    passed(ran, tests=8)
     assert "2 deselected" in ran.stdout
 
 
@@ -98,6 +101,20 @@ def test_the_campaigns_of_their_page_are_played_and_say_what_stands_there(docs_p
     shown = [line for block in blocks(page) if block.language == "console" for line in block.text.splitlines()]
     for line in shown:
         assert line.startswith("$ ") or without_times(line) in without_times(said).splitlines(), line
+
+
+def test_requests_that_are_held_over_a_change_of_controllers_are_refused(docs_project: Callable[..., Any]) -> None:
+    project = docs_project([block for block in blocks() if block.title == "late-orders.toml"])
+    ran = project.kcontroller("campaign", "run", "late-orders.toml", "--backend", "sim", "--seeds", "1..10")
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    runs = [read_history(path) for path in project.path.glob("runs/late-orders/*/history")]
+    assert len(runs) == 10
+    for history in runs:
+        roles = history.rows("broker.become-leader", "broker.become-follower")
+        taken = {(row["writer"], row["epoch"]) for row in roles if row["topic"] == "late"}
+        held = {event["writer"] for event in history.of("hold.reached")}
+        assert len(held) == 2
+        assert {(node, epoch) for node, epoch in taken if node in held} == {(node, 2) for node in held}
 
 
 def test_the_page_of_a_service_finds_what_it_says(docs_project: Callable[..., Any]) -> None:
