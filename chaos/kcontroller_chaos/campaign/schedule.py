@@ -126,7 +126,7 @@ def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
 
     def in_wait(at_s: float) -> tuple[str, ...]:
         last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
-        since = [spec for spec, from_s in timed if last_s <= from_s < at_s]
+        since = [spec for spec, from_s in timed if last_s <= from_s <= at_s]
         return tuple(dict.fromkeys(spec.id for spec in (*going_on(at_s), *since) if spec.fault.awaits_work))
 
     of_faults = {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed}

@@ -208,7 +208,7 @@ class Engine:
             if free_us is None or free_us > scaled(TURN_S) * 1e6 or self._kept_down(action, nodes):
                 raise
             return []
-        return [] if any(self._order.follows(action.id, one) for one in self._holders(fault, members)) else members
+        return [] if self._order.stands_behind(action.id, self._holders(fault, members)) else members
 
     def _kept_down(self, action: Action, nodes: Sequence[int]) -> bool:
         """Whether the file itself has one of them dead or paused at this time: to wait would hide its mistake."""

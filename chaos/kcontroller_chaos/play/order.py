@@ -18,6 +18,8 @@ LATE_US = 2 * JITTER_US
 """Less than this is what the seed does to two actions anyway."""
 WORK_DUE_S = 4.0
 """After so long a fault that awaits work gets an admin action that waits for another. Stock ones give up after 5 s."""
+MORE_WORK_S = 0.5
+"""If it has not been seen so long after that, the action was nothing for it, and it gets the next one."""
 POLL_US = 20_000
 
 
@@ -36,6 +38,8 @@ class Order:
         """Of those that have struck."""
         self._over_us: dict[str, int] = {}
         self._held_up: dict[str, None] = {}
+        self._in_the_way: set[str] = set()
+        """Those that have what a later one waits for."""
         self._clock, self._zero_us = clock, clock.now_us()
 
     def begin(self, fault: Action) -> int:
@@ -83,10 +87,16 @@ class Order:
             await self._clock.sleep_us(POLL_US)
 
     def _serve_overdue(self) -> bool:
-        """Whether a fault cannot wait any longer for work, which is said once: what the action waits for may wait for it."""
-        overdue = [one for one, due_us in self._work_due_us.items() if due_us <= self._clock.now_us()]
+        """Whether a fault cannot wait any longer for work, which is said to one action at a time: what that waits for may
+        wait for the fault. One that need not happen takes none from another, unless it holds somebody up."""
+        now_us = self._clock.now_us()
+        overdue = [
+            one
+            for one, due_us in self._work_due_us.items()
+            if due_us <= now_us and (one in self._in_the_way or not self._played[one].if_possible)
+        ]
         for one in overdue:
-            del self._work_due_us[one]
+            self._work_due_us[one] = now_us + round(scaled(MORE_WORK_S) * 1e6)
         return bool(overdue)
 
     async def _turn_of_fault(self, fault: str, at_us: int) -> None:
@@ -117,8 +127,11 @@ class Order:
             return named in self._late_us
         return True
 
-    def follows(self, fault: str, other: str) -> bool:
-        return other in self._follows.get(fault, ())
+    def stands_behind(self, fault: str, holders: Sequence[str]) -> bool:
+        """Whether it has to wait for one of those that have what it needs."""
+        before = [one for one in holders if one in self._follows.get(fault, ())]
+        self._in_the_way.update(before)
+        return bool(before)
 
     def overtaken_by(self, action: Action, fault: Fault) -> str | None:
         """An earlier one that must happen, has not begun, and could lose to this one what it needs."""
@@ -135,7 +148,7 @@ class Order:
     def is_during(self, fault: str, other: str) -> bool:
         """Not of one that is to be over with a third, which it follows."""
         ends_with = (self._played[other].until or "").partition(":")[2]
-        return other in self._during.get(fault, ()) and not self.follows(fault, ends_with)
+        return other in self._during.get(fault, ()) and ends_with not in self._follows.get(fault, ())
 
     def free_for_us(self, fault: str) -> int | None:
         """For how long all that it follows are over: 0, if one goes on. None: none has begun."""

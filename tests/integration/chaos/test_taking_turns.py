@@ -205,6 +205,23 @@ def test_two_holds_and_their_admin_actions_wait_in_no_ring(
     check_order(events, "a observed", "a healed", "b applied", "b observed")
 
 
+def test_a_hold_gets_the_next_action_too_if_the_first_is_in_vain(tmp_path: Path) -> None:
+    actions = [IN_VAIN.replace("1.5", "2.5"), creating(3), creating(5)]
+    check_order(history_of(tmp_path, [holding("a", 1), holding("b", 2), *actions]), "a observed", "b observed")
+
+
+def test_a_hold_that_need_not_happen_takes_no_action_from_one_that_must(tmp_path: Path) -> None:
+    kills = [table("k1", KILL, 1, 0.2, duration_s=0.2), table("k2", KILL, 1, 0.7, duration_s=0.2)]
+    first = [*kills, table("slow", LATENCY, 1, 1.2, duration_s=3), table("a", HOLD, 2, 0.1, if_possible=True)]
+    events = history_of(tmp_path, [*first, holding("b", 1.7, duration_s=2), creating(2.5)])
+    check_order(events, "a skipped", "b observed")
+
+
+def test_a_hold_is_in_place_for_an_action_of_the_same_time(tmp_path: Path) -> None:
+    (file := tmp_path / "c.toml").write_text(f'[campaign]\nname = "c"\nduration_s = 3\n{holding("a", 1)}{creating(1)}')
+    assert draw(load_campaign(file), 1).during["admin-0"] == ("a",)
+
+
 def test_a_hold_that_a_fault_serves_does_not_take_the_action_of_the_next(tmp_path: Path) -> None:
     between = [table("b", KILL, 1, 1), table("c", LATENCY, 1, 1.5), table("d", PAUSE, 1, 2, duration_s=0.1)]
     events = history_of(tmp_path, [holding("a", 0.5), *between, holding("e", 2.5, duration_s=4), creating(3.5)])
