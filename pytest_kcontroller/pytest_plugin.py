@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import contextlib
 import os
-from collections.abc import Generator, Sequence
+from collections.abc import Generator
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING
@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING
 import pytest
 
 from kcontroller_chaos.backends import backend
+from pytest_kcontroller.cluster.zookeeper import PLACES
 from pytest_kcontroller.fixtures import campaign_items, campaign_marker, marker
 from pytest_kcontroller.fixtures.campaign_marker import _kc_campaign, khistory
-from pytest_kcontroller.fixtures.campaign_run import HELD
+from pytest_kcontroller.fixtures.campaign_run import HELD, NOT_KEPT
 from pytest_kcontroller.fixtures.definitions import (
     _kc_grounds,
     _kc_image,
@@ -240,24 +241,38 @@ def _begin(name: str, cluster: KCluster) -> None:
         pytest.fail(f"{name}: {failed}", pytrace=False)
 
 
-def pytest_report_collectionfinish(config: pytest.Config, items: Sequence[pytest.Item]) -> list[str]:
-    return [line for line in (marker.report_deselected(config), marker.report_own_zookeeper(config, items)) if line]
+def pytest_report_collectionfinish(config: pytest.Config) -> str | None:
+    return marker.report_deselected(config)
 
 
-def _sections(item: pytest.Item, cluster: KCluster, failure: BaseException) -> list[tuple[str, str]]:
-    """What a failed test shows of its cluster. That it cannot be read must not hide the failure itself."""
+def pytest_report_header(config: pytest.Config) -> str | None:
+    """A server that is named is not that of all tests."""
+    if (named := read_settings(config).zookeeper) in PLACES:
+        return None
+    return (
+        f"kcontroller: {named} is for the fixtures zookeeper, zk and zk_proxy; kcluster, kc_system and campaigns start "
+        "their own, since they are judged by its transaction log"
+    )
+
+
+def _again(item: pytest.Item, kept: object) -> tuple[str, str]:
+    """The section with the line that runs it again, and where its histories are."""
     from pytest_kcontroller.plugin.manager import typed
 
-    nothing, no_moments = _needs_no_word(failure)
-    if nothing:
-        return []
     settings = read_settings(item.config)
     file, _, names = item.nodeid.partition("::")
     seen_from_here = os.path.relpath(item.config.rootpath / file, item.config.invocation_params.dir)
     variables = backend(settings.backend).chosen
     again = typed(["pytest", f"{seen_from_here}::{names}", *given(item.config)], (), variables)
-    kept = "removed at the end, see --kc-keep" if settings.keep == "never" else cluster.directory
-    shown = [("to run it again", f"{again}\nhistories and logs: {kept}")]
+    return "to run it again", f"{again}\nhistories and logs: {NOT_KEPT if settings.keep == 'never' else kept}"
+
+
+def _sections(item: pytest.Item, cluster: KCluster, failure: BaseException) -> list[tuple[str, str]]:
+    """What a failed test shows of its cluster. That it cannot be read must not hide the failure itself."""
+    nothing, no_moments = _needs_no_word(failure)
+    if nothing:
+        return []
+    shown = [_again(item, cluster.directory)]
     try:
         return shown if no_moments else [*cluster.last_moments(), *shown]
     except Exception as bad:  # noqa: BLE001
@@ -315,6 +330,6 @@ def pytest_runtest_makereport(
                 named = _sections(item, cluster, call.excinfo.value)
                 report.sections += [(f"{name}: {title}", text) for title, text in named]
             if (run := item.stash.get(campaign_marker.run_key, None)) is not None and run.status == HELD:
-                report.sections.append(("chaos: the run that the test has read", run.where()))
+                report.sections.append(_again(item, run.kept_at))
             report.sections += _logs(item, call.excinfo.value)
     return report
