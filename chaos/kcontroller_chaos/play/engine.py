@@ -67,6 +67,9 @@ from pytest_kcontroller.runtime.timeouts import within
 
 CONVERGE_S = 10.0
 """After the last fault is healed the cluster gets this long, unscaled; what is not there then is the invariants' affair."""
+AFTERMATH_S = 1.0
+"""So long programs of others are watched once they are ready again: what a client has kept back it sends in its new
+session, and that is the write that a fence has to stop."""
 DRAWN_TARGET_S = 0.2
 """So long for one that is skipped if there is nobody."""
 TURN_S = 10.0
@@ -112,14 +115,19 @@ class Engine:
             ]
             for task in playing:
                 await task
-            if not self.cluster.has(BROKERS):  # nobody knows whether a program of others has done what it will do
-                await self._order.wait_until(round(self.duration_s * 1e6))
-            await self.converge()
+            await (self.converge() if self.cluster.has(BROKERS) else self._watch_programs())
             await self.settle()
             self.feed.poll()
             self._record_overload()
             await record_state(self.cluster, self.record)
             self.record(RunEnded())
+
+    async def _watch_programs(self) -> None:
+        """Nobody knows whether a program of others has done what it will do: it has all of the campaign's time."""
+        await self._order.wait_until(round(self.duration_s * 1e6))
+        if await self.converge() is None:
+            await self.clock.sleep_us(round(scaled(AFTERMATH_S) * 1e6))
+            await self.converge()
 
     async def _play(self, action: Action, schedule: Schedule) -> None:
         since = self.feed.position

@@ -100,6 +100,12 @@ def verdicts(out: Path, campaign: str) -> dict[str, Any]:
     return {entry["name"]: entry for entry in value["invariants"]}
 
 
+def violated(example: Example, place: Path, out: Path, seed: int, invariant: str) -> bool:
+    """With another seed: now and then Curator's leader is stopped between two pieces of work, and has no write left."""
+    run([*PROGRAM, "campaign", "run", example.flawed, "--seeds", str(seed), "--out", str(out)], place, status=1)
+    return bool(verdicts(out, "*")[invariant]["verdict"] == "violated")
+
+
 @pytest.mark.parametrize("example", [KAZOO, CURATOR, GO], ids=lambda example: example.name)
 def test_two_believe_and_the_mend_holds(example: Example, built: Callable[[Example], Path], tmp_path: Path) -> None:
     place, path = built(example), example.path
@@ -118,10 +124,15 @@ def test_two_believe_and_the_mend_holds(example: Example, built: Callable[[Examp
     assert witness["lost"]["how"] == "expired", "ZooKeeper's log"
     assert int(witness["lost"]["zxid"], 16) <= int(witness["zxid"], 16)
     assert witness["owner"] != witness["lost"]["session"]
+    fence = f"only-owner-writes({path}, /my/data/**)"
+    written = found[fence]["verdict"] == "violated" or any(
+        violated(example, place, tmp_path / f"seed-{seed}", seed, fence) for seed in (2, 3, 4)
+    )
+    assert written, "the late one was not heard out, so its fence would hold without a test"
 
     found = verdicts(tmp_path, f"{example.name}-fenced")
     assert [name for name, entry in found.items() if entry["verdict"] == "violated"] == []
-    believer, writes = found[f"one-believer({path})"], found[f"only-owner-writes({path}, /my/data/**)"]
+    believer, writes = found[f"one-believer({path})"], found[fence]
     assert believer["verdict"] == "held"
     assert believer["seen"].endswith("in different epochs"), "the fault was as bad as before"
     assert (writes["verdict"], writes["checks"] > 10) == ("held", True)
