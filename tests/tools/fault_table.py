@@ -13,6 +13,7 @@ import asyncio
 import json
 import sys
 import tempfile
+import textwrap
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
@@ -24,6 +25,8 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.play.runner import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
+from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.cluster.timing import scaled
 
 SEEN = Path(__file__).parents[1] / "data" / "faults_seen.json"
 FAULTS = {
@@ -40,6 +43,9 @@ GIVEN: Mapping[str, str] = {
 """KIND[:MODE] -> lines of its table, instead of `duration_s = 1`."""
 SESSION_MS = {"sim": 1000, "process": 6000, "docker": 6000, "kafka": 15000}
 """How long a session lives: longer where a node takes long to start."""
+BOUNCED_MS = 12000
+"""The session that `bounce` must be back within, where it starts a container: 1.3 s on an idle machine, ten times that on a
+crowded one. So it is a time limit, stretched as all are. The cluster is its own: other faults wait for a session's end."""
 SLOT_S = 4
 """So long for each that lies in wait: a topic is made for it meanwhile."""
 
@@ -84,18 +90,24 @@ def holes(backend: Backend) -> dict[str, str]:
     return {name: ", ".join(needs) for name, needs in lacks.items() if needs}
 
 
+def cluster_for(name: str, backend: Backend) -> tuple[int, int]:
+    """How many servers ZooKeeper has for this fault, and how many milliseconds a session lives."""
+    if name == "bounce" and backend.containers:
+        return 1, min(round(scaled(BOUNCED_MS)), LONGEST_SESSION_MS)
+    return 3 if ZOOKEEPERS in FAULTS[name].needs else 1, SESSION_MS[backend.name]
+
+
 def groups(backend: Backend) -> list[list[str]]:
-    """What is played on one cluster each: those on ZooKeeper's own servers need several of these."""
-    found: dict[bool, list[str]] = {}
+    """What is played on one cluster each."""
+    found: dict[tuple[int, int], list[str]] = {}
     for name in possible(backend):
-        found.setdefault(ZOOKEEPERS in FAULTS[name].needs, []).append(name)
+        found.setdefault(cluster_for(name, backend), []).append(name)
     return list(found.values())
 
 
 def campaign(directory: Path, backend: Backend, names: Sequence[str], *, at_once: bool = False) -> Campaign:
     """Those that lie in wait first, each in its slot; then one after the other. `at_once`: all at the same time."""
-    zookeepers = 3 if any(ZOOKEEPERS in FAULTS[name].needs for name in names) else 1
-    session_timeout_ms = SESSION_MS[backend.name]
+    ((zookeepers, session_timeout_ms),) = {cluster_for(name, backend) for name in names}
     text, before, number = HEAD.format(session_timeout_ms=session_timeout_ms, zookeepers=zookeepers), "", 0
     for name in sorted(names, key=lambda name: not FAULTS[name].may_miss):
         fault = FAULTS[name]
@@ -142,6 +154,15 @@ def seen(results: Sequence[RunResult]) -> dict[str, float]:
     return found
 
 
+def complaints(results: Sequence[RunResult]) -> str:
+    """Each run's verdict, and what its parts say against it. Text: pytest shortens all else that an assertion says."""
+    lines: list[str] = []
+    for result in results:
+        parts = result.details.get("parts", {}).values()
+        lines += [f"{result.verdict} {result.error}", *(part["detail"] for part in parts if part["detail"])]
+    return "\n".join(lines)
+
+
 def table() -> str:
     """Of the newest run of each backend, in Markdown."""
     times: dict[str, dict[str, float]] = json.loads(SEEN.read_text(encoding="utf-8"))
@@ -171,13 +192,7 @@ def main() -> int:
             results = play(Path(directory), backend, image=args.zookeeper_image)
         times[backend.name] = found = seen(results)
         print(f"{backend.name}: {len(found)} of {len(possible(backend))} faults seen and healed")
-        for result in results:
-            parts = result.details.get("parts", {}).values()
-            print(
-                "\n  ".join(
-                    [f"  {result.verdict} {result.error}", *(part["detail"] for part in parts if part["detail"])]
-                )
-            )
+        print(textwrap.indent(complaints(results), "  "))
         held = all(result.verdict == "held" for result in results)
         status = status or (0 if held and len(found) == len(possible(backend)) else 1)
     if args.write:

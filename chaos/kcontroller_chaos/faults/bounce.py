@@ -45,9 +45,11 @@ at_s = 2
                 f"the old session {on.session:#x} was closed by a client: ZooKeeper did not give it up"
             )
         if closed["zxid"] < begun["zxid"]:
+            took_ms = (begun["t_us"] - ended["t_us"]) // 1000
             raise EnvironmentFailure(
-                f"node {on.node} was back only after its old session {on.session:#x} had ended",
-                hint="a greater `session_timeout_ms` leaves it the time to start",
+                f"node {on.node} was back only after its old session {on.session:#x} had ended: it took {took_ms} ms "
+                f"to start, and a session lives {on.cluster.session_timeout_ms} ms",
+                hint="set `session_timeout_ms` to several times what a start takes",
             )
         return {
             "status": ended["status"],

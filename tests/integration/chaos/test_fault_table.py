@@ -39,9 +39,9 @@ def test_every_fault_is_seen_and_healed_on_one_cluster(
     backend = backends.backend(name)
     image = request.getfixturevalue("in_containers") if backend.containers else None
     results = fault_table.play(tmp_path, backend, image=image)
-    parts = [result.details["parts"] for result in results]
-    assert sorted(fault_table.seen(results)) == sorted(fault_table.possible(backend)), parts
-    assert {result.verdict for result in results} == {"held"}, parts
+    said = fault_table.complaints(results)
+    assert sorted(fault_table.seen(results)) == sorted(fault_table.possible(backend)), said
+    assert {result.verdict for result in results} == {"held"}, said
 
 
 def test_without_its_injection_none_is_seen_and_each_is_named(tmp_path: Path) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -146,3 +147,32 @@ def believed_by_both_us(history: History, frozen: int) -> int:
     other = next(event for event in said if event["node"] != frozen and "leads" in event["said"])
     gave_up = next(event for event in said if event["node"] == frozen and "follows" in event["said"])
     return int(gave_up["at_us"]) - int(other["at_us"])
+
+
+LATE = """\
+import sys, time
+from pathlib import Path
+from kazoo.client import KazooClient
+zk, node, directory = sys.argv[1:]
+client, been = KazooClient(zk, timeout=3), Path(directory, "been-here")
+if been.exists():
+    time.sleep(5)
+been.touch()
+client.start()
+client.create(f"/my/members/{node}", ephemeral=True, makepath=True)
+time.sleep(600)
+"""
+
+
+def test_a_bounce_that_is_slower_than_the_session_says_both_times(tmp_path: Path) -> None:
+    """It was a kill and a start, so the run has not tested what it says."""
+    (tmp_path / "late.py").write_text(LATE)
+    text = FILE.partition('id = "frozen"')[0] + 'kind = "bounce"\ntarget = "node:0"\nat_s = 0.1\n'
+    text = text.replace("duration_s = 30", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
+    (tmp_path / "mine.toml").write_text(text.replace(str(ELECT), str(tmp_path / "late.py")))
+    done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
+    assert done.returncode == 6, done.stdout + done.stderr
+    (fault,) = verdicts(only_run(tmp_path / "runs"))["faults"]
+    said = re.search(r"had ended: it took (\d+) ms to start, and a session lives 3000 ms", fault["why"])
+    assert said is not None, fault["why"]
+    assert int(said[1]) > 3000
