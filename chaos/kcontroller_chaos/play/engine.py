@@ -32,7 +32,7 @@ from kcontroller_chaos.injection import (
 )
 from kcontroller_chaos.play.claims import Claims
 from kcontroller_chaos.play.order import POLL_US, Order
-from kcontroller_chaos.play.player import FaultPlayer
+from kcontroller_chaos.play.player import FaultPlayer, healing_s
 from kcontroller_chaos.play.targets import TARGET_S, nobody_is, resolve, session_meant
 from kcontroller_chaos.play.triggers import wait_for
 from kcontroller_chaos.play.wrappers import AtPoint, Group, Noop
@@ -137,11 +137,11 @@ class Engine:
             await self._play_admin(action, action.does)
         elif is_crash_point(action.when):
             await self._play_at_point(action, action.does, schedule)
-        elif action.when is None or await self._happened(action, action.when, since, scaled(self.duration_s)):
+        elif action.when is not None and (why := await self._missed(action, action.when, since, self.duration_s)):
+            self._cannot(action, why)
+        else:
             await self.clock.sleep_us(action.after_us)
             await self._play_fault(action, action.does, schedule)
-        else:
-            self._cannot(action, f"{action.when} did not happen in {self.duration_s:g} s")
         self._order.end(action.id)
 
     def _cannot(self, action: Action, why: str) -> None:
@@ -311,6 +311,7 @@ class Engine:
             on,
             fields,
             self._over(action),
+            healing_s(fault, members),
             if_possible=action.if_possible,
             may_miss=fault.may_miss and not noop,
         )
@@ -343,19 +344,22 @@ class Engine:
         if (until := action.until) is None:
             return None
         since = self.feed.position
-        return lambda: self._happened(action, until, since, scaled(UNTIL_S))
+        return lambda: self._missed(action, until, since, UNTIL_S)
 
-    async def _happened(self, action: Action, trigger: str, since: int, limit_s: float) -> bool:
-        """Waits for it; False if it did not come in time, or cannot any more, which is recorded."""
+    async def _missed(self, action: Action, trigger: str, since: int, limit_s: float) -> str | None:
+        """Waits for it, so long unscaled. None: it has happened; else why not, and that it has not is recorded."""
+        why, waited_s = f"{trigger} cannot happen any more", 0.0
         if await self._order.wait_for_named(action.id, trigger.partition(":")[2]):
-            with suppress(TimeoutError):
-                async with within(limit_s):
-                    await wait_for(trigger, self.feed, since=since)
-                return True
-        else:
-            limit_s = 0.0
-        self.record(TriggerMissed(trigger=trigger, waited_s=limit_s))
-        return False
+            began_us = self.clock.now_us()
+            try:
+                async with within(scaled(limit_s)):
+                    if await wait_for(trigger, self.feed, since=since):
+                        return None
+                waited_s = round((self.clock.now_us() - began_us) / 1e6, 3)
+            except TimeoutError:
+                why, waited_s = f"{trigger} did not happen in {limit_s:g} s", scaled(limit_s)
+        self.record(TriggerMissed(trigger=trigger, waited_s=waited_s))
+        return why
 
     async def _resolve(self, action: Action, schedule: Schedule) -> tuple[int, ...]:
         limit_s = scaled(DRAWN_TARGET_S if action.if_possible else TARGET_S)

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from traceback import extract_tb
 from typing import Any, TypeVar
 
+from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Evidence, Injection, Playable
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import KControllerError
@@ -44,6 +45,8 @@ from pytest_kcontroller.runtime.timeouts import within
 INJECT_S = 20.0
 LOOK_S = 20.0
 HEAL_S = 20.0
+RESTART_S = 60.0
+"""Besides, for each start that a healing may have to wait for: the longest limit that one has, a Kafka broker's."""
 LONGEST_S = 3600.0
 LATE = {
     "inject": "injecting took longer than",
@@ -53,6 +56,12 @@ LATE = {
 }
 
 T = TypeVar("T")
+
+
+def healing_s(fault: Fault, members: Sequence[Injection]) -> float:
+    """How long its healing may take on all of them, one after the other; unscaled."""
+    restarts = fault.on_zookeeper or fault.statuses(members[0].cluster) is not None
+    return HEAL_S + (RESTART_S * len(members) if restarts else 0)
 
 
 @dataclass(slots=True)
@@ -65,6 +74,8 @@ class FaultPlayer:
     fields: Mapping[str, Any]
     until: Callable[[], Awaitable[object]] | None
     """What ends the fault; None: it is healed when it has been observed."""
+    heal_s: float
+    """See healing_s."""
     if_possible: bool = False
     """It is skipped if it cannot be injected, or has missed what it lay in wait for (`may_miss`)."""
     may_miss: bool = False
@@ -135,7 +146,7 @@ class FaultPlayer:
 
     async def _heal(self, applied: bool) -> None:
         try:
-            await _limited("heal", scaled(HEAL_S), lambda: self.fault.heal(self.on))
+            await _limited("heal", scaled(self.heal_s), lambda: self.fault.heal(self.on))
         except _StepFailedError as failed:
             self._record(FaultNotHealed, why=failed.why)
         else:

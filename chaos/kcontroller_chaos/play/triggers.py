@@ -12,20 +12,35 @@ from __future__ import annotations
 
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
-from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultObserved, LeaderElected
+from pytest_kcontroller.model.history import (
+    FaultApplied,
+    FaultHealed,
+    FaultNotApplied,
+    FaultNotHealed,
+    FaultNotObserved,
+    FaultObserved,
+    FaultSkipped,
+    LeaderElected,
+)
 from pytest_kcontroller.zookeeper.session import BadVersionError
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, parse_state_path
 
 WRITES = ("create", "create2", "set")
-STEPS = {"observed": FaultObserved.kind, "healed": FaultHealed.kind}
+STEPS = {"observed": (FaultObserved.kind, FaultNotObserved.kind), "healed": (FaultHealed.kind, FaultNotHealed.kind)}
+"""Step -> the event of it, and that of its failure."""
+NO_STEPS = (FaultNotApplied.kind, FaultSkipped.kind)
 
 
-async def wait_for(trigger: str, feed: Feed, *, since: int) -> None:
-    """Returns when it has happened at or after the feed's position `since`. Raises ValueError for an unknown name."""
+async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
+    """True when it has happened at or after the feed's position `since`; False when it is a step of a fault that never will.
+
+    Raises ValueError for an unknown name."""
     name, _, fault = trigger.partition(":")
-    if (kind := STEPS.get(name)) is not None:
-        await feed.wait(lambda e: e["kind"] == kind and e["fault"] == fault)
-    elif name == "answered":
+    if name in STEPS:
+        done, failed = STEPS[name]
+        event = await feed.wait(lambda e: e["kind"] in (done, failed, *NO_STEPS) and e["fault"] == fault)
+        return bool(event["kind"] == done)
+    if name == "answered":
         await _answered(feed, fault)
     elif name == "epoch.changed":
         await feed.wait(changes_epoch, since=since)
@@ -33,6 +48,7 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> None:
         await feed.wait(lambda e: e["kind"] == name, since=since)
     else:
         raise ValueError(f"no trigger {trigger!r}")
+    return True
 
 
 async def _answered(feed: Feed, fault: str) -> None:

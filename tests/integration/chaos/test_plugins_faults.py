@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import json
+import os
 from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.cli import main
+from tests.tools.programs import run_kcontroller
 
 PLUGIN = """
 from dataclasses import dataclass
@@ -101,6 +103,45 @@ def test_what_a_fault_raises_is_told_and_the_other_seeds_are_played(
         found = json.loads(path.read_text())
         assert found["overall"] == "environment"
         assert why in found["parts"][part]["detail"]
+
+
+def played(directory: Path, plugin: str, campaign: str) -> tuple[int, History]:
+    """One seed in simulated time, with a plugin that is named as the directory."""
+    (directory / f"{directory.name}.py").write_text(plugin)
+    (directory / "odd.toml").write_text(campaign.replace("TARGET", "random"))
+    options = ("--backend", "sim", "--seeds", "1", "--out", "runs", "--plugin", directory.name)
+    env = {**os.environ, "PYTHONPATH": str(directory)}
+    done = run_kcontroller("campaign", "run", "odd.toml", *options, cwd=directory, env=env)
+    (history,) = directory.glob("runs/odd/*/history")
+    return done.returncode, read_history(history)
+
+
+@pytest.mark.parametrize(("ends_process", "status"), [(True, 0), (False, 6)])
+def test_a_healing_that_starts_a_process_has_the_time_of_a_start(
+    tmp_path: Path, ends_process: bool, status: int
+) -> None:
+    plugin = PLUGIN.format(inject="pass", observe="return {}", heal="await on.clock.sleep_us(45_000_000)")
+    plugin = plugin.replace('kind = "odd"', f'kind = "odd"\n    ends_process = {ends_process}')
+    assert played(tmp_path, plugin, CAMPAIGN)[0] == status
+
+
+@pytest.mark.parametrize(
+    ("broken", "step"), [("inject", "observed"), ("inject", "healed"), ("observe", "observed"), ("heal", "healed")]
+)
+def test_nobody_waits_for_a_step_that_has_failed(tmp_path: Path, broken: str, step: str) -> None:
+    """Nor for those of the faults that waited: a chain of them would take the campaign's time again and again."""
+    steps = {"inject": "pass", "observe": "return {}", "heal": "pass", broken: "raise ValueError"}
+    campaign = CAMPAIGN.replace("duration_s = 3", "duration_s = 900") + 'id = "first"\n'
+    for name, when in (("second", f"{step}:first"), ("third", "healed:second")):
+        campaign += f'[[faults]]\nid = "{name}"\nkind = "depose"\ntarget = "controller"\nwhen = "{when}"\n'
+    status, history = played(tmp_path, PLUGIN.format(**steps), campaign)
+    assert status == 6
+    assert [event["why"] for event in history.of("fault.not-applied") if event["fault"] != "first"] == [
+        f"{step}:first cannot happen any more",
+        "healed:second cannot happen any more",
+    ]
+    (ended,) = history.of("run.ended")
+    assert ended["t_us"] < 10_000_000, "simulated time"
 
 
 @pytest.mark.kcontroller(backends=["process"])
