@@ -118,11 +118,17 @@ class Nursery:
             self._failure = failure
 
 
-async def undisturbed(work: Coroutine[Any, Any, T]) -> T:
-    """Runs `work` to its end even if this task is cancelled meanwhile; the cancellation is raised afterwards."""
-    task = asyncio.ensure_future(work)
+async def undisturbed(work: Coroutine[Any, Any, T], *, for_s: float | None = None) -> T:
+    """Runs `work` to its end even if this task is cancelled meanwhile; the cancellation is raised afterwards.
+
+    `for_s`: only for so long from now. After that the work is cancelled with this task, also if that was before."""
+    task, loop, waiting = asyncio.ensure_future(work), asyncio.get_running_loop(), asyncio.current_task()
+    last = None if for_s is None else loop.time() + for_s
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
+        if last is not None and waiting is not None and waiting.cancelling():
+            _cancel_at(last, task)
+            last = None
         try:
             await asyncio.shield(task)
         except asyncio.CancelledError as again:
@@ -133,6 +139,11 @@ async def undisturbed(work: Coroutine[Any, Any, T]) -> T:
     if cancelled is not None:
         raise cancelled
     return answer
+
+
+def _cancel_at(when: float, task: asyncio.Task[Any]) -> None:
+    timer = task.get_loop().call_at(when, task.cancel)
+    task.add_done_callback(lambda _: timer.cancel())
 
 
 async def settled(task: asyncio.Task[Any]) -> None:

@@ -48,7 +48,7 @@ at_s = 2
             took_ms = (begun["t_us"] - ended["t_us"]) // 1000
             raise EnvironmentFailure(
                 f"node {on.node} was back only after its old session {on.session:#x} had ended: it took {took_ms} ms "
-                f"to start, and a session lives {on.cluster.session_timeout_ms} ms",
+                f"to start, and a session lives {on.cluster.session_timeout_ms} ms from its last ping",
                 hint="set `session_timeout_ms` to several times what a start takes",
             )
         return {

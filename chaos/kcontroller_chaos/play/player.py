@@ -46,7 +46,8 @@ INJECT_S = 20.0
 LOOK_S = 20.0
 HEAL_S = 20.0
 RESTART_S = 60.0
-"""Besides, for each start that a healing may have to wait for: the longest limit that one has, a Kafka broker's."""
+"""Besides, for each node that a healing starts again: what a broker of Kafka's has for its start. Not once the run is to
+end: whoever ends it waits for HEAL_S and little more."""
 LONGEST_S = 3600.0
 LATE = {
     "inject": "injecting took longer than",
@@ -89,7 +90,7 @@ class FaultPlayer:
             if applied and await self._observe_and_wait():
                 await self._look_again()
         finally:
-            await undisturbed(self._heal(applied))
+            await undisturbed(self._heal(applied), for_s=scaled(HEAL_S))
 
     async def _inject(self) -> bool:
         try:
@@ -149,6 +150,9 @@ class FaultPlayer:
             await _limited("heal", scaled(self.heal_s), lambda: self.fault.heal(self.on))
         except _StepFailedError as failed:
             self._record(FaultNotHealed, why=failed.why)
+        except asyncio.CancelledError:
+            self._record(FaultNotHealed, why=f"the run was ended, and {LATE['heal']} {scaled(HEAL_S):g} s")
+            raise
         else:
             # Only now is one that has missed skipped: until it was taken back it could still strike.
             if self.missed is not None:

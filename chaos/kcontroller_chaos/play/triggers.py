@@ -26,9 +26,10 @@ from pytest_kcontroller.zookeeper.session import BadVersionError
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, parse_state_path
 
 WRITES = ("create", "create2", "set")
-STEPS = {"observed": (FaultObserved.kind, FaultNotObserved.kind), "healed": (FaultHealed.kind, FaultNotHealed.kind)}
-"""Step -> the event of it, and that of its failure."""
-NO_STEPS = (FaultNotApplied.kind, FaultSkipped.kind)
+STEPS = {"observed": (FaultObserved.kind, FaultNotObserved.kind), "healed": (FaultHealed.kind,)}
+"""Step -> the event of it, and any that says that just this has failed."""
+LAST_WORDS = (FaultNotApplied.kind, FaultSkipped.kind, FaultNotHealed.kind)
+"""After these a fault takes no step."""
 
 
 async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
@@ -37,12 +38,10 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
     Raises ValueError for an unknown name."""
     name, _, fault = trigger.partition(":")
     if name in STEPS:
-        done, failed = STEPS[name]
-        event = await feed.wait(lambda e: e["kind"] in (done, failed, *NO_STEPS) and e["fault"] == fault)
-        return bool(event["kind"] == done)
+        return await _step(feed, fault, *STEPS[name]) is not None
     if name == "answered":
-        await _answered(feed, fault)
-    elif name == "epoch.changed":
+        return await _answered(feed, fault)
+    if name == "epoch.changed":
         await feed.wait(changes_epoch, since=since)
     elif name == LeaderElected.kind:
         await feed.wait(lambda e: e["kind"] == name, since=since)
@@ -51,12 +50,20 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
     return True
 
 
-async def _answered(feed: Feed, fault: str) -> None:
-    asked = await feed.wait(lambda e: e["kind"] == FaultApplied.kind and e["fault"] == fault)
+async def _step(feed: Feed, fault: str, done: str, *failed: str) -> Event | None:
+    """The event `done` of it, whenever that was; None: it never will be."""
+    event = await feed.wait(lambda e: e["kind"] in (done, *failed, *LAST_WORDS) and e["fault"] == fault)
+    return event if event["kind"] == done else None
+
+
+async def _answered(feed: Feed, fault: str) -> bool:
+    if (asked := await _step(feed, fault, FaultApplied.kind)) is None:
+        return False
     session = asked["session"]
     after = feed.events.index(asked)
     changed = await feed.wait(lambda e: changes_epoch(e) and e["session"] != session, since=after)
     await feed.wait(lambda e: _answers(e, session), since=feed.events.index(changed))
+    return True
 
 
 def changes_epoch(event: Event) -> bool:

@@ -144,6 +144,14 @@ def test_nobody_waits_for_a_step_that_has_failed(tmp_path: Path, broken: str, st
     assert ended["t_us"] < 10_000_000, "simulated time"
 
 
+def test_nobody_waits_for_the_answer_to_a_hold_that_was_not_applied(tmp_path: Path) -> None:
+    campaign = CAMPAIGN.replace("duration_s = 3", "duration_s = 900") + 'id = "first"\n'
+    campaign += '[[faults]]\nkind = "depose"\ntarget = "controller"\nwhen = "answered:old"\n'
+    campaign += '[[faults]]\nid = "old"\nkind = "hold"\ntarget = "controller"\nwhen = "healed:first"\nduration_s = 1\n'
+    _, history = played(tmp_path, PLUGIN.format(inject="raise ValueError", observe="pass", heal="pass"), campaign)
+    assert "answered:old cannot happen any more" in [event["why"] for event in history.of("fault.not-applied")]
+
+
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
 def test_one_that_hangs_on_real_nodes_is_given_up_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
