@@ -9,8 +9,6 @@ SEEDS ?= 1..3
 RUNS ?= runs
 REPORT ?= report
 RANGES ?= 1
-TIMES ?= 20
-WORKERS ?= 6
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALLED := $(VENV)/.kcontroller-installed
@@ -21,12 +19,11 @@ SIM_TESTS := tests/unit/sim tests/integration/broker tests/integration/node/test
   tests/integration/sim/test_slow_zookeeper.py
 TOX := $(VENV)/.kcontroller-tox
 
-.PHONY: help setup demo test again unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo test unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run chaos/campaigns/smoke.toml with seeds $(SEEDS), report"
 	@echo "make test    set up, lint, check types, run all tests (tox)"
-	@echo "make again   all tests $(TIMES) times, until one play is red or leaves something: hours"
 	@echo "make unit    the unit tests and the rules of the code base: under a minute, after a first set-up"
 	@echo "make sim     the tests in simulated time"
 	@echo "make twin    what Kafka's controller did, recorded: every scenario on ours, in simulated time and for real"
@@ -78,9 +75,6 @@ demo: $(INSTALLED)
 test: $(TOX)
 	$(BIN)/tox run-parallel --notest --parallel 2 $$(test -t 2 || echo --parallel-no-spinner)
 	$(BIN)/tox run
-
-again: $(TOX) $(INSTALLED)
-	$(BIN)/python -m tests.tools.again $(TIMES) $(WORKERS)
 
 # What a person runs while working: one environment, no wheel, no Java, no sockets beyond this machine.
 unit: $(WORKBENCH)

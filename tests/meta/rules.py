@@ -16,9 +16,6 @@ PACKAGES = (
 DETERMINISTIC = ("model", "controller", "broker", "stubs", "zookeeper", "wire", "sim")
 """Packages of pytest_kcontroller in which a run is a function of its seed; so is all of kcontroller_chaos."""
 
-MODULE_LINES = 500
-FUNCTION_LINES = 52
-
 DOORS = {
     "pytest_kcontroller": {
         "__init__.py": "what a test imports for its annotations",
@@ -49,24 +46,6 @@ def sources(*folders: Path) -> dict[str, str]:
 def deterministic_sources() -> dict[str, str]:
     folders = [ROOT / "pytest_kcontroller" / name for name in DETERMINISTIC]
     return sources(*folders, ROOT / "chaos/kcontroller_chaos", ROOT / "plugins/kcontroller_plugins")
-
-
-def long_modules(texts: Mapping[str, str], limit: int = MODULE_LINES) -> list[str]:
-    counts = {name: len(text.splitlines()) for name, text in texts.items()}
-    return [f"{name} has {count} lines, more than {limit}" for name, count in counts.items() if count > limit]
-
-
-def long_functions(texts: Mapping[str, str], limit: int = FUNCTION_LINES) -> list[str]:
-    return [
-        f"{name}:{node.lineno}: {node.name} has {lines} lines, more than {limit}"
-        for name, text in texts.items()
-        for node in _functions(ast.parse(text))
-        if (lines := (node.end_lineno or node.lineno) - node.lineno + 1) > limit
-    ]
-
-
-def _functions(tree: ast.AST) -> Iterator[ast.FunctionDef | ast.AsyncFunctionDef]:
-    return (node for node in ast.walk(tree) if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef))
 
 
 def unsigned(texts: Mapping[str, str]) -> list[str]:

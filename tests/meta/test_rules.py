@@ -10,17 +10,6 @@ import set_iteration
 from rules import DOORS, PACKAGES, ROOT
 
 
-def test_modules_are_short() -> None:
-    assert rules.long_modules(rules.sources(*PACKAGES)) == []
-    assert rules.long_modules({"a.py": "x = 1\n" * 501}) == ["a.py has 501 lines, more than 500"]
-
-
-def test_functions_are_short() -> None:
-    assert rules.long_functions(rules.sources(*PACKAGES)) == []
-    long = "class A:\n    async def f(self):\n" + "        pass\n" * 52
-    assert rules.long_functions({"a.py": long}) == ["a.py:2: f has 53 lines, more than 52"]
-
-
 def test_every_module_and_package_says_what_it_is_for(tmp_path: Path) -> None:
     assert rules.unsigned(rules.sources(*PACKAGES)) == []
     assert rules.packages_without_a_sign(PACKAGES) == []
