@@ -12,23 +12,14 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, PartitionView
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text_files import parse_json, read_text
 
 _ABSENT: Any = object()
 
 
 def load_view(path: Path) -> PartitionView:
     """Reads and checks a view file (docs/cli.md). Raises UsageError."""
-    try:
-        value = json.loads(path.read_text(encoding="utf-8"))
-    except OSError as bad:
-        raise UsageError(f"cannot be read ({bad.strerror})", where=str(path)) from None
-    except UnicodeDecodeError as bad:
-        raise UsageError(f"is not UTF-8 (byte {bad.start})", where=str(path)) from None
-    except json.JSONDecodeError as bad:
-        raise UsageError(f"is no JSON: {bad.msg}", where=f"{path}:{bad.lineno}", hint="correct the line") from None
-    except (ValueError, RecursionError) as bad:  # a number too long, brackets too deep
-        raise UsageError(f"is no JSON: {bad}", where=str(path)) from None
-    top = _Table(str(path), "", value)
+    top = _Table(str(path), "", parse_json(read_text(path), path))
     assignment = top.table("assignment")
     brokers = [_broker(broker) for broker in top.tables("brokers")]
     view = PartitionView(
@@ -48,10 +39,11 @@ def load_view(path: Path) -> PartitionView:
     )
     assignment.no_more()
     top.no_more()
-    ids = [broker.id for broker, _ in brokers]
-    for number, broker in enumerate(ids):
-        if broker in ids[:number]:
-            top.fail(f"brokers[{number}].id", f"two brokers have the id {broker}", "give each broker once")
+    ids: set[int] = set()
+    for number, (broker, _) in enumerate(brokers):
+        if broker.id in ids:
+            top.fail(f"brokers[{number}].id", f"two brokers have the id {broker.id}", "give each broker once")
+        ids.add(broker.id)
     return view
 
 

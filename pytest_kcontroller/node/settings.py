@@ -12,6 +12,7 @@ from typing import Any
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import MOST_LOG_DIRS, MOST_SESSION_MS, Address
 from pytest_kcontroller.model.kafka_config import find_wrong
+from pytest_kcontroller.model.text_files import parse_json, read_text
 from pytest_kcontroller.runtime.foreign import LIMIT_S
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S
@@ -100,14 +101,14 @@ class NodeSettings:
     @classmethod
     def load(cls, path: Path) -> NodeSettings:
         """Raises UsageError that names the file and the key."""
+        value = parse_json(read_text(path), path)
         try:
-            value = json.loads(path.read_text(encoding="utf-8"))
             for names in ("plugins", "kafka_compat"):
                 value[names] = tuple(value.get(names, ()))
             return cls(**value)
         except UsageError as bad:
             raise UsageError(bad.what, where=f"{path}: {bad.where}", hint=bad.hint) from None
-        except (OSError, ValueError, TypeError, AttributeError) as bad:
+        except (ValueError, TypeError, AttributeError) as bad:
             raise UsageError(f"no node settings: {bad}", where=str(path)) from None
 
 

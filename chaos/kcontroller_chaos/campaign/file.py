@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import re
-import tomllib
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -48,6 +47,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import find_wrong
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 LONGEST_NAME = 200
@@ -154,21 +154,9 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
     """Reads and checks a campaign file. It may name what is in the catalogue; None: what the stock and the installed plugins
     offer. `directory`: where a program of the file is started, whatever the file says. Raises UsageError naming file, line
     and key."""
-    try:
-        data = path.read_bytes()
-        text = data.decode("utf-8-sig")  # some editors put a mark before the first byte
-    except OSError as bad:
-        raise UsageError(f"cannot be read ({bad.strerror})", where=str(path)) from None
-    except UnicodeDecodeError as bad:
-        raise UsageError(f"is not UTF-8 (byte {bad.start})", where=str(path)) from None
-    try:
-        table = tomllib.loads(text)
-    except RecursionError:
-        raise UsageError("is nested too deeply", where=str(path), hint="a campaign has tables of values") from None
-    except ValueError as bad:  # TOMLDecodeError, and a number of more digits than Python reads
-        line = re.search(r"at line (\d+)", str(bad))
-        where = f"{path}:{line[1] if line else max(1, len(text.splitlines()))}"
-        raise UsageError(f"is no TOML: {bad}", where=where, hint="correct the line") from None
+    data = read_bytes(path)
+    text = decode(data, path)
+    table = parse_toml(text, path)
     reader = _Reader(str(path), Lines.of(text), catalogue or load_catalogue(), directory)
     return reader.campaign(table, hashlib.sha256(data).hexdigest(), text)
 

@@ -20,7 +20,7 @@ class Lines:
     def of(cls, text: str) -> Lines:
         lines, section, index = cls(), "", 0
         counts: dict[str, int] = {}
-        for number, line in enumerate(text.splitlines(), start=1):
+        for number, line in enumerate(text.split("\n"), start=1):
             if header := _HEADER.match(line):
                 section = header[2]
                 index = counts.get(section, 0) if header[1] == "[[" else 0

@@ -319,7 +319,7 @@ def test_bad_settings_are_one_sentence(tmp_path: Path, capsys: pytest.CaptureFix
     assert command([str(tmp_path / "bad.json")]) == 2
     assert command([]) == 2
     printed = capsys.readouterr().err
-    assert "bad.json: no node settings" in printed
+    assert "bad.json:1: is not valid JSON" in printed
     assert "usage: python -m pytest_kcontroller.node SETTINGS.json" in printed
     assert "Traceback" not in printed
 

@@ -49,8 +49,8 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
         (HEAD + '[[faults]]\nkind = "kill"\nat_s = 1\npoint = "controller.before-state-write"\n', 7, "no key `point`"),
         (HEAD + '[[faults]]\nkind = "kill"\nwhen = "observed:other"\n', 6, "no fault has the id"),
         (HEAD + '[[faults]]\nkind = "kill"\nat_s = 9\n', 6, "after the end"),
-        (HEAD + "seeds = [\n", 4, "is no TOML"),
-        (HEAD + f"seeds = [{'9' * 5000}]\n", 4, "is no TOML"),
+        (HEAD + "seeds = [\n", 4, "is not valid TOML"),
+        (HEAD + f"seeds = [{'9' * 5000}]\n", "", "too many digits"),
         (HEAD + f"seeds = {'[' * 5000}\n", "", "nested too deeply"),
         (
             HEAD + '[cluster]\nconfig = { "unclean.leader.election" = true }\n',

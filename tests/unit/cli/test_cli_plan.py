@@ -91,7 +91,7 @@ def test_a_file_in_which_nothing_happens(tmp_path: Path, capsys: pytest.CaptureF
     [
         (None, "campaign.toml: cannot be read (No such file or directory)"),
         (HEAD + '[[faults]]\nkind = "kil"\nat_s = 1\n', "campaign.toml:6: `faults.kind`"),
-        ("[campaign\n", "campaign.toml:1: is no TOML"),
+        ("[campaign\n", "campaign.toml:1: is not valid TOML"),
     ],
 )
 def test_a_bad_file_is_one_message(

@@ -173,10 +173,10 @@ def test_a_view_needs_little(tmp_path: Path) -> None:
     ("data", "says"),
     [
         (None, "cannot be read (No such file"),
-        (b"{\n]", "view.json:2: is no JSON"),
+        (b"{\n]", "view.json:2: is not valid JSON"),
         (b"\xff", "is not UTF-8"),
-        (b"7" * 5000, "view.json: is no JSON"),
-        (b"[" * 100_000, "view.json: is no JSON"),
+        (b"7" * 5000, "view.json: has a number with too many digits"),
+        (b"[" * 100_000, "view.json: is nested too deeply"),
         (b"7", "7 is no object"),
     ],
 )

@@ -65,10 +65,10 @@ def test_a_bad_setting_is_named(tmp_path: Path, changed: dict[str, Any], message
 def test_a_file_that_is_no_object_is_named(tmp_path: Path, text: str) -> None:
     path = tmp_path / "node.json"
     path.write_text(text)
-    with pytest.raises(UsageError, match="no node settings"):
+    with pytest.raises(UsageError, match=r"node\.json(:1: is not valid JSON|: no node settings)"):
         NodeSettings.load(path)
 
 
 def test_a_missing_file_is_named(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"absent\.json: no node settings"):
+    with pytest.raises(UsageError, match=r"absent\.json: cannot be read"):
         NodeSettings.load(tmp_path / "absent.json")

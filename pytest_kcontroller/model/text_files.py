@@ -1,0 +1,137 @@
+"""The one reader of files that users write or paste.
+
+It accepts what editors and shells save: UTF-8, UTF-16 and UTF-32, a byte order mark, and any kind of line ending.
+Every error is a UsageError that names the file, and the line, column and character where there is one.
+"""
+
+from __future__ import annotations
+
+import codecs
+import json
+import re
+import tomllib
+import unicodedata
+from pathlib import Path
+from typing import Any
+
+from pytest_kcontroller.errors import UsageError
+
+MIB = 1024 * 1024
+MAX_BYTES = 2 * MIB
+
+_BYTE_ORDER_MARKS = (  # UTF-32 first: its little-endian mark starts with that of UTF-16
+    (codecs.BOM_UTF32_LE, "UTF-32-LE"),
+    (codecs.BOM_UTF32_BE, "UTF-32-BE"),
+    (codecs.BOM_UTF16_LE, "UTF-16-LE"),
+    (codecs.BOM_UTF16_BE, "UTF-16-BE"),
+)
+_LINE_ENDING = re.compile(r"\r\r\n|\r\n?")  # CR CR LF: a CRLF file that Windows converted a second time
+_DOS_END_OF_FILE = "\x1a"
+_TOML_POSITION = re.compile(r" \(at (?:line (\d+), column (\d+)|end of document)\)$")
+_QUOTES = "\u2018\u2019\u201a\u201c\u201d\u201e\u00ab\u00bb\u2032\u2033"
+
+
+def read_text(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> str:
+    """The file's text, with `\\n` line endings. `hint` tells the user what to do if the file cannot be read or decoded."""
+    return decode(read_bytes(path, max_bytes=max_bytes, hint=hint), path, hint=hint)
+
+
+def peek_text(path: Path) -> str:
+    """As much of the text as the size limit allows, undecodable bytes replaced: to tell a file's kind. Raises OSError."""
+    with path.open("rb") as file:
+        data = file.read(MAX_BYTES)
+    return _normalized(data.decode(_encoding(data), errors="replace"))
+
+
+def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> bytes:
+    """Stops reading at the limit, so that a huge file or an endless pipe is rejected at once."""
+    try:
+        with path.open("rb") as file:
+            data = file.read(max_bytes + 1)
+    except OSError as error:
+        raise UsageError(f"cannot be read ({error.strerror})", where=str(path), hint=hint) from None
+    if len(data) > max_bytes:
+        what = f"is larger than the limit of {max_bytes / MIB:g} MiB"
+        raise UsageError(what, where=str(path), hint=hint or "check that this is the right file, or make it smaller")
+    return data
+
+
+def decode(data: bytes, path: Path, *, hint: str = "") -> str:
+    """Legacy encodings such as Windows-1252 are rejected: the bytes do not tell which one was used."""
+    encoding = _encoding(data)
+    try:
+        return _normalized(data.decode(encoding))
+    except UnicodeDecodeError as error:
+        line, column = _end_of(_normalized(data[: error.start].decode(encoding)))
+        what = f"is not {encoding}: byte 0x{data[error.start]:02X} in column {column}"
+        raise UsageError(what, where=f"{path}:{line}", hint=hint or "save the file as UTF-8") from None
+
+
+def parse_json(text: str, path: Path, *, first_line: int = 1) -> Any:
+    """`first_line` is the line of the file on which `text` starts, for JSON Lines."""
+    try:
+        return json.loads(text)
+    except json.JSONDecodeError as error:
+        where = f"{path}:{first_line + error.lineno - 1}"
+        raise _syntax_error("JSON", error.msg.removesuffix(" at"), text, error.lineno, error.colno, where) from None
+    except (RecursionError, ValueError) as error:
+        raise _beyond_the_parser(error, path) from None
+
+
+def parse_toml(text: str, path: Path) -> dict[str, Any]:
+    try:
+        return tomllib.loads(text)
+    except tomllib.TOMLDecodeError as error:
+        found = _TOML_POSITION.search(str(error))  # the exception has no position attributes before Python 3.14
+        line, column = (int(found[1]), int(found[2])) if found and found[1] else _end_of(text.rstrip("\n"))
+        raise _syntax_error("TOML", _TOML_POSITION.sub("", str(error)), text, line, column, f"{path}:{line}") from None
+    except (RecursionError, ValueError) as error:
+        raise _beyond_the_parser(error, path) from None
+
+
+def _encoding(data: bytes) -> str:
+    for mark, encoding in _BYTE_ORDER_MARKS:
+        if data.startswith(mark):
+            return encoding
+    # These formats start with an ASCII character, so UTF-16 without a mark has one zero among its first two bytes.
+    if data[:2].count(0) == 1 and len(data) % 2 == 0:
+        return "UTF-16-BE" if data[0] == 0 else "UTF-16-LE"
+    return "UTF-8"
+
+
+def _normalized(text: str) -> str:
+    return _LINE_ENDING.sub("\n", text.lstrip("\ufeff").removesuffix(_DOS_END_OF_FILE))
+
+
+def _end_of(text: str) -> tuple[int, int]:
+    """Line and column, both from 1, of the position after `text`."""
+    return text.count("\n") + 1, len(text) - text.rfind("\n")
+
+
+def _syntax_error(language: str, reason: str, text: str, line: int, column: int, where: str) -> UsageError:
+    what = f"is not valid {language}: {reason} (column {column})"
+    content = text.split("\n")[line - 1]
+    # The parser stops at the character itself, or later if a curly quote failed to close a string.
+    quotes = [index for index, char in enumerate(content) if char in _QUOTES and content.count('"') % 2]
+    for index in (column - 1, *quotes[-1:]):
+        char = content[index : index + 1]
+        if char.strip("\t") and not (char.isascii() and char.isprintable()):
+            name = f"U+{ord(char):04X} {unicodedata.name(char, 'control character')}"
+            return UsageError(f"{what}; column {index + 1} has {name}", where=where, hint=_correction(char))
+    return UsageError(what, where=where, hint="correct the line")
+
+
+def _correction(char: str) -> str:
+    category = unicodedata.category(char)
+    if char in _QUOTES:
+        return 'replace it with a straight quote (")'
+    if category == "Zs":
+        return "replace it with an ordinary space"
+    if category == "Pd" or char == "\N{MINUS SIGN}":
+        return "replace it with a hyphen (-)"
+    return "outside of strings, use ASCII characters only" if char.isprintable() else "delete this invisible character"
+
+
+def _beyond_the_parser(error: Exception, path: Path) -> UsageError:
+    what = "is nested too deeply" if isinstance(error, RecursionError) else "has a number with too many digits"
+    return UsageError(what, where=str(path))
