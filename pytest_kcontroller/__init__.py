@@ -20,6 +20,8 @@ from __future__ import annotations
 import importlib
 from typing import TYPE_CHECKING
 
+from pytest_kcontroller.compat.imports import add_moved_modules
+
 if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.chaos import Chaos
     from pytest_kcontroller.fixtures.factory import KController
@@ -33,6 +35,8 @@ if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.system_fixture import KSystems
     from pytest_kcontroller.fixtures.zk_proxy import ProxySession, ZkProxy
     from pytest_kcontroller.fixtures.zookeeper import TestZooKeeper
+
+add_moved_modules()
 
 __version__ = "0.1.0"
 __all__ = [

@@ -9,9 +9,12 @@ from typing import Any, Protocol, Self
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
 from pytest_kcontroller.runtime.ports import Clock
+
+add_former_names(__name__)
 
 Evidence = dict[str, Any]
 NOBODY = -1

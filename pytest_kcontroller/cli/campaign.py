@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import _choices, _plan, explain
 from pytest_kcontroller.cluster.zookeeper import EMBEDDED, PLACES
 
@@ -46,6 +47,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     run_parser.add_argument("-v", "--verbose", action="store_true", help="say of each run how much it has tested")
     run_parser.add_argument(
         "--noop-fault",
+        type=current_faults,
         metavar="KIND[:MODE]",
         help="inject nothing for this fault, or for these with commas between: a test of observation",
     )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import Key, merged, parameters
@@ -34,6 +34,8 @@ class Kind:
     name: str
     plugin: str
     classes: tuple[type[Fault], ...]
+    former_modes: Mapping[str, type[Fault]] = field(default_factory=dict, compare=False)
+    """Modes of earlier releases, and the class that each means now. It may be of another kind."""
 
     @property
     def modes(self) -> tuple[str, ...]:
@@ -44,7 +46,7 @@ class Kind:
     def names(self) -> tuple[str, ...]:
         """Every name that a file may use: KIND, and KIND:MODE by each name of a mode."""
         modes = [name for one in self.classes if one.mode is not None for name in (one.mode, *one.also_named)]
-        return (self.name, *(f"{self.name}:{mode}" for mode in modes))
+        return (self.name, *(f"{self.name}:{mode}" for mode in (*modes, *self.former_modes)))
 
     @property
     def summary(self) -> str:
@@ -71,6 +73,8 @@ class Kind:
         for one in self.classes:
             if mode in (None, one.mode, *one.also_named):
                 return one
+        if mode is not None and mode in self.former_modes:
+            return self.former_modes[mode]
         hint = nearest(str(mode), self.modes) if self.modes else "leave the key out"
         raise WrongKeyError(self.name, "mode", f"{self.name} has no mode {mode!r}", hint)
 

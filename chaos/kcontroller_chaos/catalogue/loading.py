@@ -13,6 +13,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.checks import fault_problem, invariant_problem
 from kcontroller_chaos.catalogue.kind import Kind
+from kcontroller_chaos.compat.names import former_modes
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import UsageError
@@ -94,7 +95,13 @@ def _kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, Kind]:
             raise UsageError(
                 f"the plugin {kind.plugin} offers {kind.name!r} twice", hint="give each a `mode` of its own"
             )
-    return dict(sorted(found.items()))
+    return {name: _with_former_modes(found[name], found) for name in sorted(found)}
+
+
+def _with_former_modes(kind: Kind, kinds: Mapping[str, Kind]) -> Kind:
+    current = {old: new.partition(":") for old, new in former_modes(kind.name).items()}
+    classes = {old: kinds[name].of(mode or None) for old, (name, _, mode) in current.items() if name in kinds}
+    return dataclasses.replace(kind, former_modes=classes)
 
 
 def _invariants(offered: Sequence[tuple[str, Any]]) -> tuple[tuple[Invariant, ...], dict[str, str]]:

@@ -1,0 +1,5 @@
+"""Silent aliases that keep programs written against earlier releases working (docs/compatibility.md).
+
+`aliases` lists moved modules and renamed names, and `imports` resolves them. `plugins` accepts the first release's plugin
+forms. Aliases for campaigns are in `kcontroller_chaos.compat`.
+"""

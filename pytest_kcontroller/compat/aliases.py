@@ -1,0 +1,21 @@
+"""The tables of former names. List every entry in docs/compatibility.md; a test checks that."""
+
+MODULES = {
+    "pytest_kcontroller.chaos_fixture": "pytest_kcontroller.fixtures.chaos",
+    "pytest_kcontroller.cluster.api": "pytest_kcontroller.cluster.contract",
+    "pytest_kcontroller.kcluster": "pytest_kcontroller.fixtures.kcluster",
+    "pytest_kcontroller.khistory": "pytest_kcontroller.fixtures.khistory",
+    "pytest_kcontroller.options": "pytest_kcontroller.fixtures.options",
+    "pytest_kcontroller.runtime.seams": "pytest_kcontroller.seams",
+    "pytest_kcontroller.zookeeper_fixture": "pytest_kcontroller.fixtures.zookeeper",
+}
+"""Former module -> current module. An entry is all that a move needs; that of a package covers its submodules."""
+
+NAMES = {
+    "pytest_kcontroller.errors:EnvironmentError_": "pytest_kcontroller.errors:EnvironmentFailure",
+    "kcontroller_chaos.injection:FaultWork": "kcontroller_chaos.injection:Playable",
+}
+"""Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
+
+ATTRIBUTES: dict[str, str] = {}
+"""Former CLASS.NAME -> current name of that method or property. The class is decorated with `imports.with_former_names`."""

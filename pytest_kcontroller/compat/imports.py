@@ -1,0 +1,84 @@
+"""Resolves the former names of `aliases`. A former name gives the same object as the current one, without a warning."""
+
+from __future__ import annotations
+
+import importlib
+import importlib.util
+import operator
+import sys
+from collections.abc import Callable
+from importlib.machinery import ModuleSpec
+from types import CodeType, ModuleType
+from typing import Any, TypeVar
+
+from pytest_kcontroller.compat.aliases import ATTRIBUTES, MODULES, NAMES
+
+C = TypeVar("C", bound=type)
+
+
+def _current_module(name: str) -> str | None:
+    """Where this module, or the nearest package around it, has moved; None if it has not."""
+    moved = name
+    while moved and moved not in MODULES:
+        moved = moved.rpartition(".")[0]
+    return MODULES[moved] + name.removeprefix(moved) if moved else None
+
+
+class _MovedModules:
+    """An import finder and loader for `MODULES`."""
+
+    def find_spec(self, name: str, path: object = None, target: object = None) -> ModuleSpec | None:
+        current = _current_module(name)
+        if current is None or (spec := importlib.util.find_spec(current)) is None:
+            return None
+        loader: Any = self
+        is_package = spec.submodule_search_locations is not None
+        return ModuleSpec(name, loader, origin=spec.origin, loader_state=spec, is_package=is_package)
+
+    def create_module(self, spec: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        """The import system returns what is in `sys.modules` afterwards, not the placeholder that it passes here."""
+        assert module.__spec__ is not None
+        sys.modules[module.__name__] = importlib.import_module(module.__spec__.loader_state.name)
+
+    def get_code(self, name: str) -> CodeType | None:
+        """For `python -m FORMER_NAME`."""
+        spec: Any = self.find_spec(name)
+        code: CodeType | None = spec.loader_state.loader.get_code(spec.loader_state.name)
+        return code
+
+
+def add_moved_modules() -> None:
+    """The finder goes first: the standard one would load a submodule of a moved package a second time."""
+    sys.meta_path.insert(0, _MovedModules())
+
+
+def add_former_names(module: str) -> None:
+    """Gives this module a `__getattr__` for its entries of `NAMES`."""
+
+    def former(name: str) -> object:
+        if (current := NAMES.get(f"{module}:{name}")) is None:
+            raise AttributeError(f"module {module!r} has no attribute {name!r}")
+        home, _, attribute = current.partition(":")
+        return getattr(importlib.import_module(home), attribute)
+
+    vars(sys.modules[module])["__getattr__"] = former
+
+
+def with_former_names(cls: C) -> C:
+    """Gives this class its entries of `ATTRIBUTES`. They follow an override of the current name in a subclass."""
+    for former, current in ATTRIBUTES.items():
+        owner, _, name = former.partition(".")
+        if owner == cls.__name__:
+            setattr(cls, name, _Forward(operator.attrgetter(current)))
+    return cls
+
+
+class _Forward:
+    def __init__(self, get: Callable[[object], object]) -> None:
+        self._get = get
+
+    def __get__(self, instance: object, owner: type) -> object:
+        return self._get(owner if instance is None else instance)
