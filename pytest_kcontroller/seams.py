@@ -13,6 +13,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, ParamSpec, TypeVar
 
+from pytest_kcontroller.compat.plugins import with_current_parameters, with_former_parameters
+
 P = ParamSpec("P")
 R = TypeVar("R")
 
@@ -76,7 +78,7 @@ def _place(step: Callable[..., Any]) -> tuple[str, str]:
 
 def original(name: str) -> Callable[..., Any]:
     """The step itself, for a replacement to compare with or to call. Raises KeyError."""
-    return _originals[name]
+    return with_former_parameters(name, _originals[name])
 
 
 def unchanged(name: str) -> None:
@@ -104,7 +106,7 @@ def installed(mutant: Mutant | None, kafkas: Sequence[Mutant] = ()) -> Iterator[
         check_applies(one)
     _counts.clear()
     _mutants.clear()
-    _replaced.update(pair for one in chosen for pair in one.replacements)
+    _replaced.update((name, with_current_parameters(name, step)) for one in chosen for name, step in one.replacements)
     _mutants.update(() if mutant is None else mutant.replacements)
     try:
         yield

@@ -36,6 +36,8 @@ class Verdict:
 
     verdict: str
     checks: int = 0
+    expected: str = ""
+    """What this check expected, if that is more specific than the invariant's `expected`."""
     seen: str = ""
     where: str = ""
     witness: Mapping[str, Any] | None = None
@@ -45,25 +47,25 @@ class Verdict:
         return cls(verdict="unknown", seen=why)
 
     @classmethod
-    def of(cls, checks: int, why: str = "") -> Verdict:
+    def of(cls, checks: int, why: str = "", *, expected: str = "") -> Verdict:
         """Held, if there was anything to check; else never exercised, and `why` that is so."""
         if checks:
-            return cls(verdict="held", checks=checks)
-        return cls(verdict=NEVER_EXERCISED, seen=f"nothing to check{why and f': {why}'}")
+            return cls(verdict="held", checks=checks, expected=expected)
+        return cls(verdict=NEVER_EXERCISED, expected=expected, seen=f"nothing to check{why and f': {why}'}")
 
     @classmethod
     def violated(cls, checks: int, *, seen: str, where: str, witness: Mapping[str, Any]) -> Verdict:
         """`seen` instead of what is expected, `where` (a zxid, a file), and everything that proves it."""
         return cls(verdict="violated", checks=checks, seen=seen, where=where, witness=witness)
 
-    def entry(self, name: str, kind: str, expected: str) -> dict[str, Any]:
+    def entry(self, name: str, kind: str, expected: str = "") -> dict[str, Any]:
         """What verdicts.json has of it (docs/formats.md)."""
         return {
             "name": name,
             "kind": kind,
             "verdict": self.verdict,
             "checks": self.checks,
-            "expected": expected,
+            "expected": self.expected or expected,
             "seen": self.seen,
             "where": self.where,
             "witness": self.witness,
@@ -80,7 +82,7 @@ class Write:
     type: str
     path: str
     data: Any
-    version: int | None
+    version: int | None = None
     epoch: int
     own: int | None
 

@@ -14,6 +14,7 @@ from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import explain
 from pytest_kcontroller.cli._json import print_json
 from pytest_kcontroller.cli._text import columns, labelled
+from pytest_kcontroller.compat.aliases import with_former_keys
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli._probes import Finding
@@ -86,7 +87,7 @@ def _record(findings: Mapping[str, Finding], ready: bool) -> dict[str, object]:
         {"name": feature.name, "ready": not (lacks := _lacks(feature, findings)), "lacks": [f.name for f in lacks]}
         for feature in FEATURES
     ]
-    found = [dataclasses.asdict(finding) for finding in findings.values()]
+    found = [with_former_keys("doctor", dataclasses.asdict(finding)) for finding in findings.values()]
     return {"version": __version__, "ready": ready, "findings": found, "features": features}
 
 

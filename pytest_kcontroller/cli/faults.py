@@ -33,11 +33,14 @@ def run(args: argparse.Namespace) -> int:
 def _entry(kind: Kind) -> Entry:
     from kcontroller_chaos.catalogue.placement import FAULT_KEYS, TARGETS
 
-    common = [key for key in FAULT_KEYS if key.name != "kind" and (kind.modes or key.name != "mode")]
+    common = [
+        key for key in FAULT_KEYS if key.name != "kind" and (kind.modes or kind.former_modes or key.name != "mode")
+    ]
     modes = [
         (f"mode {mode}", what + (" (the default)" if mode == kind.modes[0] else ""))
         for mode, what in kind.mode_help.items()
     ]
+    former = {mode: f"alias of the fault {one.kind}" for mode, one in kind.former_modes.items()}
     return Entry(
         name=kind.name,
         what=kind.summary,
@@ -45,7 +48,7 @@ def _entry(kind: Kind) -> Entry:
         details=(*((f"key {key.name}", _say(key)) for key in common), ("plugin", kind.plugin)),
         example=kind.example,
         data={
-            "modes": kind.mode_help,
+            "modes": kind.mode_help | former,
             "targets": list(TARGETS),
             "keys": [_record(key) for key in (*common, *kind.keys)],
             "plugin": kind.plugin,

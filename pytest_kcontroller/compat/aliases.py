@@ -19,3 +19,11 @@ NAMES = {
 
 ATTRIBUTES: dict[str, str] = {}
 """Former CLASS.NAME -> current name of that method or property. The class is decorated with `imports.with_former_names`."""
+
+JSON_KEYS = {"doctor": {"said": "found"}}
+"""Command -> former key -> current key. `--json` prints both."""
+
+
+def with_former_keys(command: str, record: dict[str, object]) -> dict[str, object]:
+    """A record of this command's `--json` output, with its former keys added."""
+    return record | {former: record[key] for former, key in JSON_KEYS[command].items() if key in record}

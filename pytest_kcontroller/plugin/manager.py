@@ -28,6 +28,7 @@ from typing import Any, Generic, TypeVar
 import pluggy
 
 from pytest_kcontroller import hookspecs
+from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
@@ -368,6 +369,7 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
         ) from bad
     try:
         if not manager.is_registered(plugin):
+            add_missing_hooks(plugin, hookspecs.hookimpl)
             manager.register(plugin, source.name)
     except (pluggy.PluginValidationError, ValueError) as bad:
         raise UsageError(f"the plugin {source.name} does not fit: {bad}") from bad

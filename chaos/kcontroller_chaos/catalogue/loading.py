@@ -14,6 +14,7 @@ from typing import Any
 from kcontroller_chaos.catalogue.checks import fault_problem, invariant_problem
 from kcontroller_chaos.catalogue.kind import Kind
 from kcontroller_chaos.compat.names import former_modes
+from kcontroller_chaos.compat.plugins import current_fault_classes, current_invariant
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import UsageError
@@ -68,8 +69,10 @@ def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Ca
 
 def catalogue_of(plugins: Plugins) -> Catalogue:
     """Raises UsageError that names the plugin whose offer cannot be used."""
-    invariants, plugin_of = _invariants(plugins.offered("kcontroller_invariants"))
-    return Catalogue(_kinds(plugins.offered("kcontroller_faults")), invariants, plugin_of, plugins)
+    offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
+    invariants, plugin_of = _invariants(offered)
+    faults = [(by, one) for by, offer in plugins.offered("kcontroller_faults") for one in current_fault_classes(offer)]
+    return Catalogue(_kinds(faults), invariants, plugin_of, plugins)
 
 
 def offers(plugins: Plugins) -> list[tuple[str, str]]:

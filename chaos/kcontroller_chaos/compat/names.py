@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 FAULTS = {
     "kill:sigkill": "kill",
     "kill:sigterm": "graceful_stop",
@@ -22,3 +24,18 @@ def current_faults(names: str) -> str:
 def former_modes(kind: str) -> dict[str, str]:
     """Former mode of this kind -> current KIND or KIND:MODE."""
     return {old.partition(":")[2]: new for old, new in FAULTS.items() if old.startswith(f"{kind}:")}
+
+
+def with_current_expected(table: dict[str, Any]) -> dict[str, Any]:
+    """In a campaign file that uses `kill:sigterm`, an `[[expected]]` entry for `kill` also covers `graceful_stop`."""
+    try:
+        used = [f"{fault.get('kind')}:{fault.get('mode')}" for fault in table.get("faults", ())]
+        used += table.get("generator", {}).get("faults", ())
+        more = [
+            {**entry, "faults": ["graceful_stop" if kind == "kill" else kind for kind in entry["faults"]]}
+            for entry in table.get("expected", ())
+            if "kill:sigterm" in used and "kill" in entry.get("faults", ())
+        ]
+    except (AttributeError, TypeError):  # an invalid file: its reader names the line
+        return table
+    return {**table, "expected": [*table["expected"], *more]} if more else table

@@ -18,6 +18,7 @@ from types import ModuleType
 from typing import Any, ClassVar
 
 from kcontroller_chaos.checking import VERDICTS, Verdict
+from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.cluster.timing import stretched
 from pytest_kcontroller.hookspecs import hookimpl
@@ -94,7 +95,7 @@ def kcontroller_invariants() -> list[type[Invariant]]:
 def _of(module: ModuleType) -> type[Invariant]:
     """The one that stands in it."""
     made = [one for one in vars(module).values() if isinstance(one, type) and one.__module__ == module.__name__]
-    return next(one for one in made if issubclass(one, Invariant))
+    return next((one for one in made if issubclass(one, Invariant)), None) or current_invariant(module, Invariant)
 
 
 def for_run(invariants: Sequence[Invariant], *, program: bool) -> tuple[Invariant, ...]:
@@ -121,7 +122,7 @@ def _problem(verdict: Any) -> str | None:
         return f"the verdict {_text(verdict.verdict)}: there are {', '.join(VERDICTS)}"
     if type(verdict.checks) is not int or not 0 <= verdict.checks <= MOST:
         return f"`checks` = {_text(verdict.checks)}, which is no number of checks"
-    if wrong := [name for name in ("seen", "where") if not isinstance(getattr(verdict, name), str)]:
+    if wrong := [name for name in ("expected", "seen", "where") if not isinstance(getattr(verdict, name), str)]:
         return f"`{wrong[0]}` = {_text(getattr(verdict, wrong[0]))}, which is no text"
     try:
         json.dumps(verdict.entry("", "", ""), allow_nan=False)

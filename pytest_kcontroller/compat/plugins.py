@@ -1,0 +1,56 @@
+"""Plugins in the forms of the first release: modules without hooks, and mutants for a seam that has changed.
+
+A fault or an invariant used to be a module that was found by its location. `kcontroller_chaos.compat.plugins` converts
+what such a module declares.
+"""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Callable
+from types import ModuleType
+from typing import Any
+
+ISR_WITHOUT = "controller.isr-without"
+"""This seam took `(isr, broker)`. It now takes the assigned replicas too."""
+
+
+def is_former_invariant(offer: object) -> bool:
+    """Whether it is a module with `KIND`, `EXPECTED` and `check`."""
+    return isinstance(offer, ModuleType) and {"KIND", "EXPECTED", "check"} <= vars(offer).keys()
+
+
+def is_former_fault(offer: object) -> bool:
+    """Whether it is a fault class that declares `work` and leaves `inject` abstract."""
+    abstract = getattr(offer, "__abstractmethods__", ())
+    return isinstance(offer, type) and "inject" in abstract and isinstance(getattr(offer, "work", None), dict)
+
+
+def add_missing_hooks(plugin: object, hookimpl: Callable[[Callable[[], object]], object]) -> None:
+    """Makes a module without hooks offer the faults or the invariant that it declares in the former way."""
+    if not isinstance(plugin, ModuleType):
+        return
+    names = vars(plugin)
+    if any(name.startswith("kcontroller_") and callable(value) for name, value in names.items()):
+        return
+    if faults := [one for one in names.values() if is_former_fault(one) and one.__module__ == plugin.__name__]:
+        names["kcontroller_faults"] = hookimpl(lambda: faults)
+    if is_former_invariant(plugin):
+        names["kcontroller_invariants"] = hookimpl(lambda: [plugin])
+
+
+def with_current_parameters(seam: str, replacement: Callable[..., Any]) -> Callable[..., Any]:
+    """A mutant's replacement, callable with what the seam takes now."""
+    if seam == ISR_WITHOUT:
+        try:
+            inspect.signature(replacement).bind((), 0, ())
+        except TypeError:
+            return lambda isr, broker, replicas: replacement(isr, broker)
+    return replacement
+
+
+def with_former_parameters(seam: str, step: Callable[..., Any]) -> Callable[..., Any]:
+    """The seam's own step, also callable with what it used to take."""
+    if seam == ISR_WITHOUT:
+        return lambda isr, broker, replicas=None: step(isr, broker, isr if replicas is None else replicas)
+    return step
