@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
+from functools import cached_property
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Any, ClassVar, Self
 
@@ -14,7 +15,7 @@ from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Situation:
     """What is known of the cluster when the generator draws an action: by the plan, since nothing runs yet."""
 
@@ -32,7 +33,7 @@ class Situation:
     before: Sequence[AdminAction] = ()
     """The actions that have been drawn so far, in order."""
 
-    @property
+    @cached_property
     def all_topics(self) -> Mapping[str, int]:
         return {**self.standing, **self.topics}
 

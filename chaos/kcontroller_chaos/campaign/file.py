@@ -6,6 +6,8 @@ import hashlib
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from functools import cached_property
+from itertools import islice
 from pathlib import Path
 from typing import Any, NoReturn
 
@@ -13,6 +15,7 @@ from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.choices import wrong_choice
 from kcontroller_chaos.campaign.keys import Section
+from kcontroller_chaos.campaign.limits import MAX_ENTRIES, generates_too_much
 from kcontroller_chaos.campaign.seeds import parse_seeds
 from kcontroller_chaos.campaign.servers import too_few_servers
 from kcontroller_chaos.campaign.specs import (
@@ -54,7 +57,7 @@ LONGEST_NAME = 200
 """A file system takes 255 bytes."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class Campaign:
     """A valid campaign file; `sha256` is of its bytes."""
 
@@ -95,12 +98,13 @@ class Campaign:
         named = ((fault, self.no_partition(fault.target)) for fault in self.faults)
         return tuple(f"{fault.id} ({fault.fault.kind}) is skipped: {why}" for fault, why in named if why is not None)
 
-    @property
+    @cached_property
     def partitions(self) -> dict[str, int]:
         """Topic -> its number of partitions, of all that the file makes, whether it deletes them again or not."""
         made = {spec.name: spec.partitions for spec in self.topics}
         for spec in self.workload:
-            made |= spec.does.topics_after(made)
+            topic = getattr(spec.does, "topic", "")  # an action changes no other topic
+            made |= spec.does.topics_after({topic: made[topic]} if topic in made else {})
         return made
 
     def no_partition(self, target: str) -> str | None:
@@ -232,9 +236,10 @@ class _Reader:
 
     def _partitions(self, campaign: Campaign) -> None:
         """That there is somebody whom `leader-of:TOPIC-N` can mean; a fault that is skipped if not is a remark."""
-        targets = [f"leader-of:{topic}-{n}" for topic, count in campaign.partitions.items() for n in range(count)]
         for index, fault in enumerate(campaign.faults):
             if not fault.if_possible and (why := campaign.no_partition(fault.target)) is not None:
+                every = (f"leader-of:{topic}-{n}" for topic, count in campaign.partitions.items() for n in range(count))
+                targets = list(islice(every, MAX_ENTRIES))
                 hint = nearest(fault.target, targets) if targets else "add [[topics]]"
                 self._fail("faults", index, "target", why, hint)
 
@@ -247,6 +252,9 @@ class _Reader:
         if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
             title = f"[[{section.name}]]" if section.many else f"[{section.name}]"
             self._fail(section.name, 0, "", f"`{section.name}` is no table", f"write {title}")
+        if len(tables) > MAX_ENTRIES:
+            what = f"has {len(tables):,} entries; the limit is {MAX_ENTRIES:,}"
+            self._fail(section.name, MAX_ENTRIES, "", what, "split the campaign into several files")
         own = {"faults": self._fault_row, "workload": self._workload_row, "invariants": self._invariant_row}
         row = own.get(section.name, self._row)
         return [row(section, index, table) for index, table in enumerate(tables)]
@@ -367,7 +375,10 @@ class _Reader:
             what = f"in {duration_s:g} s no fault can be healed {row['heal_before_end_s']:g} s before the end"
             self._fail("generator", 0, "heal_before_end_s", what, "make the campaign longer, or this shorter")
         drawn: dict[str, Any] = {name: tuple(v) if isinstance(v, list) else v for name, v in row.items()}
-        return GeneratorSpec(**drawn)
+        spec = GeneratorSpec(**drawn)
+        if excess := generates_too_much(spec, duration_s):
+            self._fail("generator", 0, "every_s", excess, "raise `every_s`, or shorten the campaign and run more seeds")
+        return spec
 
     def _thresholds(self, rows: Mapping[str, list[dict[str, Any]]]) -> None:
         """What the file can never reach; how much a generator draws nobody knows."""
@@ -408,13 +419,14 @@ class _Reader:
                     self._fail("faults", index, "id", what, "give it another id")
 
     def _faults(self, rows: list[dict[str, Any]], duration_s: float, at: Placement) -> tuple[FaultSpec, ...]:
+        ids: dict[str, str] = {}
         for index, row in enumerate(rows):
             row["id"] = f"fault-{index}" if row["id"] is None else row["id"]
             if not _NAME.fullmatch(row["id"]):
                 self._fail("faults", index, "id", f"{row['id']!r} is no name", "letters, digits, hyphens")
-            if row["id"] in [other["id"] for other in rows[:index]]:
+            if row["id"] in ids:
                 self._fail("faults", index, "id", f"two faults are called {row['id']!r}", "give one another id")
-        ids = {row["id"]: row["fault"].kind for row in rows}
+            ids[row["id"]] = row["fault"].kind
         specs = tuple(self._fault(index, row, ids, duration_s, at) for index, row in enumerate(rows))
         if ring := waits_in_a_ring(specs):
             self._fail("faults", *ring)
@@ -425,7 +437,7 @@ class _Reader:
     ) -> FaultSpec:
         both = row["at_s"] is not None and row["when"] is not None
         if (row["at_s"] is None and row["when"] is None) or (both and not is_crash_point(row["when"])):
-            self._fail("faults", index, "when", "a fault has either `at_s` or `when`", "")
+            self._fail("faults", index, "when", "a fault has either `at_s` or `when`", "set exactly one of them")
         if row["duration_s"] is not None and row["until"] is not None:
             self._fail("faults", index, "until", "a fault has either `duration_s` or `until`", "")
         if row["at_s"] is not None:

@@ -18,13 +18,15 @@ def wrong_topic_name(
     for index, row in enumerate(workload):
         made = () if row["does"] is None else row["does"].topics_after({})
         named += [("workload", index, "topic", name) for name in made]
-    for number, (section, index, key, name) in enumerate(named):
+    earlier: dict[str, str] = {}  # by the name that Kafka's metrics would use
+    for section, index, key, name in named:
         if (why := why_no_topic_name(name)) is not None:
             return section, index, key, why, RULE
-        before = [other for *_, other in named[:number]]
-        if name in before and section == "topics":
+        twin = earlier.get(name.replace(".", "_"))
+        earlier[name.replace(".", "_")] = name
+        if name == twin and section == "topics":
             return section, index, key, f"two topics are called {name!r}", "give one another name"
-        if twin := next((other for other in before if collide(name, other)), None):
+        if twin is not None and collide(name, twin):
             what = f"{name!r} collides with {twin!r}: in Kafka's metrics `.` and `_` are one"
             return section, index, key, what, "give one another name"
     return None

@@ -12,7 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.schedule import admin_id
+from kcontroller_chaos.campaign.ordering import admin_id
 
 _BARE = re.compile(r"[A-Za-z0-9_-]+")
 PLACED = ("faults", "workload", "generator")
@@ -22,7 +22,7 @@ PLACED = ("faults", "workload", "generator")
 def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, about: str) -> str:
     """Everything else of the file is as it was, with thresholds that these actions can reach. The seed moves the times a
     little, as in every file, so that it need not come out as this schedule does. `about` is its first line."""
-    actions = [_unmoved(action, campaign) for action in actions]
+    actions = _unmoved(actions, campaign)
     told = {name: value for name, value in tomllib.loads(campaign.text).items() if name not in PLACED}
     faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]
     told["campaign"] = {**told["campaign"], "seeds": f"{seed}"}
@@ -36,11 +36,11 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     return "".join(f"{line}\n" for line in [f"# {about}", *_sections(told)])
 
 
-def _unmoved(action: Action, campaign: Campaign) -> Action:
-    """At the time that the file has for it, which says what comes after it and what during it. A drawn one has none."""
+def _unmoved(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
+    """Each at the time that the file has for it, which says what comes after it and what during it. A drawn one has none."""
     times = {spec.id: spec.at_s for spec in campaign.faults}
     times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
-    return action if (at_s := times.get(action.id)) is None else replace(action, at_us=round(at_s * 1e6))
+    return [one if (at_s := times.get(one.id)) is None else replace(one, at_us=round(at_s * 1e6)) for one in actions]
 
 
 def _fault(action: Action, duration_s: float) -> dict[str, Any]:

@@ -1,0 +1,71 @@
+"""Which faults a campaign file orders before or around each action.
+
+These relations grow with the square of the number of faults, and only a run needs them. So each entry is computed on first
+use, and planning stays linear.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Mapping
+from functools import partial
+
+from kcontroller_chaos.campaign.file import Campaign
+from kcontroller_chaos.campaign.specs import FaultSpec
+
+_Ids = tuple[str, ...]
+
+
+def admin_id(number: int) -> str:
+    """The id of the file's admin action with this number, counted from 0."""
+    return f"admin-{number}"
+
+
+def follows(campaign: Campaign) -> Mapping[str, _Ids]:
+    """For each required fault with a start time: the earlier faults that end by then, or as soon as they are observed."""
+    timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.when is None]
+    spans = [(spec.id, at_s, round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed if spec.until is None]
+
+    def ended(at_s: float) -> _Ids:
+        return tuple(other for other, from_s, to_s in spans if from_s < at_s and to_s <= at_s)
+
+    return _Lazy({spec.id: partial(ended, at_s) for spec, at_s in timed if not spec.if_possible})
+
+
+def during(campaign: Campaign) -> Mapping[str, _Ids]:
+    """For each required fault with a start time: the other such faults that are active then. For each admin action: only
+    those of them that are armed for its effects."""
+    required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
+    timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]
+    spans = [(spec, at_s, math.inf if spec.until else round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed]
+
+    def active(at_s: float) -> list[FaultSpec]:
+        return [spec for spec, from_s, to_s in spans if from_s < at_s < to_s]
+
+    def active_ids(at_s: float) -> _Ids:
+        return tuple(spec.id for spec in active(at_s))
+
+    def armed(at_s: float) -> _Ids:
+        last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
+        since = [spec for spec, from_s in timed if last_s <= from_s <= at_s]
+        return tuple(dict.fromkeys(spec.id for spec in (*active(at_s), *since) if spec.fault.awaits_work))
+
+    of_faults = {spec.id: partial(active_ids, at_s) for spec, at_s in timed}
+    return _Lazy(of_faults | {admin_id(n): partial(armed, spec.at_s) for n, spec in enumerate(campaign.workload)})
+
+
+class _Lazy(Mapping[str, _Ids]):
+    def __init__(self, compute: Mapping[str, Callable[[], _Ids]]) -> None:
+        self._compute = compute
+        self._known: dict[str, _Ids] = {}
+
+    def __getitem__(self, key: str) -> _Ids:
+        if key not in self._known:
+            self._known[key] = self._compute[key]()
+        return self._known[key]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._compute)
+
+    def __len__(self) -> int:
+        return len(self._compute)

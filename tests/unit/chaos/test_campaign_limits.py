@@ -1,0 +1,71 @@
+"""Campaigns above the size limits are rejected, and planning does linear work below them."""
+
+import cProfile
+import pstats
+
+import pytest
+
+from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.campaign.limits import MAX_ENTRIES
+from kcontroller_chaos.campaign.schedule import draw
+from pytest_kcontroller.errors import UsageError
+
+HEAD = '[campaign]\nname = "big"\nduration_s = 86400\n'
+FIRST = '[[faults]]\nid = "f0"\nkind = "pause"\nat_s = 0\n'
+
+
+def load(tmp_path, text):
+    file = tmp_path / "big.toml"
+    file.write_text(HEAD + text)
+    return load_campaign(file)
+
+
+def test_too_many_entries_are_rejected_with_the_limit(tmp_path):
+    with pytest.raises(UsageError, match=r"big.toml:10004: `faults`: has 10,001 entries; the limit is 10,000"):
+        load(tmp_path, "[[faults]]\n" * (MAX_ENTRIES + 1))
+
+
+@pytest.mark.parametrize(
+    ("keys", "message"),
+    [
+        ("every_s = [0.1, 0.1]\nlasting_s = [0, 0]", "about 863,950 actions per seed; the limit is 100,000"),
+        ('every_s = [5, 5]\nadmin = ["create_topic"]', "about 8,640 admin actions per seed; the limit is 5,000"),
+    ],
+)
+def test_a_generator_that_would_produce_too_much_is_rejected(tmp_path, keys, message):
+    with pytest.raises(UsageError, match=message):
+        load(tmp_path, f'[generator]\nfaults = ["kill"]\n{keys}\n')
+
+
+@pytest.mark.parametrize("keys", ["", "every_s = [0.01, 0.01]\nlasting_s = [10, 20]"])
+def test_a_day_of_faults_at_a_moderate_rate_is_accepted(tmp_path, keys):
+    assert load(tmp_path, f'[generator]\nfaults = ["kill"]\n{keys}\n').generator is not None
+
+
+@pytest.mark.parametrize(
+    "entry",
+    [
+        '[[faults]]\nkind = "pause"\nat_s = {n}\nduration_s = 1000\n',
+        '[[faults]]\nid = "f{n}"\nkind = "pause"\nwhen = "healed:f{previous}"\n',
+        '[[topics]]\nname = "t{n}"\n[[faults]]\nkind = "kill"\ntarget = "leader-of:t{n}-0"\nat_s = {n}\n'
+        '[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "w{n}"\nat_s = {n}\n',
+    ],
+    ids=["overlapping faults", "a chain of triggers", "topics and workload"],
+)
+def test_planning_makes_a_linear_number_of_calls(tmp_path, entry):
+    def calls(count):
+        text = FIRST + "".join(entry.format(n=n, previous=n - 1) for n in range(1, count + 1))
+        with cProfile.Profile() as profile:
+            draw(load(tmp_path, text), 1)
+        return pstats.Stats(profile).total_calls
+
+    calls(1)  # fills the caches
+    small, medium, large = calls(100), calls(200), calls(300)
+    assert large - medium < 1.05 * (medium - small)
+
+
+def test_a_ring_is_reported_at_its_first_fault_not_at_one_that_waits_for_it(tmp_path):
+    waits = {"outside": "c", "b": "c", "c": "b"}
+    text = "".join(f'[[faults]]\nid = "{a}"\nkind = "pause"\nwhen = "healed:{b}"\n' for a, b in waits.items())
+    with pytest.raises(UsageError, match=r"big.toml:11: .*: 'b' for 'c', 'c' for 'b'"):
+        load(tmp_path, text)
