@@ -15,12 +15,16 @@
     LeakWarning                    a test has left something behind
     UnknownVerdictWarning          a campaign could not be judged
 
-Each message says what happened, where, and what to do. Nothing here imports anything of ours.
+Each message says what happened, where, and what to do.
 """
 
 from __future__ import annotations
 
 from pathlib import Path
+
+from pytest_kcontroller.compat.imports import add_former_names
+
+add_former_names(__name__)
 
 
 class KControllerError(Exception):
@@ -44,7 +48,7 @@ class MissingExtraError(UsageError):
 
     def __init__(self, feature: str, extra: str) -> None:
         self.extra = extra
-        super().__init__(f"{feature} needs the extra [{extra}]", hint=f'pip install "pytest-kcontroller[{extra}]"')
+        super().__init__(f"{feature} needs the extra [{extra}]", hint=install_hint(extra))
 
 
 class NotOnThisBackend(UsageError):  # the promised name has no suffix
@@ -132,6 +136,11 @@ class LeakWarning(UserWarning):
 
 class UnknownVerdictWarning(UserWarning):
     """A campaign could not be judged (--kc-unknown=warn)."""
+
+
+def install_hint(extra: str) -> str:
+    """How to install an extra. Never by the project's name: on a package index, that name is not ours."""
+    return f'pip install "PATH[{extra}]", where PATH is your checkout or wheel of pytest-kcontroller'
 
 
 def _indented(lines: list[str]) -> str:

@@ -25,6 +25,7 @@ from pytest_kcontroller.cli._streams import leave, open_closed
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.text import printable_lines, shown
 from pytest_kcontroller.runtime.lingering import ending
+from pytest_kcontroller.runtime.platforms import require_posix
 
 INTERNAL_ERROR = 3
 INTERRUPTED = 130
@@ -87,6 +88,7 @@ def tell(failed: BaseException) -> None:
 
 
 def _run(argv: Sequence[str] | None) -> int:
+    require_posix()
     commands = _commands()
     args = _parser(commands).parse_args(argv)
     output = only_json(for_good=argv is None) if getattr(args, "json", False) else nullcontext()

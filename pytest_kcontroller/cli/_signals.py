@@ -22,7 +22,6 @@ T = TypeVar("T")
 
 DEAF_S = 0.7
 """A loop that has not taken notice of a signal by then, and could run, is held up by somebody's code."""
-NUMBERS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
 async def until_terminated(work: Coroutine[Any, Any, T], heard: Callable[[], object] = lambda: None) -> T:
@@ -112,8 +111,8 @@ class _Stop:
 
 @contextlib.contextmanager
 def _handled(stop: _Stop) -> Iterator[None]:
-    heard = [number for number in NUMBERS if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN]
-    before = {number: signal.signal(number, stop) for number in heard}  # under nohup nobody wants to hear SIGHUP
+    hangup = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)  # nohup ignores it
+    before = {number: signal.signal(number, stop) for number in (signal.SIGINT, signal.SIGTERM, *hangup)}
     try:
         yield
     finally:

@@ -1,4 +1,4 @@
-"""stdout and stderr that are closed, or that nobody reads any more: what is written there is dropped, nothing else fails."""
+"""Standard streams that are closed, or that lost their reader: output is dropped, and nothing else fails."""
 
 from __future__ import annotations
 
@@ -9,10 +9,16 @@ from typing import TextIO
 
 
 def open_closed() -> None:
-    """After `>&-` Python has no stdout, and after `2>&-` no stderr: there is one then."""
-    for name in ("stdout", "stderr"):
+    """Opens the null device for each stream that was closed (`<&-`, `>&-`, `2>&-`). Otherwise the next opened file would
+    take the stream's descriptor, and child processes would start without that stream."""
+    for descriptor in (0, 1, 2):
+        try:
+            os.fstat(descriptor)
+        except OSError:
+            os.set_inheritable(os.open(os.devnull, os.O_RDWR), True)  # gets the lowest free descriptor: this one
+    for name in ("stdin", "stdout", "stderr"):
         if getattr(sys, name) is None:
-            setattr(sys, name, Path(os.devnull).open("w", encoding="utf-8"))  # noqa: SIM115 - open as long as the process
+            setattr(sys, name, Path(os.devnull).open("r+", encoding="utf-8"))  # noqa: SIM115 - open as long as the process
 
 
 def leave(stream: TextIO) -> None:

@@ -1,4 +1,7 @@
-"""junit.xml: one test case per run, so that a CI server shows campaigns as it shows tests."""
+"""junit.xml: one test case per run, so that a CI server shows campaigns as it shows tests.
+
+The file is valid against junit-10.xsd, the schema that pytest and Jenkins's xUnit plugin use.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +16,8 @@ from kcontroller_reports.summary import Run, Summary
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 
-#: A verdict is told by the element of its test case; a run that held has none, and a known failure is skipped, as an xfail.
-_ELEMENTS = {"violated": "failure", "environment": "error", "unknown": "skipped"}
+#: The child element of a test case, by verdict. A run that held has none, and a known failure is skipped, like an xfail.
+_ELEMENTS = {"violated": "failure", "environment": "error", "unknown": "error"}
 _ATTRIBUTES = {"failure": "failures", "error": "errors", "skipped": "skipped"}
 
 
@@ -22,6 +25,7 @@ def junit_xml(summary: Summary) -> bytes:
     """The file: a suite per campaign. What XML cannot hold (control characters) is shown in its stead."""
     labels = {setup.name: setup.label for setup in summary.setups}
     root = ElementTree.Element("testsuites", {"name": "kcontroller", **_totals(summary.runs)})
+    del root.attrib["skipped"]  # the schema allows it on suites only
     for campaign, runs in groupby(summary.runs, key=lambda run: run.campaign):
         several = list(runs)
         suite = ElementTree.SubElement(root, "testsuite", {"name": printable(campaign), **_totals(several)})
@@ -63,14 +67,6 @@ def _seconds(runs: Sequence[Run]) -> str:
 def _case(suite: ElementTree.Element, run: Run, name: str) -> None:
     of, took = printable(run.campaign), _seconds([run])
     case = ElementTree.SubElement(suite, "testcase", classname=of, name=printable(name), time=took)
-    properties = ElementTree.SubElement(case, "properties")
-    values = {
-        "kc.seed": "" if run.seed is None else str(run.seed),
-        "kc.schedule": str(PurePath(run.directory) / "schedule.jsonl"),
-        **{f"kc.verdict.{part}": run.parts[part] or "unknown" for part in PARTS},
-    }
-    for key, value in values.items():
-        ElementTree.SubElement(properties, "property", name=key, value=printable(value))
     if (element := _element(run)) is not None:
         reason = printable(f"known: {run.known}" if run.known else run.reason or "the run does not say why")
         outcome = ElementTree.SubElement(case, element, message=reason)
@@ -78,3 +74,10 @@ def _case(suite: ElementTree.Element, run: Run, name: str) -> None:
             outcome.set("type", run.verdict)
         command = replay_command(run.directory, run.seed)
         outcome.text = reason if command is None else f"{reason}\n{printable(command)}"
+    facts = {
+        "kc.seed": "" if run.seed is None else str(run.seed),
+        "kc.schedule": str(PurePath(run.directory) / "schedule.jsonl"),
+        **{f"kc.verdict.{part}": run.parts[part] or "unknown" for part in PARTS},
+    }
+    output = ElementTree.SubElement(case, "system-out")  # the schema allows no properties in a test case
+    output.text = "".join(f"{key}={printable(value)}\n" for key, value in facts.items())

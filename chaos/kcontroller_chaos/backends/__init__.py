@@ -32,6 +32,7 @@ from pytest_kcontroller.cluster.contained import BASE_VARIABLE
 from pytest_kcontroller.cluster.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.cluster.zookeeper import CONTAINER, PLACES
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.runtime.platforms import require_linux
 
 if TYPE_CHECKING:
     from kcontroller_chaos.backends.run import BackendModule
@@ -75,6 +76,9 @@ class Backend:
         return {name: value for name in self.chosen_by.values() if (value := os.environ.get(name))}
 
     def load(self) -> BackendModule:
+        """Raises UsageError if this operating system cannot run the backend."""
+        if not self.simulated:
+            require_linux(f"the {self.name} backend", instead=f"use the {simulated().name} backend")
         return cast("BackendModule", importlib.import_module(self.module))
 
     def zookeeper_place(self, wanted: str) -> str:

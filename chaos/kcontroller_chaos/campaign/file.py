@@ -40,6 +40,7 @@ from kcontroller_chaos.catalogue.kind import WrongKeyError
 from kcontroller_chaos.catalogue.observable import wrong_at
 from kcontroller_chaos.catalogue.placement import EVENTS, FAULT_KEYS, POINTS, STEPS, TRIGGERS
 from kcontroller_chaos.catalogue.zookeeper import default_target, wrong_target
+from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.invariants import Invariant
@@ -170,6 +171,7 @@ class _Reader:
         self._file, self._lines, self._catalogue, self._directory = file, lines, catalogue, directory
 
     def campaign(self, table: dict[str, Any], sha256: str, text: str) -> Campaign:
+        table = with_current_expected(table)
         self._kinds, self._programs = kinds_for(table, self._catalogue), "system" in table
         known = {section.name: section for section in keys.sections(self._catalogue)}
         for name in table:

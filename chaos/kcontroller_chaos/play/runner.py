@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import importlib
-import os
 import platform
 import subprocess
 from collections.abc import Mapping
@@ -30,6 +29,7 @@ from pytest_kcontroller.cluster.timing import stretched
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
 from pytest_kcontroller.runtime.foreign import done_apart
+from pytest_kcontroller.runtime.platforms import usable_cpus
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.seams import MutantDoesNotApplyError, check_applies
 
@@ -218,7 +218,7 @@ def _new_directory(
         expected=[asdict(known) for known in campaign.expected],
         versions={"kcontroller": __version__, "python": platform.python_version()}
         | backend.versions(options.zookeeper_image),
-        host={"cpus": len(os.sched_getaffinity(0)), "system": f"{platform.system()} {platform.machine()}"},
+        host={"cpus": usable_cpus(), "system": f"{platform.system()} {platform.machine()}"},
         commit=_commit(),
     )
     schedule.save(directory.schedule)

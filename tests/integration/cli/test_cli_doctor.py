@@ -21,6 +21,7 @@ import kcontroller_plugins
 import pytest_kcontroller
 from pytest_kcontroller.cli._probes import MISSING, PROBES, _safely
 from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.errors import install_hint
 from tests.tools.programs import run_kcontroller
 
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -148,7 +149,7 @@ def test_without_the_extras_each_is_named(tmp_path: Path) -> None:
     extras = {"proxies": "toxiproxy", "toxiproxy client": "toxiproxy", "docker client": "docker", "spark": "reports"}
     for name, extra in extras.items():
         assert found[name]["status"] == "missing"
-        assert found[name]["how"] == f'pip install "pytest-kcontroller[{extra}]"'
+        assert found[name]["how"] == install_hint(extra)
 
 
 def test_a_probe_that_fails_is_a_finding() -> None:

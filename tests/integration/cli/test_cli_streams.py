@@ -42,6 +42,18 @@ def test_a_run_is_played_and_judged_with_closed_streams(closed: str, tmp_path: P
     assert len(list((tmp_path / "runs").glob("quiet/*/verdicts.json"))) == 1
 
 
+@pytest.mark.parametrize("closed", ["<&-", "<&- >&- 2>&-"])
+def test_a_child_of_a_command_gets_all_standard_streams(closed: str, tmp_path: Path) -> None:
+    """`kcontroller report <&-` could not start Java, because another file had become descriptor 0."""
+    child = "import os; [os.fstat(descriptor) for descriptor in (0, 1, 2)]"
+    plugin = f"import subprocess, sys\nsubprocess.run([sys.executable, '-c', {child!r}], check=True)\n"
+    (tmp_path / "starts_a_child.py").write_text(plugin)
+    command = ["env", "PYTHONPATH=.", sys.executable, "-c", PROGRAM, "faults", "--plugin", "starts_a_child"]
+    shell = ["sh", "-c", f'exec "$@" {closed}', "sh", *command]
+    ended = subprocess.run(shell, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=scaled(60))
+    assert (ended.returncode, ended.stderr) == (0, "")
+
+
 def test_a_mistake_keeps_its_status_when_nobody_reads_what_is_said_of_it() -> None:
     reader, writer = os.pipe()
     os.close(reader)

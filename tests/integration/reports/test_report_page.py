@@ -178,17 +178,17 @@ def test_junit_has_a_case_per_run_with_seed_schedule_and_the_parts_of_its_verdic
     root = ElementTree.parse(made / "junit.xml").getroot()
     cases = {case.get("name"): case for case in root.iter("testcase")}
 
-    assert (root.get("tests"), root.get("failures"), root.get("errors"), root.get("skipped")) == ("2", "1", "0", "1")
+    assert (root.get("tests"), root.get("failures"), root.get("errors")) == ("2", "1", "1")
     assert cases["seed-1"].get("classname") == printable(MARKUP.replace("/", "_"))
-    values = {entry.get("name"): entry.get("value") or "" for entry in cases["seed-1"].iter("property")}
+    values = dict(line.split("=", 1) for line in cases["seed-1"].findtext("system-out", "").splitlines())
     assert values.pop("kc.schedule").endswith("schedule.jsonl")
     assert values == {
         "kc.seed": "1", "kc.verdict.injected": "held", "kc.verdict.operations": "held", "kc.verdict.observed": "environment",
         "kc.verdict.invariants": "violated", "kc.verdict.healed": "environment",
     }  # fmt: skip
-    failure, skipped = cases["seed-1"].find("failure"), cases["seed-2"].find("skipped")
+    failure, error = cases["seed-1"].find("failure"), cases["seed-2"].find("error")
     assert failure is not None and "kcontroller replay" in str(failure.text)
-    assert skipped is not None and str(skipped.get("message")).startswith("verdicts.json is missing")
+    assert error is not None and str(error.get("message")).startswith("verdicts.json is missing")
 
 
 def test_summary_json_is_what_its_schema_says(made: Path) -> None:

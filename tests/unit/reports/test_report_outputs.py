@@ -181,7 +181,7 @@ def test_a_known_failure_is_said_everywhere_and_turns_nothing_red() -> None:
     assert block.verdicts[0] == ("violated", "2 of 2 runs violated (1 of them known)")
     assert "known: the campaign file expects it in 1 of them" in block.failures[0].details
     suite = ElementTree.fromstring(junit_xml(told))
-    assert (suite.get("failures"), suite.get("skipped")) == ("1", "1")
+    assert (suite.get("failures"), suite[0].get("skipped")) == ("1", "1")
     (skipped,) = suite.iter("skipped")
     assert skipped.get("message") == f"known: {known.known}"
     value = json.loads(summary_json(told, block))
@@ -197,10 +197,35 @@ def test_junit_says_violated_environment_and_unknown_differently() -> None:
         for seed, verdict in enumerate(("held", "violated", "environment", "unknown"))
     )
     cases = ElementTree.fromstring(junit_xml(summary(runs))).iter("testcase")
-    said = {case.get("name"): [(child.tag, child.get("message")) for child in case][1:] for case in cases}
+    said = {
+        case.get("name"): [(child.tag, child.get("type"), child.get("message")) for child in case][:-1]
+        for case in cases
+    }
     assert said == {
-        "seed-0": [], "seed-1": [("failure", "why")], "seed-2": [("error", "why")], "seed-3": [("skipped", "why")],
-    }  # fmt: skip
+        "seed-0": [],
+        "seed-1": [("failure", "violated", "why")],
+        "seed-2": [("error", "environment", "why")],
+        "seed-3": [("error", "unknown", "why")],
+    }
+
+
+def test_junit_uses_only_what_the_junit_10_schema_allows() -> None:
+    counts = {"name", "tests", "failures", "errors", "time"}
+    outcomes = {"failure", "error", "skipped"}
+    allowed = {  # element: attributes, children
+        "testsuites": (counts, {"testsuite"}),
+        "testsuite": (counts | {"skipped"}, {"testcase"}),
+        "testcase": ({"name", "classname", "time"}, outcomes | {"system-out"}),
+        "system-out": (set(), set()),
+        **{outcome: ({"type", "message"}, set()) for outcome in outcomes},
+    }
+    runs = [replace(RUN, seed=seed, verdict=verdict) for seed, verdict in enumerate(("held", "violated", "unknown"))]
+    root = ElementTree.fromstring(junit_xml(summary((*runs, replace(runs[1], known="a reason")))))
+    assert {element.tag for element in root.iter()} == allowed.keys()
+    for element in root.iter():
+        attributes, children = allowed[element.tag]
+        assert element.attrib.keys() <= attributes
+        assert {child.tag for child in element} <= children
 
 
 def test_no_two_test_cases_of_junit_have_one_name() -> None:
