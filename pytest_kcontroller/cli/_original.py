@@ -8,17 +8,21 @@ import os
 import re
 import sys
 from collections.abc import Mapping
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import INSTEAD, Schedule
+from kcontroller_chaos.campaign.file import Campaign, load_campaign
+from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.history.rundir import SCHEMA, RunDirectory, looked, read_json
+from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.history.rundir import RunDirectory, looked, read_document
+from kcontroller_chaos.history.schedule_file import INSTEAD
+from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
 from kcontroller_chaos.judge.outcome import counted_as
-from kcontroller_chaos.judge.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED
+from kcontroller_chaos.judge.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED, as_recorded
 from kcontroller_chaos.play.runner import Options
 from pytest_kcontroller.cli._results import Planned
 from pytest_kcontroller.errors import UsageError
@@ -66,7 +70,10 @@ def original_run(path: Path, out: Path) -> tuple[Planned, Options, Original | No
     campaign = load_campaign(directory.campaign, catalogue, directory=_place_of_program(facts, path / "run.json"))
     played = facts["schedule"] if isinstance(facts.get("schedule"), dict) else {}
     schedule = Schedule.load(directory.schedule, campaign, facts["seed"], str(played.get("no_room") or ""))
-    _tell_changed(directory.schedule, played)
+    _tell_changed(directory.schedule, played, len(schedule.actions))
+    original = _judged(path / "verdicts.json")
+    campaign = _judged_as_then(campaign, directory, facts.get("thresholds"))
+    _warn_of_damaged_history(directory)
     try:
         campaign = replace(campaign, file=str(facts["campaign"]["file"]))
         planned = Planned(campaign, facts["seed"], schedule)
@@ -82,7 +89,32 @@ def original_run(path: Path, out: Path) -> tuple[Planned, Options, Original | No
         )
     except (KeyError, TypeError, ValueError) as missing:
         raise UsageError(f"it lacks what a replay needs: {missing!r}", where=str(path / "run.json")) from None
-    return planned, options, _judged(path / "verdicts.json")
+    return planned, options, original
+
+
+def _judged_as_then(campaign: Campaign, directory: RunDirectory, thresholds: Any) -> Campaign:
+    """The campaign with the invariants and thresholds that the run recorded. Raises UsageError."""
+    offered = campaign.catalogue.invariants
+    names = {one.name for one in as_recorded(directory, campaign.invariants)}
+    catalogue = replace(campaign.catalogue, invariants=tuple(one for one in offered if one.name in names))
+    values = asdict(campaign.thresholds) | thresholds if isinstance(thresholds, dict) else {}
+    if values.keys() != asdict(campaign.thresholds).keys() or any(type(value) is not int for value in values.values()):
+        what = f"`thresholds` is {json.dumps(thresholds)}, which no run writes"
+        raise UsageError(what, where=str(directory.path / "run.json"))
+    return replace(campaign, catalogue=catalogue, thresholds=Thresholds(**values))
+
+
+def _warn_of_damaged_history(directory: RunDirectory) -> None:
+    """A replay does not need the stored history, so damage is reported and does not stop it."""
+    try:
+        read_history(directory.history)
+    except UsageError as damaged:
+        problem = f"{damaged.where}: {damaged.what}"
+    except OSError as failed:
+        problem = f"{failed.filename}: cannot be read ({failed.strerror})"
+    else:
+        return
+    print(f"{problem}\n  -> the stored history is damaged; a replay does not need it", file=sys.stderr)
 
 
 def _choose_as_then(backend: backends.Backend, versions: Any, file: Path) -> None:
@@ -122,11 +154,13 @@ def _judged(file: Path) -> Original | None:
     if not looked(file):
         return None
     try:
-        verdicts = read_json(file)
+        verdicts = read_document(file)
         _check_schema(verdicts.get("schema"), file)
         overall, came, decided = verdicts["overall"], outcome(verdicts), decisions(verdicts)
         if overall not in (HELD, VIOLATED, UNKNOWN, ENVIRONMENT) or (overall == VIOLATED and len(came) == 1):
             raise TypeError  # no verdict, or a violation of nothing
+    except NewerSchemaError:
+        raise
     except UsageError as damaged:
         raise UsageError(damaged.what, where=damaged.where, hint=WITHOUT) from None
     except (KeyError, TypeError, AttributeError):
@@ -139,7 +173,7 @@ def _check_schema(schema: object, file: Path) -> None:
         raise UsageError(f"schema {json.dumps(schema)} is not known here", where=str(file))
 
 
-def _tell_changed(file: Path, played: Mapping[str, Any]) -> None:
+def _tell_changed(file: Path, played: Mapping[str, Any], now: int) -> None:
     """A schedule may be edited on purpose, to try another one; one that lost lines must not pass for the run's own. Raises
     UsageError: it lost all of them.
 
@@ -147,7 +181,7 @@ def _tell_changed(file: Path, played: Mapping[str, Any]) -> None:
     text = file.read_bytes()
     if not played or played.get("sha256") == hashlib.sha256(text).hexdigest():
         return
-    now, then = len(text.splitlines()), played.get("actions")
+    then = played.get("actions")
     if not now and then:
         raise UsageError(f"is empty, and the run had {then} actions", where=str(file), hint=INSTEAD)
     count = f"it has {now} actions, the run had {then}" if now != then else "its actions are others"

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import errno
-import json
 import os
-import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from kcontroller_chaos.history.lines import read_lines
+from kcontroller_chaos.history.upgrade import NewerSchemaError, is_legacy_history
+from kcontroller_reports.words import counted
 from pytest_kcontroller.errors import UsageError
 
 
@@ -113,37 +114,27 @@ def _odd_history(history: Path) -> tuple[list[str], str | None]:
         files = []
     except OSError as failed:
         return [], f"{history.name} cannot be read ({failed.strerror})"
+    try:
+        legacy = is_legacy_history(history)
+    except NewerSchemaError:  # reported when run.json is read
+        return [], None
     if not files:
         found.append(f"{history}: there is no history in it; what its run was judged by is gone")
     for path in files:
         try:
-            found += _odd_lines(path)
+            found += _odd_lines(path, legacy=legacy)
         except OSError as failed:
             trouble = f"{history.name}/{path.name} cannot be read ({failed.strerror})"
     return found, trouble
 
 
-def _odd_lines(path: Path) -> list[str]:
-    found, odd = [], []
-    with path.open("rb") as lines:
-        for number, line in enumerate(lines, start=1):
-            if not line.endswith(b"\n"):
-                why = "its writer was killed, or is still writing"
-                found.append(f"{path}:{number}: the last line is cut in half ({why}); it counts as not there")
-            elif not _USUAL.match(line) and not _is_event(line):
-                odd.append(number)
-    more = f", nor {'is one more line' if len(odd) == 2 else f'are {len(odd) - 1} more'}" if len(odd) > 1 else ""
-    return [*found, *([f"{path}:{odd[0]}: is no history event{more}"] if odd else [])]
-
-
-#: How our own writers begin a line: most lines need no second look.
-_USUAL = re.compile(rb'\{"writer":"[^"\\]*","seq":\d+,"t_us":-?\d+,"kind":"[^"\\]*"[,}]')
-
-
-def _is_event(line: bytes) -> bool:
-    try:
-        value = json.loads(line)
-    except (ValueError, RecursionError):
-        return False
-    numbers = isinstance(value, dict) and all(type(value.get(name)) is int for name in ("seq", "t_us"))
-    return numbers and {"writer", "kind"} <= value.keys()
+def _odd_lines(path: Path, *, legacy: bool) -> list[str]:
+    read, found = read_lines(path, legacy=legacy), []
+    if read.cut:
+        why = "its writer was killed, or is still writing"
+        found.append(f"{read.cut}: the last line is cut in half ({why}); it counts as not there")
+    if read.invalid:
+        first, others = read.invalid[0], len(read.invalid) - 1
+        more = f" (and {counted(others, 'more invalid line')})" if others else ""
+        found.append(f"{first.where}: {first.what}{more}")
+    return found

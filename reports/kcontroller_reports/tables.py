@@ -15,10 +15,11 @@ from pyspark.sql import Column, DataFrame, SparkSession, Window
 from pyspark.sql import functions as F
 from pyspark.sql.types import StringType, StructField, StructType
 
+from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, upgrade_document
 from kcontroller_reports import schemas
 from kcontroller_reports.scan import Place
+from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA_VERSION = 1
 PARTS = schemas.PARTS
 VERDICTS = ("violated", "unknown", "environment", "held")
 
@@ -57,7 +58,7 @@ def build_tables(runs: DataFrame) -> Tables:
 
 
 def write_inputs(places: Sequence[Place], file: Path) -> None:
-    """One line of JSON per run: where it is, and the texts of its `run.json` and `verdicts.json` as they stand.
+    """One line of JSON per run: where it is, and the texts of its `run.json` and `verdicts.json`.
 
     Small files one by one are what Spark is slow at: it reads this one file, in one pass, whatever is in the texts.
     """
@@ -70,13 +71,21 @@ def write_inputs(places: Sequence[Place], file: Path) -> None:
 
 
 def _text(file: Path) -> tuple[str | None, str | None]:
-    """None: there is no such file. And why it cannot be read. What is no text is no JSON either."""
+    """The file in the current format (None: it does not exist), and why it cannot be read."""
     try:
-        return file.read_bytes().decode("utf-8", "replace"), None
+        text = file.read_bytes().decode("utf-8", "replace")
     except FileNotFoundError:
         return None, None
     except OSError as failed:
         return "", f"{file.name} cannot be read ({failed.strerror})"
+    document = json_or_none(text)
+    if not isinstance(document, dict):
+        return text, None
+    try:
+        upgraded = upgrade_document(document, file)
+    except NewerSchemaError as newer:
+        return json.dumps({"schema": document["schema"]}), f"{file.name} {newer.what}: {newer.hint}"
+    return text if upgraded is document else json.dumps(upgraded), None
 
 
 def read_runs(spark: SparkSession, inputs: Path) -> DataFrame:
@@ -166,14 +175,10 @@ def with_damage(rows: DataFrame) -> DataFrame:
     def broken(document: str) -> Column:
         return F.col(document).isNull() | F.col(f"{document}.{schemas.DAMAGED}").isNotNull()
 
-    def newer(document: str) -> Column:
-        return F.col(f"{document}.schema") > SCHEMA_VERSION
-
     strange = ~F.coalesce("answer.overall", F.lit("")).isin(*VERDICTS)
     about_run = (
         F.when(F.col("run_unread").isNotNull(), F.col("run_unread"))
         .when(broken("info"), "run.json is damaged")
-        .when(newer("info"), "run.json is of a newer version")
         .when(
             _took() < 0,
             "run.json says that it ended before it began, as after a clock was set back: its time is not counted",
@@ -183,7 +188,6 @@ def with_damage(rows: DataFrame) -> DataFrame:
         F.when(F.col("verdicts_unread").isNotNull(), F.col("verdicts_unread"))
         .when(~F.col("answered"), "verdicts.json is missing: the run was killed, or is still going on")
         .when(broken("answer"), "verdicts.json is damaged")
-        .when(newer("answer"), "verdicts.json is of a newer version")
         .when(_nameless(), "verdicts.json has a fault or an invariant without a name")
         .when(strange, "verdicts.json has no verdict that is known here")
     )
@@ -264,7 +268,7 @@ def _pairs(of: str) -> Column:
 
 def verdict() -> Column:
     """The overall verdict of a run; unknown where `verdicts.json` gives none that can be trusted."""
-    newer = F.coalesce(F.col("answer.schema") > SCHEMA_VERSION, F.lit(False))
+    newer = F.coalesce(F.greatest("info.schema", "answer.schema") > SCHEMA, F.lit(False))
     damaged = F.col(f"answer.{schemas.DAMAGED}").isNotNull()
     known = F.col("answer.overall").isin(*VERDICTS) & F.col("trouble").isNull()
     besides = F.col("answer.unexpected")  # a known violation hides nothing that went wrong besides

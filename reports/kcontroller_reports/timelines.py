@@ -11,7 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-SCHEMA_VERSION = 1
+from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
+
 #: More is no picture any more.
 MOST_SPANS = 2_000
 _LARGEST_BYTES = 32 * 1024 * 1024
@@ -86,7 +87,7 @@ class Window(Span):
     at_us: int
     left_out: int
     events: tuple[Moment, ...]
-    partition: str  # what its witness is about; empty: no partition, or an older run
+    partition: str  # what its witness is about; empty: no partition
     nodes: tuple[int, ...]
 
 
@@ -114,9 +115,9 @@ def read_timeline(run: Path) -> Timeline | str:
         if path.stat().st_size > _LARGEST_BYTES:
             return "timeline.json is larger than 32 MiB: not drawn"
         value = json.loads(path.read_text(encoding="utf-8"))
-        if value["schema"] > SCHEMA_VERSION:
-            return "timeline.json is of a newer version"
-        return _timeline(value)
+        return _timeline(upgrade_document(value, path))
+    except NewerSchemaError as newer:
+        return f"timeline.json {newer.what}: {newer.hint}"
     except FileNotFoundError:
         return "there is no timeline.json: the run was killed before it was judged, or is older than this report"
     except (OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
@@ -128,8 +129,8 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
     rest = [MOST_SPANS]
 
     def rows(name: str, make: Callable[[Any, int], Any]) -> tuple[Any, ...]:
-        found = value.get(name, ())[: max(0, rest[0])]  # an older run has no `owners`
-        rest[0] -= len(value.get(name, ()))
+        found = value[name][: max(0, rest[0])]
+        rest[0] -= len(value[name])
         return tuple(make(row, last) for row in found)
 
     controllers, leaders = rows("controllers", _controller), rows("leaders", _leader)
@@ -205,8 +206,8 @@ def _window(row: Mapping[str, Any]) -> Window:
         at_us=_int(row["at_us"]),
         left_out=_int(row["left_out"]),
         events=events,
-        partition=_text(row.get("partition")),
-        nodes=tuple(_int(node) for node in row.get("nodes", ())),
+        partition=_text(row["partition"]),
+        nodes=tuple(_int(node) for node in row["nodes"]),
     )
 
 

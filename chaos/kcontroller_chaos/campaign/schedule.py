@@ -16,11 +16,10 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_room
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec
+from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.runtime.rng import MOST_SEED, NamedRng
 
-INSTEAD = "restore it, or play the campaign file: kcontroller replay FILE --seed N"
 JITTER_US = 200_000
 """A time in a campaign is moved by at most this much, either way."""
 
@@ -64,24 +63,15 @@ class Schedule:
 
         Raises UsageError naming file and line."""
         actions: list[Action] = []
-        try:
-            text = path.read_text(encoding="utf-8")
-        except UnicodeDecodeError:
-            raise UsageError("is no UTF-8 text", where=str(path), hint=INSTEAD) from None
-        except OSError as refused:
-            raise UsageError(f"cannot be read: {refused.strerror}", where=str(path), hint=INSTEAD) from None
-        for number, line in enumerate(text.splitlines(), start=1):
-            value = json_or_none(line)
+        for where, value in read_actions(path):
             try:
-                if not isinstance(value, dict):
-                    raise UsageError("is no JSON object", hint=f"each line is an action; {INSTEAD}")
                 given = value.pop("seed", None)
                 if type(given) is not int or not 0 <= given <= MOST_SEED:
                     raise UsageError(f"its `seed` is {json.dumps(given)}", hint=f"0 to {MOST_SEED}")
                 seed = given
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as bad:
-                raise UsageError(f"no action: {bad.what}", where=f"{path}:{number}", hint=bad.hint) from None
+                raise UsageError(f"no action: {bad.what}", where=where, hint=bad.hint) from None
         return cls(seed, tuple(actions), campaign.topics, no_room, _follows(campaign), _during(campaign))
 
 

@@ -7,13 +7,13 @@ for how long something took.
 
 from __future__ import annotations
 
-import json
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.history.lines import read_lines
 from pytest_kcontroller.model.history import ClockStepped
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -75,8 +75,7 @@ class WallTimes:
 
 
 def steps_in(history: Path) -> list[Mapping[str, Any]]:
-    """The steps that the harness has noted in a run's history so far."""
+    """The steps that the harness has noted in a run's history so far. `read_history` reports invalid lines."""
     path = history / "engine.jsonl"
-    lines = path.read_bytes().split(b"\n")[:-1] if path.exists() else []  # the last one may be half
-    found = [json.loads(line) for line in lines if ClockStepped.kind.encode() in line]
-    return [event for event in found if event["kind"] == ClockStepped.kind]
+    events = read_lines(path).events if path.exists() and ClockStepped.kind.encode() in path.read_bytes() else []
+    return [event for event in events if event["kind"] == ClockStepped.kind]

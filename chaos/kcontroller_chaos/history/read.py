@@ -2,24 +2,26 @@
 
 from __future__ import annotations
 
-import json
 import pickle
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
+from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.history.clocks import WallTimes, steps_in
 from kcontroller_chaos.history.committed import read_all
+from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
-from pytest_kcontroller.errors import UsageError
+from kcontroller_chaos.history.upgrade import complete_events, is_legacy_history
 from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree, encoded
-from pytest_kcontroller.model.history.event import HistoryEvent, rows
+from pytest_kcontroller.model.history.event import TOPICS, BatchLine, HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
 
 Event = Mapping[str, Any]
 Kind = str | type[HistoryEvent]
+_ORDER = itemgetter("t_us", "writer", "seq")
 
 
 @dataclass(frozen=True, eq=False)
@@ -88,43 +90,27 @@ class History:
 
 
 def read_history(directory: Path, *, log_error: str | None = None) -> History:
-    """Reads `history/*.jsonl`. A half line at a file's end is left out and named; another broken line is a UsageError."""
-    events: list[Event] = []
+    """Reads `history/*.jsonl` in the current format. A half-written last line is left out and listed in `cut`.
+
+    Raises UsageError for an invalid line, naming its file and number, and for a run of a newer schema."""
+    legacy = is_legacy_history(directory)
+    events: list[dict[str, Any]] = []
     cut: list[str] = []
     for path in sorted(directory.glob("*.jsonl")):
-        lines = path.read_bytes().split(b"\n")
-        if lines[-1] == b"":
-            lines.pop()
-            whole = True
-        else:
-            whole = False
-        for number, line in enumerate(lines, start=1):
-            event = _event(line)
-            if event is not None:
-                events.append(event)
-            elif number == len(lines) and not whole:
-                cut.append(f"{path}:{number}")
-            else:
-                raise UsageError(
-                    "is no history event", where=f"{path}:{number}", hint="was the file edited? restore it"
-                )
+        found = read_lines(path, legacy=legacy)
+        if found.invalid:
+            raise found.invalid[0]
+        events += found.events
+        cut += [found.cut] if found.cut else []
+    if legacy:
+        complete_events(sorted(events, key=_ORDER), directory)
     return in_order(events, tuple(cut), log_error)
 
 
 def in_order(events: Iterable[Event], cut: tuple[str, ...] = (), log_error: str | None = None) -> History:
     """The history of these events, as their lines would be read."""
-    whole = sorted(events, key=lambda event: (event["t_us"], event["writer"], event["seq"]))
-    return History(tuple(whole), cut, log_error)
-
-
-def _event(line: bytes) -> Event | None:
-    try:
-        value = json.loads(line)
-    except ValueError:
-        return None
-    if isinstance(value, dict) and {"writer", "seq", "t_us", "kind"} <= value.keys():
-        return value
-    return None
+    ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
+    return History(tuple(ordered), cut, log_error)
 
 
 def zk_import(run: Path, start: RunStart) -> int:

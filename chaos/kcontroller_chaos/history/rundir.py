@@ -10,10 +10,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.real import RunStart
-
-SCHEMA = 1
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,7 +75,7 @@ class RunDirectory:
 
     @classmethod
     def open(cls, path: Path) -> RunDirectory:
-        """Raises UsageError: there is no readable run.json."""
+        """Raises UsageError: there is no readable run.json, or it is of a newer schema."""
         run = cls(path)
         run.read_run()
         return run
@@ -84,7 +83,20 @@ class RunDirectory:
     def read_run(self) -> dict[str, Any]:
         if not looked(self.path / "run.json"):
             raise UsageError("no run directory: it has no run.json", where=str(self.path))
-        return read_json(self.path / "run.json")
+        return read_document(self.path / "run.json")
+
+    def recorded_invariants(self) -> tuple[str, ...] | None:
+        """The names of the invariants that the run was checked with; None if it has no intact record of them.
+
+        Raises NewerSchemaError."""
+        try:
+            entries = read_document(self.path / "verdicts.json")["invariants"]
+            names = tuple(str(entry["name"]) for entry in entries)
+        except NewerSchemaError:
+            raise
+        except (UsageError, KeyError, TypeError):
+            names = ()
+        return names or legacy_invariants(self.path)
 
     def write_run(self, value: Mapping[str, Any]) -> None:
         write_json(self.path / "run.json", value)
@@ -122,6 +134,11 @@ def looked(path: Path, what: Callable[[Path], bool] = Path.exists) -> bool:
         return what(path)
     except OSError as refused:
         raise UsageError(f"cannot be read: {refused.strerror}", where=str(path)) from None
+
+
+def read_document(path: Path) -> dict[str, Any]:
+    """A run.json, verdicts.json or timeline.json in the current format. Raises UsageError."""
+    return upgrade_document(read_json(path), path)
 
 
 def read_json(path: Path) -> dict[str, Any]:

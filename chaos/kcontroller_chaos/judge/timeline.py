@@ -12,6 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.checking import WRITES, accepted, controller_named, is_topic, node_of, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.judge.decisive import windows
 from kcontroller_chaos.znode_invariants.beliefs import beliefs
 from kcontroller_chaos.znode_invariants.owning import owned_paths
@@ -39,7 +40,7 @@ def timeline(history: History, verdicts: Mapping[str, Any]) -> Entry:
     started = [int(event["t_us"]) for event in history.of(RunStarted)]
     nodes = nodes_of_sessions(history)
     return {
-        "schema": 1,
+        "schema": SCHEMA,
         "started_us": min(started, default=None),
         "ended_us": max(ended, default=None),
         "last_us": max((int(event["t_us"]) for event in history.events), default=0),

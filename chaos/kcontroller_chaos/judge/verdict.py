@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -12,7 +11,9 @@ from kcontroller_chaos.catalogue.invariants import from_facts
 from kcontroller_chaos.checking import LIVENESS, NEVER_EXERCISED
 from kcontroller_chaos.history.read import History, read_history, zk_import
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
+from kcontroller_chaos.history.schedule_file import INSTEAD, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
+from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run
 from kcontroller_chaos.judge.decisive import began
 from kcontroller_chaos.judge.known import mark_known
@@ -29,7 +30,7 @@ from kcontroller_chaos.judge.tested import (
 )
 from kcontroller_chaos.judge.timeline import timeline
 from kcontroller_chaos.znode_invariants.owning import OneBeliever
-from pytest_kcontroller.errors import KControllerError
+from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import HostOverload, RunEnded, RunFailed, RunStarted
 
 HELD, VIOLATED, UNKNOWN, ENVIRONMENT = "held", "violated", "unknown", "environment"
@@ -40,9 +41,9 @@ Entry = dict[str, Any]
 def judge(run: Path, invariants: Sequence[Invariant] | None = None) -> Entry:
     """Imports ZooKeeper's log, checks every invariant, writes verdicts.json and timeline.json; returns the verdicts.
 
-    `invariants` None: ours, the installed ones, those of the plugins that the run had, and of its file.
+    `invariants` None: those that the run recorded, see `as_recorded`.
 
-    Raises UsageError: no run directory, or a broken line in its history.
+    Raises UsageError: no run directory, a run of a newer schema, or an invalid line in its history or schedule.
     """
     directory = RunDirectory.open(run)
     log_error = None
@@ -55,12 +56,27 @@ def judge(run: Path, invariants: Sequence[Invariant] | None = None) -> Entry:
     run_json = directory.read_run()
     if invariants is None:
         offered = load_catalogue(run_json.get("plugins", ())).invariants
-        invariants = (*offered, *from_facts(run_json.get("invariants", ())))
+        invariants = as_recorded(directory, (*offered, *from_facts(run_json.get("invariants", ()))))
     invariants = for_run(invariants, program=bool(run_json.get("system")))
     value = verdicts(history, Plan.of(_schedule(directory.schedule), run_json), invariants, run=run_json)
     write_json(run / "verdicts.json", value)
     write_json(run / "timeline.json", timeline(history, value))
     return value
+
+
+def as_recorded(directory: RunDirectory, available: Sequence[Invariant]) -> tuple[Invariant, ...]:
+    """The invariants that the run was checked with; all of `available` if it was never checked.
+
+    An invariant that was added later may need events that the run did not record. Raises UsageError if one is missing: a
+    check without it could turn a violation into `held`."""
+    recorded = directory.recorded_invariants()
+    if recorded is None:
+        return tuple(available)
+    if missing := sorted(set(recorded) - {one.name for one in available}):
+        what = f"the run was checked with invariants that are not available: {', '.join(missing)}"
+        hint = "install the plugin that provides them, or remove verdicts.json to use the available ones"
+        raise UsageError(what, where=str(directory.path / "verdicts.json"), hint=hint)
+    return tuple(one for one in available if one.name in recorded)
 
 
 def _wrote_history(directory: RunDirectory) -> bool:
@@ -69,7 +85,11 @@ def _wrote_history(directory: RunDirectory) -> bool:
 
 
 def _schedule(path: Path) -> list[Entry]:
-    return [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()] if path.exists() else []
+    actions = list(read_actions(path)) if path.exists() else []
+    for where, action in actions:
+        if wrong := [name for name in ("id", "what") if not isinstance(action.get(name), str)]:
+            raise UsageError(f"`{wrong[0]}` must be a string", where=where, hint=INSTEAD)
+    return [action for _, action in actions]
 
 
 def verdicts(
@@ -104,7 +124,7 @@ def verdicts(
         "healed": _part(injected, plan, "healed_us", ("not-healed",), of=_applied(injected)),
     }
     value: Entry = {
-        "schema": 1,
+        "schema": SCHEMA,
         "overall": UNKNOWN,
         "ended": ended,
         "parts": parts,

@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import MISSING, dataclass, fields
 from enum import Enum, IntEnum
-from typing import Any, ClassVar, Protocol, TypeVar, dataclass_transform
+from typing import Any, ClassVar, NoReturn, Protocol, TypeVar, dataclass_transform
 
 from pytest_kcontroller.model.text import one_of_many, shown
 
@@ -179,14 +179,6 @@ class Batch(HistoryEvent):
     each: ClassVar[str] = "{tp}"
     """How one of several is named."""
 
-    @classmethod
-    def of(cls, line: Mapping[str, Any]) -> HistoryEvent:
-        """A line of a run before there were batches is a batch of one."""
-        if TOPICS not in line and "topic" in line:
-            columns = {name: [line[name]] for name in cls.columns if name in line}
-            line = {**line, TOPICS: {line["topic"]: columns}}
-        return super().of(line)
-
     def concerns(self, partition: str) -> bool:
         return any(f"{row.get('topic')}-{row.get('partition')}" == partition for row in rows({TOPICS: self.topics}))
 
@@ -201,6 +193,21 @@ class Batch(HistoryEvent):
         more = [f"{len(words) - PARTITIONS_NAMED} more"] if len(words) > PARTITIONS_NAMED else []
         shared = _Words({**self.fields(), "count": len(words)})
         return f"{self.text.format_map(shared)}: {', '.join([*named, *more])}"
+
+
+class BatchLine(dict[str, Any]):
+    """The line of a batch. Reading a per-partition field from it raises a KeyError that points to `rows()`."""
+
+    __slots__ = ()
+
+    def __missing__(self, name: str) -> NoReturn:
+        kind = _KINDS.get(self.get("kind", ""))
+        if kind is not None and issubclass(kind, Batch) and name in ("topic", *kind.columns):
+            raise KeyError(
+                f"a {kind.kind} event covers many partitions and has no field {name!r}: "
+                f"rows() returns one row per partition, as in khistory.rows({kind.kind!r})"
+            )
+        raise KeyError(name)
 
 
 class _Words(dict[str, Any]):

@@ -16,6 +16,7 @@ from typing import Any
 import pytest
 from pyspark.sql import SparkSession
 
+from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_reports.block import block_text
 from kcontroller_reports.report import Report, check_output, write_report
 from kcontroller_reports.scan import find_runs
@@ -25,6 +26,7 @@ from pytest_kcontroller.cluster.class_data import ClassData
 from pytest_kcontroller.cluster.java import find_java
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
+from tests.tools import stored_runs
 
 HOSTILE = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=alert(1)>"
 HELD = {"verdict": "held", "detail": ""}
@@ -414,6 +416,8 @@ def test_folder_names_with_characters_special_to_spark_are_read(spark: SparkSess
 CUT = '{"schema": 1, "overall": "he'
 
 
+NEWER = json.dumps({"schema": SCHEMA + 1, "overall": "held"})
+TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}: upgrade pytest-kcontroller"
 NAMELESS = '{"schema": 1, "overall": "violated", "ended": true, "faults": %s, "invariants": %s}'
 DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
     (
@@ -427,12 +431,12 @@ DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
     ("run.json", None, "held", f"run.json cannot be read ({os.strerror(errno.ELOOP)})"),
     ("run.json", "[1, 2]", "held", "run.json is damaged"),
     ("run.json", '{"seed": "many"}', "held", "run.json is damaged"),
-    ("run.json", '{"schema": 2}', "held", "run.json is of a newer version"),
+    ("run.json", NEWER, "unknown", f"run.json {TOO_NEW}"),
     ("verdicts.json", CUT, "unknown", "verdicts.json is damaged"),
     ("verdicts.json", "", "unknown", "verdicts.json is damaged"),
     ("verdicts.json", None, "unknown", f"verdicts.json cannot be read ({os.strerror(errno.ELOOP)})"),
     ("verdicts.json", "\xff\x00", "unknown", "verdicts.json is damaged"),
-    ("verdicts.json", '{"schema": 2, "overall": "held"}', "unknown", "verdicts.json is of a newer version"),
+    ("verdicts.json", NEWER, "unknown", f"verdicts.json {TOO_NEW}"),
     ("verdicts.json", '{"overall": "fine"}', "unknown", "verdicts.json has no verdict that is known here"),
     ("verdicts.json", '{"overall": "held", "faults": {}}', "unknown", "verdicts.json is damaged"),
     ("verdicts.json", NAMELESS % ("[{}]", "[]"), "unknown", "verdicts.json has a fault or an invariant without a name"),
@@ -443,6 +447,14 @@ DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
         "verdicts.json has a fault or an invariant without a name",
     ),
 ]
+
+
+def test_stored_runs_of_every_schema_are_reported_alike(spark: SparkSession, tmp_path: Path) -> None:
+    made = report(spark, tmp_path / "out", stored_runs.DATA)
+    assert made.remarks == ()
+    assert [run.verdict for run in made.summary.runs] == ["violated"] * len(stored_runs.RUNS)
+    faults = spark.read.parquet(str(tmp_path / "out" / "tables" / "faults.parquet")).collect()
+    assert {(row["kind"], row["mode"]) for row in faults} == {("kill", None), ("graceful_stop", None)}
 
 
 def test_a_violation_that_is_known_hides_nothing_else(spark: SparkSession, tmp_path: Path) -> None:
@@ -546,8 +558,8 @@ def test_damaged_runs_are_counted_and_named(spark: SparkSession, tmp_path: Path)
 def test_the_example_of_a_failure_is_a_run_whose_files_are_whole(spark: SparkSession, tmp_path: Path) -> None:
     broken = invariant("no-older-epoch-write", "safety", "violated")
     first, _ = (MadeRun(tmp_path / "runs", seed, overall="violated", invariants=(broken,)).write() for seed in (1, 2))
-    newer = {**json.loads((first / "run.json").read_text()), "schema": 2}
-    (first / "run.json").write_text(json.dumps(newer))
+    damaged = {**json.loads((first / "run.json").read_text()), "seed": "one"}
+    (first / "run.json").write_text(json.dumps(damaged))
     (failure,) = report(spark, tmp_path / "out", tmp_path / "runs").summary.failures
     assert (failure.runs, failure.run) == (2, "seed-2")
 

@@ -108,6 +108,7 @@ def test_times_keep_the_order_of_zxids_and_are_near_the_truth(steps, stamps, lat
 
 def test_a_line_that_its_writer_has_not_finished_is_no_step(tmp_path):
     line = {"kind": "clock.stepped", "step_us": 1, "since_us": 1, "until_us": 2, "after_zxid": 1, "until_zxid": 1}
+    line |= {"writer": "engine", "seq": 0, "t_us": 2}
     told = {"kind": "test.action", "arguments": "clock.stepped"}
     text = f"{json.dumps(line)}\n{json.dumps(told)}\n{json.dumps(line)[:-9]}"
     (tmp_path / "engine.jsonl").write_text(text)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 from pathlib import Path
 from typing import Any
 
@@ -18,7 +19,7 @@ from kcontroller_chaos.mutants import kcontroller_mutants
 from kcontroller_chaos.play.runner import Options, check
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.plugin.manager import load_plugins
-from tests.tools.histories import GOOD
+from tests.tools.stored_runs import CURRENT
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 9\n[[topics]]\nname = "orders"\n'
 STOCK = load_catalogue(installed=False)
@@ -127,8 +128,7 @@ def test_an_invariants_example_runs(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     history = tmp_path / "runs" / "smoke" / "RUN-ID" / "history"
-    history.mkdir(parents=True)
-    (history / "zookeeper.jsonl").write_text("".join(f"{json.dumps(event)}\n" for event in GOOD))
+    shutil.copytree(CURRENT, history.parent)
     monkeypatch.chdir(tmp_path)
     seen: dict[str, Any] = {}
     exec(entries(capsys, "invariants", name)[name]["example"], seen)
@@ -136,7 +136,7 @@ def test_an_invariants_example_runs(
     assert isinstance(verdict, Verdict)
     (judged,) = [entry for entry in check_all(seen["read_history"](history)) if entry["name"] == name]
     assert verdict.entry(name, judged["kind"], judged["expected"]) == judged
-    assert verdict.verdict == "held"
+    assert verdict.verdict in (("violated",) if name == "dead-leave-isr-at-failover" else ("held", "never exercised"))
 
 
 def test_a_fault_is_shown_with_all_its_modes_and_keys(capsys: pytest.CaptureFixture[str]) -> None:

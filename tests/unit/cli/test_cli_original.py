@@ -79,8 +79,8 @@ ENTRY = {"seed": 1, "id": "f", "what": "fault", "kind": "pause", "stream": "s", 
 @pytest.mark.parametrize(
     ("line", "says"),
     [
-        ("null", "no action: is no JSON object\n  -> each line is an action; restore it"),
-        ("{", "no action: is no JSON object\n"),
+        ("null", "is not a JSON object\n  -> each line is an action; restore it"),
+        ("{", "is not valid JSON: "),
         ("{}", "no action: its `seed` is null\n  -> 0 to "),
         ({"seed": -1}, "no action: its `seed` is -1\n"),
         ({"kind": ...}, "no action: the key `kind` is missing\n  -> every action has it\n"),
@@ -110,7 +110,7 @@ def test_a_schedule_that_is_lost_is_not_blamed_on_the_campaign(
     said = refused(capsys, command)
     assert said == f"run/schedule.jsonl: is empty, and the run had 1 actions\n{instead}"
     (run / "schedule.jsonl").unlink()
-    assert refused(capsys, command) == f"run/schedule.jsonl: cannot be read: No such file or directory\n{instead}"
+    assert refused(capsys, command) == f"run/schedule.jsonl: cannot be read (No such file or directory)\n{instead}"
 
 
 def test_what_the_run_says_of_its_options_is_not_called_an_option(
@@ -224,7 +224,7 @@ def test_the_release_of_the_run_is_chosen_and_said_in_what_is_to_be_typed(
     ("verdicts", "says"),
     [
         ("{}", "schema null is not known here\n"),
-        ('{"schema": 2, "overall": "violated", "invariants": []}', "schema 2 is not known here\n"),
+        ('{"schema": 0, "overall": "violated", "invariants": []}', "schema 0 is not known here\n"),
         ('{"schema": 1, "overall": "violated"}', "is not what a judged run has\n"),
         ('{"schema": 1, "overall": "violated", "invariants": [{}]}', "is not what a judged run has\n"),
         ('{"schema": 1, "overall": "violated", "invariants": []}', "is not what a judged run has\n"),

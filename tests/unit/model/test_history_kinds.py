@@ -98,15 +98,6 @@ def test_a_batch_is_read_partition_by_partition() -> None:
             assert COLUMNS.keys() >= set(kind.columns), kind
 
 
-def test_a_line_from_before_there_were_batches_is_its_own_row_and_a_batch_of_one() -> None:
-    line = {"writer": "node-0", "seq": 0, "t_us": 0, "kind": "leader.answered", "topic": "t", "partition": 3}
-    line |= {"leader": 1, "leader_epoch": 2, "epoch": 3}
-    assert list(rows(line)) == [line]
-    said = parsed(line)
-    assert said == history.LeaderAnswered(leader=1, epoch=3, topics={"t": {"partition": [3], "leader_epoch": [2]}})
-    assert said.sentence() == "leader 1 of t-3 answered LeaderAndIsr (leader epoch 2)"
-
-
 def test_sentences_are_words() -> None:
     elected = history.LeaderElected.of_states(STATES, epoch=3, reason="offline")
     assert elected.sentence() == (

@@ -31,13 +31,20 @@ def test_a_half_history_line_is_named_with_file_and_line(tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    "odd", ["[1,2]", "", "null", '{"writer":"a","seq":0,"t_us":"late","kind":"x"}', '{"seq":0,"t_us":1}', "\ud7ff"]
+    ("odd", "what"),
+    [
+        *((line, "is not a history event") for line in ("[1,2]", "", "null", "\ud7ff", '{"seq":0}{"seq":1}')),
+        (
+            '{"writer":"a","seq":0,"t_us":"late","kind":"x"}',
+            'invalid history event: `t_us` must be an integer, not "late"',
+        ),
+        ('{"seq":0,"t_us":1}', "invalid history event: `writer` is missing"),
+        ('{"writer":"a","seq":0,"t_us":1,"kind":"run.failed"}', "invalid run.failed event: `error` is missing"),
+    ],
 )
-def test_a_line_that_is_no_event_is_named_with_file_and_line(tmp_path: Path, odd: str) -> None:
+def test_a_line_that_is_no_event_is_named_with_file_and_line(tmp_path: Path, odd: str, what: str) -> None:
     history = run_with(tmp_path, engine=f"{EVENT}{odd}\n{EVENT}{odd}\n")
-    assert find_runs([tmp_path]).remarks == (
-        f"{history / 'engine.jsonl'}:2: is no history event, nor is one more line",
-    )
+    assert find_runs([tmp_path]).remarks == (f"{history / 'engine.jsonl'}:2: {what} (and 1 more invalid line)",)
 
 
 def test_an_event_is_told_however_its_line_is_written(tmp_path: Path) -> None:

@@ -1,0 +1,54 @@
+"""Reads one file of a history into valid events of the current format."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from kcontroller_chaos.history.upgrade import upgrade_event
+from kcontroller_chaos.history.validation import event_problem
+from pytest_kcontroller.errors import UsageError
+
+_decode = json.JSONDecoder().raw_decode
+
+
+@dataclass(slots=True)
+class HistoryFile:
+    """`invalid` has an error for each line that is not a valid event. `cut` is FILE:LINE of a half-written last line."""
+
+    events: list[dict[str, Any]] = field(default_factory=list)
+    invalid: list[UsageError] = field(default_factory=list)
+    cut: str | None = None
+
+
+def read_lines(path: Path, *, legacy: bool = False) -> HistoryFile:
+    """`legacy` is the result of `upgrade.is_legacy_history`. Raises OSError."""
+    found = HistoryFile()
+    lines = path.read_bytes().split(b"\n")
+    for number, line in enumerate(lines, start=1):
+        value = _parse(line)
+        if number == len(lines) and not isinstance(value, dict):
+            found.cut = f"{path}:{number}" if line else None
+            break
+        if legacy and isinstance(value, dict):
+            value = upgrade_event(value)
+        if problem := event_problem(value):
+            hint = "restore the file, or correct the line (docs/formats.md)"
+            found.invalid.append(UsageError(problem, where=f"{path}:{number}", hint=hint))
+        else:
+            found.events.append(value)
+    return found
+
+
+def _parse(line: bytes) -> Any:
+    """None if the line is not JSON. The usual line skips the encoding and whitespace handling of `json.loads`."""
+    try:
+        if line.startswith(b"{") and line.endswith(b"}"):
+            text = line.decode()
+            value, end = _decode(text)
+            return value if end == len(text) else None
+        return json.loads(line)
+    except (ValueError, RecursionError):
+        return None

@@ -1,0 +1,238 @@
+"""The schema number of stored runs, and the upgrade of older runs to the current format (docs/formats.md).
+
+This is the only module that knows older formats. Readers call it, and everything else sees the current format. Files are
+upgraded in memory and never rewritten.
+
+Schema 1 covers two formats. Release 10768fa wrote what is now schema 2. Release 824345e wrote the *legacy* format, which
+is recognised by the keys that it lacks. The functions here accept damaged input and leave it to their callers to reject.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from itertools import accumulate
+from pathlib import Path
+from typing import Any
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import json_or_none
+
+SCHEMA = 2
+
+Json = dict[str, Any]
+
+_KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
+"""Legacy mode of `kill` -> the kind of fault that it is now."""
+_EXIT_STATUSES = {"kill": (-9,), "graceful_stop": (0, -9)}
+_PER_PARTITION = {
+    "leader.elected": ("partition", "leader", "leader_epoch", "isr"),
+    "leader.answered": ("partition", "leader_epoch"),
+    "broker.become-leader": ("partition", "leader", "leader_epoch"),
+    "broker.become-follower": ("partition", "leader", "leader_epoch"),
+    "broker.isr-changed": ("partition", "isr", "partition_epoch"),
+}
+"""Kinds that had one event per partition -> the fields that are columns of a batch now."""
+_PER_PARTITION_LINE = re.compile(rb'"kind":"(?:leader\.elected|broker\.become-[a-z]+)","topic":')
+_FAILOVER_SLACK_US = 2_000
+"""The legacy release counted transactions up to this long after `controller.failover` as part of the failover."""
+_LEGACY_INVARIANTS = (
+    "all-led-after-healing",
+    "dead-leave-isr-at-failover",
+    "epochs-grow",
+    "isr-keeps-last-member",
+    "leader-in-isr",
+    "metadata-agrees-after-healing",
+    "no-stale-epoch-write",
+    "nodes-stay-up",
+    "one-controller-after-healing",
+    "one-writer-per-epoch",
+    "orders-of-this-life",
+    "relieved-stay-out-of-isr",
+    "replicas-hosted-after-healing",
+    "selectors-answer",
+    "state-epochs-grow",
+)
+
+
+class NewerSchemaError(UsageError):
+    """A file of a run was written by a later release."""
+
+    def __init__(self, schema: int, file: Path) -> None:
+        what = f"has schema {schema}, but this version reads only up to schema {SCHEMA}"
+        super().__init__(what, where=str(file), hint="upgrade pytest-kcontroller")
+
+
+def upgrade_document(document: Json, file: Path) -> Json:
+    """The parsed content of `file`, a run.json, verdicts.json or timeline.json, in the current format.
+
+    Raises NewerSchemaError."""
+    schema = document.get("schema")
+    if type(schema) is not int:
+        return document
+    if schema > SCHEMA:
+        raise NewerSchemaError(schema, file)
+    if schema != 1:
+        return document
+    marker, upgrade = _DOCUMENTS[file.name]
+    return {**(document if marker in document else upgrade(document, file.parent)), "schema": SCHEMA}
+
+
+def upgrade_action(entry: Json) -> Json:
+    """A line of schedule.jsonl, of any schema, in the current format."""
+    return _renamed_fault(entry)
+
+
+def legacy_invariants(run: Path) -> tuple[str, ...] | None:
+    """The names of the invariants that every legacy run was checked with; None for a later run."""
+    return _LEGACY_INVARIANTS if _is_legacy_run(run) else None
+
+
+def is_legacy_history(history: Path) -> bool:
+    """Whether the events in this directory need `upgrade_event` and `complete_events`. Raises NewerSchemaError."""
+    legacy = _is_legacy_run(history.absolute().parent)
+    if legacy is not None:
+        return legacy
+    # The directory that a test's cluster leaves has no run.json.
+    return any(_PER_PARTITION_LINE.search(_bytes(path)) for path in history.glob("*.jsonl"))
+
+
+def upgrade_event(event: Json) -> Json:
+    """A legacy event in the current shape. `complete_events` fills in the values that depend on other events."""
+    kind = str(event.get("kind"))
+    if kind in _PER_PARTITION and isinstance(event.get("topic"), str):
+        columns = {name: [event[name]] for name in _PER_PARTITION[kind] if name in event}
+        shared = {name: value for name, value in event.items() if name != "topic" and name not in columns}
+        return {**shared, "topics": {event["topic"]: columns}}
+    if kind.startswith("fault."):
+        event = _renamed_fault(_with(event, target=None), "fault_kind")
+    if kind == "fault.asked":
+        statuses = list(_EXIT_STATUSES.get(str(event.get("fault_kind")), ()))
+        nodes = [] if event.get("node") is None else [event["node"]]
+        return _with(
+            event, nodes=nodes, sessions=[], zxid=0, ends_process=bool(statuses), statuses=statuses, parameters={}
+        )
+    if kind in ("controller.failover", "controller.controlled-shutdown"):
+        return _with(event, zxid=0)
+    if kind == "zk.tree":
+        event = _each(event, "partitions", lambda partition: _with(partition, adding=[], removing=[]))
+        return _with(event, deleting=[], electing=[], requested={})
+    return event
+
+
+def complete_events(events: Sequence[Json], history: Path) -> None:
+    """Derives what legacy events did not record from the rest of the run. `events` are valid and in order of time."""
+    txns = sorted((event for event in events if event["kind"] == "zk.txn"), key=lambda txn: txn["zxid"])
+    times = list(accumulate((txn["t_us"] for txn in txns), max))
+
+    def newest_zxid(t_us: int) -> int:
+        count = bisect_right(times, t_us)
+        return int(txns[count - 1]["zxid"]) if count else 0
+
+    parameters = {str(action.get("id")): action.get("parameters") for action in _actions(history.absolute().parent)}
+    sessions: dict[str, str] = {}
+    for event in events:
+        if event["kind"] == "zk.state":
+            sessions[event["writer"].partition(".")[0]] = event["session"]
+        elif event["kind"] == "controller.failover":
+            event["zxid"] = newest_zxid(event["t_us"] + _FAILOVER_SLACK_US)
+        elif event["kind"] == "fault.asked":
+            writers = (f"node-{node}" for node in event["nodes"])
+            event["sessions"] = [sessions[writer] for writer in writers if writer in sessions]
+            event["zxid"] = newest_zxid(event["t_us"] - 1)  # what has the same time may be the fault's effect
+            event["parameters"] = parameters.get(event["fault"]) or {}
+
+
+def _run(run: Json, directory: Path) -> Json:
+    """Legacy runs had no thresholds: a run could hold although every fault was skipped."""
+    thresholds = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
+    run = _with(run, thresholds=thresholds, kafka_compat=[], system=None, plugin_versions={}, invariants=[])
+    if isinstance(run.get("schedule"), dict):
+        run["schedule"] = _with(run["schedule"], no_room="")
+    scheduled = [action.get("kind") for action in _actions(directory)]
+    kills = [kind for kind in _KILL_MODES.values() if kind in scheduled] or ["kill"]  # `kill` stood for both modes
+    names = {"kill": ",".join(kills), **{f"kill:{mode}": kind for mode, kind in _KILL_MODES.items()}}
+    if isinstance(noop := run.get("noop_fault"), str):
+        run["noop_fault"] = names.get(noop, noop)
+    if isinstance(run.get("expected"), list):
+        run["expected"] = [one for known in run["expected"] for one in _expected(known, kills)]
+    return run
+
+
+def _expected(known: Any, kills: Iterable[str]) -> list[Any]:
+    """An `[[expected]]` entry that names `kill`, once for each kind that `kill` stood for."""
+    faults = known.get("faults") if isinstance(known, dict) else None
+    if not isinstance(faults, list) or "kill" not in faults:
+        return [known]
+    return [{**known, "faults": [kill if name == "kill" else name for name in faults]} for kill in kills]
+
+
+def _verdicts(verdicts: Json, directory: Path) -> Json:
+    """Counts that were not recorded stay absent."""
+    expected = verdicts.get("expected")
+    reasons = dict(str(text).partition(": ")[::2] for text in expected) if isinstance(expected, list) else {}
+
+    def invariant(entry: Json) -> Json:
+        known = {"known": reasons.get(str(entry.get("name")), "")} if entry.get("verdict") == "violated" else {}
+        return _with(entry, began_us=None, **known)
+
+    verdicts = _each(_each(verdicts, "faults", _renamed_fault), "recovery", _renamed_fault)
+    verdicts = _each(verdicts, "invariants", invariant)
+    unexpected = "held" if reasons else verdicts.get("overall")
+    return _with(verdicts, unexpected=unexpected, operations=[], did_not_come=[], notes=[])
+
+
+def _timeline(timeline: Json, directory: Path) -> Json:
+    timeline = _each(timeline, "windows", lambda window: _with(window, partition=None, nodes=[]))
+    return _with(_each(timeline, "faults", _renamed_fault), owners=[])
+
+
+_DOCUMENTS = {
+    "run.json": ("thresholds", _run),
+    "verdicts.json": ("ended", _verdicts),
+    "timeline.json": ("owners", _timeline),
+}
+"""File name -> a key that the legacy format lacks, and the upgrade from that format."""
+
+
+def _is_legacy_run(run: Path) -> bool | None:
+    """None if there is no readable run.json. Raises NewerSchemaError."""
+    file = run / "run.json"
+    document = json_or_none(_bytes(file).decode(errors="replace"))
+    schema = document.get("schema") if isinstance(document, dict) else None
+    if type(schema) is not int:
+        return None
+    if schema > SCHEMA:
+        raise NewerSchemaError(schema, file)
+    return schema == 1 and _DOCUMENTS[file.name][0] not in document
+
+
+def _actions(run: Path) -> list[Json]:
+    lines = _bytes(run / "schedule.jsonl").decode(errors="replace").split("\n")
+    return [upgrade_action(entry) for entry in map(json_or_none, lines) if isinstance(entry, dict)]
+
+
+def _bytes(file: Path) -> bytes:
+    """Empty if the file cannot be read: its own reader reports that."""
+    try:
+        return file.read_bytes()
+    except OSError:
+        return b""
+
+
+def _renamed_fault(entry: Json, key: str = "kind") -> Json:
+    kind = _KILL_MODES.get(str(entry.get("mode"))) if entry.get(key) == "kill" else None
+    return entry if kind is None else {**entry, key: kind, "mode": None}
+
+
+def _with(entry: Mapping[str, Any], **defaults: Any) -> Json:
+    return {**entry, **{name: value for name, value in defaults.items() if name not in entry}}
+
+
+def _each(document: Json, key: str, upgrade: Callable[[Json], Json]) -> Json:
+    """The document with `upgrade` applied to each object in its list `key`."""
+    entries = document.get(key)
+    if not isinstance(entries, list):
+        return document
+    return {**document, key: [upgrade(entry) if isinstance(entry, dict) else entry for entry in entries]}
