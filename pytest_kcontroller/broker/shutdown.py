@@ -34,10 +34,11 @@ class ShutdownLimits:
     @classmethod
     def of(cls, config: Mapping[str, Any]) -> ShutdownLimits | None:
         """By Kafka's settings, whose values have been checked; None: no controlled shutdown."""
-        if not CONTROLLED_SHUTDOWN.of(config):
+        tries = CONTROLLED_SHUTDOWN_TRIES.of(config)
+        if not CONTROLLED_SHUTDOWN.of(config) or tries == 0:
             return None
         pause_us = CONTROLLED_SHUTDOWN_BACKOFF_MS.of(config) * 1000
-        return cls(tries=CONTROLLED_SHUTDOWN_TRIES.of(config), pause_us=pause_us)
+        return cls(tries=tries, pause_us=pause_us)
 
     @property
     def longest_us(self) -> int:

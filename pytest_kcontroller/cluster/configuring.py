@@ -3,8 +3,7 @@
 from __future__ import annotations
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, unknown_setting
 from pytest_kcontroller.zookeeper.config_znodes import (
     CONFIG_CHANGE_PREFIX,
     TOPIC_CONFIGS,
@@ -32,8 +31,8 @@ def check_dynamic(setting: str, value: str) -> tuple[str, str, str] | None:
     if setting not in [known.name for known in DYNAMIC]:
         if setting in [known.name for known in KAFKA_CONFIG]:
             return "setting", f"{setting} cannot be changed while nodes run", "give it to the cluster as config"
-        hint = nearest(setting, {known.name: known for known in DYNAMIC})
-        return "setting", f"nodes do not know Kafka's setting {setting!r}", hint
+        wrong = unknown_setting(setting, DYNAMIC)
+        return "setting", wrong.what, wrong.hint
     if value and truth(value) is None:
         return "value", f"{setting} = {value!r} is not true or false", 'or "", which takes it back'
     return None

@@ -7,21 +7,27 @@ effect: it is refused before anything starts.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import difflib
+import re
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, TypeVar, cast
 
-from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 
 Value = TypeVar("Value", bool, int)
 
 MOST = 2**31 - 1
 """The largest number that Kafka's type INT takes."""
+MOST_LONG = 2**63 - 1
+
+_BOOLEANS = {"true": True, "false": False}
+_INTEGER = re.compile(r"[+-]?[0-9]{1,19}")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KafkaSetting(Generic[Value]):
-    """`default` has the type of the value: true or false, or a whole number from 1 to `MOST` (of milliseconds: `.ms`)."""
+    """`default` has the type of the value: a boolean, or an integer from `least` to `most`."""
 
     name: str
     default: Value
@@ -32,23 +38,33 @@ class KafkaSetting(Generic[Value]):
     """It can be changed while nodes run: /config/topics and /config/brokers (KIP-226)."""
     kafka_default: Value | None = None
     """Kafka's own (kafka.server.KafkaConfig, 3.9), where ours is another one."""
+    least: int = 1
+    most: int = MOST
 
     @property
     def takes(self) -> str:
         """What it takes, in words."""
         if isinstance(self.default, bool):
             return "true or false"
-        return f"a whole number{' of milliseconds' if self.name.endswith('.ms') else ''} above 0"
+        unit = " of milliseconds" if self.name.endswith(".ms") else ""
+        return f"a whole number{unit}{' above 0' if self.least else ', 0 or more'}"
+
+    def parse(self, value: object) -> Value | None:
+        """The value, which may be a string as in server.properties; None if it is invalid."""
+        if isinstance(value, str):
+            text = value.strip().lower()
+            value = int(text) if _INTEGER.fullmatch(text) else _BOOLEANS.get(text)
+        if not isinstance(value, int) or isinstance(value, bool) != isinstance(self.default, bool):
+            return None
+        return cast("Value", value) if isinstance(value, bool) or self.least <= value <= self.most else None
 
     def accepts(self, value: object) -> bool:
-        if isinstance(value, bool) or isinstance(self.default, bool):
-            return isinstance(value, bool) and isinstance(self.default, bool)
-        return isinstance(value, int) and 1 <= value <= MOST
+        return self.parse(value) is not None
 
     def of(self, config: Mapping[str, Any]) -> Value:
         """The value in `config`, which has been checked (`find_wrong`), or the default."""
-        value: Value = config.get(self.name, self.default)
-        return value
+        value = self.parse(config.get(self.name))
+        return self.default if value is None else value
 
 
 UNCLEAN_LEADER_ELECTION = KafkaSetting(
@@ -62,7 +78,12 @@ DELETE_TOPIC = KafkaSetting(
     name="delete.topic.enable",
     default=True,
     help="topics are deleted when somebody asks for it; `false`: the request is removed, and the topic stays",
-    readers=("broker.clients.delete_topics", "controller.topic_deletion", "controller.events.topic_deletion"),
+    readers=(
+        "broker.clients.delete_topics",
+        "controller.topic_deletion",
+        "controller.events.topic_deletion",
+        "fixtures.administered",
+    ),
 )
 AUTO_LEADER_REBALANCE = KafkaSetting(
     name="auto.leader.rebalance.enable",
@@ -75,12 +96,14 @@ AUTO_LEADER_REBALANCE = KafkaSetting(
 LEADER_IMBALANCE_PER_BROKER_PERCENTAGE = KafkaSetting(
     name="leader.imbalance.per.broker.percentage",
     default=10,
+    least=0,
     help="that happens if others lead more than so many percent of the partitions that prefer a broker",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
 LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS = KafkaSetting(
     name="leader.imbalance.check.interval.seconds",
     default=300,
+    most=MOST_LONG,
     help="how long the controller waits before it looks again",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
@@ -105,19 +128,23 @@ CONTROLLED_SHUTDOWN = KafkaSetting(
 CONTROLLED_SHUTDOWN_TRIES = KafkaSetting(
     name="controlled.shutdown.max.retries",
     default=3,
-    help="how often it asks for that, the first time too; a try takes a second at most",
+    least=0,
+    help="how often it asks for that, the first time too; a try takes a second at most; `0`: no controlled shutdown",
     readers=("broker.shutdown",),
 )
 CONTROLLED_SHUTDOWN_BACKOFF_MS = KafkaSetting(
     name="controlled.shutdown.retry.backoff.ms",
     default=300,
     kafka_default=5000,
+    least=0,
+    most=MOST_LONG,
     help="how long it waits in between",
     readers=("broker.shutdown",),
 )
 REPLICA_CHECKPOINT_INTERVAL_MS = KafkaSetting(
     name="replica.high.watermark.checkpoint.interval.ms",
     default=5000,
+    most=MOST_LONG,
     help="how often a node writes down what it hosts, and so how soon it finds out that its disk is full or has failed",
     readers=("cluster.observed", "node.main"),
 )
@@ -168,13 +195,40 @@ def find_wrong(config: Mapping[str, Any]) -> WrongSetting | None:
     known = {setting.name: setting for setting in KAFKA_CONFIG}
     for name, value in config.items():
         if (setting := known.get(name)) is None:
-            quotes = ": a name with dots stands in quotes" if isinstance(value, Mapping) else ""
-            return WrongSetting(
-                str(name), f"nodes do not know Kafka's setting {str(name)!r}{quotes}", nearest(str(name), known)
-            )
+            wrong = unknown_setting(str(name), KAFKA_CONFIG)
+            if isinstance(value, Mapping):
+                return WrongSetting(wrong.name, f"{wrong.what}: a name with dots stands in quotes", wrong.hint)
+            return wrong
         if not setting.accepts(value):
-            return WrongSetting(name, f"{name} = {value!r} is not {setting.takes}", setting.help)
+            limit = f" (at most {setting.most})" if isinstance(value, int) and value > setting.most else ""
+            return WrongSetting(name, f"{name} = {value!r} is not {setting.takes}{limit}", setting.help)
     return None
+
+
+_COUNTERPARTS = {
+    "zookeeper.session.timeout.ms": "set `session_timeout_ms` of the cluster instead",
+    "log.dir": "set `log_dirs` of the cluster, the number of log directories, instead",
+    "log.dirs": "set `log_dirs` of the cluster, the number of log directories, instead",
+    "broker.id": "remove it: a node's id is its broker id",
+    "zookeeper.connect": "remove it: a node is given the address of ZooKeeper when it starts",
+    "auto.create.topics.enable": "remove it: nodes never create topics automatically",
+}
+
+
+def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> WrongSetting:
+    """The error for a name that is not in `supported`. Only a misspelt name gets a spelling suggestion."""
+    names = sorted(setting.name for setting in supported)
+    listed = f"the supported settings are {', '.join(names)}"
+    if name in KAFKA_NAMES:
+        what = f"{name!r} is a Kafka setting that nodes do not have"
+        return WrongSetting(name, what, _COUNTERPARTS.get(name, f"remove it; {listed}"))
+    hint = listed
+    for close in difflib.get_close_matches(name, KAFKA_NAMES, n=1, cutoff=0.8):
+        if close in names:
+            hint = f"did you mean `{close}`?"
+        elif close in _COUNTERPARTS:
+            hint = f"if you mean `{close}`, {_COUNTERPARTS[close]}"
+    return WrongSetting(name, f"nodes do not know Kafka's setting {name!r}", hint)
 
 
 def docs_table() -> str:

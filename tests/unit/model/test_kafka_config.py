@@ -9,8 +9,11 @@ from typing import Any
 import pytest
 
 import pytest_kcontroller
+from pytest_kcontroller.broker.shutdown import ShutdownLimits
+from pytest_kcontroller.cluster.configuring import check_dynamic
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, MOST, KafkaSetting, find_wrong
+from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 
 PACKAGE = Path(pytest_kcontroller.__file__).parent
 DECLARED = {name: value for name, value in vars(kafka_config).items() if isinstance(value, KafkaSetting)}
@@ -53,10 +56,14 @@ def test_no_other_place_names_a_setting_in_its_code() -> None:
         ({"unclean.leader.election": True}, "nodes do not know Kafka's setting", "`unclean.leader.election.enable`"),
         ({"unclean": {"leader": True}}, "a name with dots stands in quotes", "unclean.leader.election.enable"),
         ({"controlled.shutdown.enable": 1}, "= 1 is not true or false", "hands its leaders over first"),
-        ({"controlled.shutdown.max.retries": True}, "= True is not a whole number above 0", "how often"),
-        ({"controlled.shutdown.max.retries": 0}, "= 0 is not a whole number above 0", "how often"),
-        ({"controlled.shutdown.max.retries": MOST + 1}, "is not a whole number above 0", "how often"),
-        ({"controller.socket.timeout.ms": "1"}, "= '1' is not a whole number of milliseconds above 0", "how long"),
+        ({"controlled.shutdown.max.retries": True}, "= True is not a whole number, 0 or more", "how often"),
+        ({"controlled.shutdown.max.retries": -1}, "= -1 is not a whole number, 0 or more", "how often"),
+        ({"controlled.shutdown.max.retries": MOST + 1}, f"(at most {MOST})", "how often"),
+        ({"num.partitions": "0"}, "= '0' is not a whole number above 0", "how many"),
+        ({"controller.socket.timeout.ms": "1s"}, "= '1s' is not a whole number of milliseconds above 0", "how long"),
+        ({"delete.topic.enable": "1"}, "= '1' is not true or false", "topics are deleted"),
+        ({"zookeeper.session.timeout.ms": 6000}, "is a Kafka setting that nodes do not have", "`session_timeout_ms`"),
+        ({"zookeeper.session.timeout": 6000}, "nodes do not know Kafka's setting", "`session_timeout_ms`"),
     ],
 )
 def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) -> None:
@@ -70,4 +77,36 @@ def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) ->
 def test_defaults_are_accepted_and_are_what_is_read() -> None:
     assert find_wrong({setting.name: setting.default for setting in KAFKA_CONFIG}) is None
     assert [setting.of({}) for setting in KAFKA_CONFIG] == [setting.default for setting in KAFKA_CONFIG]
-    assert all(setting.of({setting.name: 7}) == 7 for setting in KAFKA_CONFIG)
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "value"),
+    [
+        ("leader.imbalance.per.broker.percentage", 0, 0),
+        ("controlled.shutdown.max.retries", "0", 0),
+        ("controlled.shutdown.retry.backoff.ms", 0, 0),
+        ("leader.imbalance.check.interval.seconds", str(2**63 - 1), 2**63 - 1),
+        ("num.partitions", " 3 ", 3),
+        ("delete.topic.enable", "false", False),
+        ("unclean.leader.election.enable", "TRUE", True),
+    ],
+)
+def test_values_are_read_as_kafka_reads_them(name: str, written: object, value: object) -> None:
+    assert find_wrong({name: written}) is None
+    read = next(setting for setting in KAFKA_CONFIG if setting.name == name).of({name: written})
+    assert (read, type(read)) == (value, type(value))
+
+
+def test_zero_retries_mean_no_controlled_shutdown() -> None:
+    assert ShutdownLimits.of({"controlled.shutdown.max.retries": 0}) is None
+
+
+def test_no_real_kafka_setting_gets_a_spelling_suggestion() -> None:
+    supported = {setting.name for setting in KAFKA_CONFIG}
+    assert supported | {"auto.create.topics.enable", "retention.ms"} < set(KAFKA_NAMES)
+    for name in sorted(set(KAFKA_NAMES) - supported):
+        found = find_wrong({name: 1})
+        assert found is not None
+        assert "is a Kafka setting that nodes do not have" in found.what
+        assert "did you mean" not in found.hint
+        assert check_dynamic(name, "1")[1] == found.what
