@@ -7,14 +7,11 @@ topic has been deleted since. A target that is not live is waited for.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import Any
-
 from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
-from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS
+from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, CorruptZnodeError, decode_reassignments
 
 Targets = dict[str, list[int]]
 
@@ -119,7 +116,7 @@ def _written(history: History) -> dict[str, tuple[int, list[int]]]:
     asked: dict[str, tuple[int, list[int]]] = {}
     for write in writes(history):
         if write.path == REASSIGN_PARTITIONS:
-            before, held = held, _targets(write.json) if write.type in WRITES else {}
+            before, held = held, _targets(write.data) if write.type in WRITES else {}
             if write.own is None:
                 new = {name: target for name, target in held.items() if before.get(name) != target}
                 asked |= {name: (times[write.zxid], target) for name, target in new.items()}
@@ -129,11 +126,11 @@ def _written(history: History) -> dict[str, tuple[int, list[int]]]:
     return asked
 
 
-def _targets(value: Any) -> Targets:
-    """Of the znode, whatever somebody has written there."""
-    entries = value.get("partitions") if isinstance(value, Mapping) else None
-    return {
-        f"{entry['topic']}-{entry['partition']}": entry["replicas"]
-        for entry in (entries if isinstance(entries, list) else [])
-        if isinstance(entry, Mapping) and {"topic", "partition", "replicas"} <= entry.keys()
-    }
+def _targets(data: object) -> Targets:
+    """The plan as the controller reads it: an unreadable plan requests nothing, not even its valid entries."""
+    if not isinstance(data, str):
+        return {}
+    try:
+        return {str(tp): list(target) for tp, target in decode_reassignments(data.encode()).items()}
+    except CorruptZnodeError:
+        return {}

@@ -5,12 +5,11 @@ One that a tool before Kafka 2.8 has made gets its id later, once.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, decode_topic
 
 
 class TopicIdsStay(Invariant):
@@ -32,9 +31,10 @@ class TopicIdsStay(Invariant):
                 ids.pop(write.path, None)
                 made.pop(write.path, None)
                 continue
-            written = write.json
-            if not isinstance(written, Mapping) or not isinstance(topic_id := written.get("topic_id"), str | None):
-                continue  # somebody else wrote it, and it is no topic
+            try:
+                topic_id = decode_topic(write.path.rpartition("/")[2], str(write.data).encode()).topic_id
+            except CorruptZnodeError:
+                continue  # the controller skips it too
             checks += 1
             before = ids.get(write.path)
             topic = write.path, made.setdefault(write.path, write.zxid)

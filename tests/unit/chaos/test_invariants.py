@@ -80,7 +80,10 @@ BAD = [
     ("deleted-topics-are-gone", {**TREE, "t_us": 100, "deleting": ["t"]}),
     ("deleted-topics-are-gone", {**TREE, "t_us": 100, "deleting": ["unknown"]}),
     ("deleted-topics-are-gone", follow(6) | {"topic": "gone"}),
-    ("topic-ids-stay", write(6, "0xb", ops={"/brokers/topics/t": {"partitions": {}, "topic_id": "A"}})),
+    (
+        "topic-ids-stay",
+        write(6, "0xb", ops={f"/brokers/topics/{name}": {"partitions": {}, "topic_id": "A" * 22} for name in "vw"}),
+    ),
     ("preferred-elections-end", {**TREE, "t_us": 100, "electing": ["t-0", "t-1"]}),
     ("leader-in-isr", state(6, "0xb", 2, leader=2, isr=(1,))),
     ("leader-in-isr", state(6, "0xb", 2, leader=3, isr=(3,))),
@@ -218,7 +221,7 @@ def test_what_is_left_of_a_deleted_topic(events, verdict):
 )
 def test_a_topic_keeps_its_id(ids, verdict):
     first, second = (
-        write(zxid, "0xb", ops={"/brokers/topics/v": {"partitions": {}, "topic_id": topic_id}})
+        write(zxid, "0xb", ops={"/brokers/topics/v": {"partitions": {}, "topic_id": topic_id and topic_id * 22}})
         for zxid, topic_id in zip((6, 7), ids, strict=True)
     )
     assert of(TOPIC, first, second)["topic-ids-stay"]["verdict"] == verdict
