@@ -8,8 +8,16 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, TypeVar
 
-from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, Broker, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster import (
+    NO_LEADER,
+    Assignment,
+    Broker,
+    LeaderAndIsr,
+    TopicPartition,
+    why_unavailable,
+)
 from pytest_kcontroller.model.history import ZkTree
+from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
 from pytest_kcontroller.zookeeper.session import (
     Children,
@@ -85,9 +93,30 @@ class Tree:
         """Why not every partition of a topic has a leader; None: all have."""
         states = {tp: now.state for tp, now in sorted(self.partitions.items()) if tp.topic == topic}
         if not states:
-            return f"there is no topic {topic!r}"
+            return self._unreadable(topic_path(topic)) or f"there is no topic {topic!r}"
         without = next((tp for tp, state in states.items() if state is None or state.leader == NO_LEADER), None)
-        return None if without is None else f"{without} has no leader"
+        return None if without is None else f"{without} has no leader{self.why_no_leader(without)}"
+
+    def why_no_leader(self, tp: TopicPartition) -> str:
+        """`: ` and the reason why the controller cannot elect a leader of `tp`; empty if ZooKeeper shows none."""
+        now = self.partitions[tp]
+        replicas = now.assignment.replicas
+        if (unreadable := self._unreadable(state_path(tp))) is not None:
+            return f": {unreadable}"
+        if tp.topic in self.deleting:
+            return ": its topic is being deleted"
+        if not any(replica in self.brokers for replica in replicas):
+            return f": {why_unavailable(replicas)}"
+        if now.state is None and now.assignment.reassigning:
+            return ": it gets its first leader when a broker joins or leaves, at a failover, or by an unclean election"
+        if now.state is not None and not any(replica in self.brokers for replica in now.state.isr):
+            return (
+                f": no member of its ISR {list(now.state.isr)} is registered, so only an unclean election gives it one"
+            )
+        return ""
+
+    def _unreadable(self, path: str) -> str | None:
+        return next((why for why in self.corrupt if why.startswith(f"znode {path}: ")), None)
 
     def undeleted(self, topic: str) -> str | None:
         """Why a topic that is to be deleted is still there, and who is waited for; None: it is gone."""
@@ -95,7 +124,8 @@ class Tree:
             {r for tp, now in self.partitions.items() if tp.topic == topic for r in now.assignment.replicas}
         )
         if topic not in self.deleting:
-            return f"the topic {topic!r} is there, and nobody is asked to delete it" if replicas else None
+            dropped = f"the controller drops the request if {DELETE_TOPIC.name} is false"
+            return f"the topic {topic!r} exists and is not marked for deletion: {dropped}" if replicas else None
         if away := [replica for replica in replicas if replica not in self.brokers]:
             nodes = f"node{'s' if len(away) > 1 else ''} {', '.join(map(str, away))}"
             return f"the deletion of {topic!r} waits for {nodes}: replicas of it are there, and it is not registered"
@@ -113,6 +143,8 @@ class Tree:
         missing = next((replica for replica in target if replica not in isr), None)
         if missing is None:
             return f"{waits} {self._acting}"
+        if missing in self.brokers and (now.state is None or now.state.leader == NO_LEADER):
+            return f"{waits} a leader{self.why_no_leader(tp)}"
         return f"{waits} replica {missing}, which is not in sync{self._away(missing)}"
 
     def not_reassigned(self, tp: TopicPartition, target: tuple[int, ...]) -> str | None:
@@ -334,7 +366,7 @@ def _partitions_settled(tree: Tree, running: Mapping[int, int], guests: Collecti
     live = [*running, *guests]
     for tp, now in sorted(tree.partitions.items()):
         if now.state is None:
-            return f"{tp} has no state yet"
+            return f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}"
         alive = [replica for replica in now.assignment.replicas if replica in live]
         if not any(replica in live for replica in now.state.isr):
             continue

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
-from pytest_kcontroller.model.history import ControllerEventFailed, Record
+from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,
@@ -42,8 +42,8 @@ class Changes:
 class Configs:
     """Of one term of `node`. `unclean` is the node's own setting of unclean.leader.election.enable."""
 
-    def __init__(self, store: Store, node: int, record: Record, *, unclean: bool) -> None:
-        self._store, self._record = store, record
+    def __init__(self, store: Store, node: int, skipped: Skipped, *, unclean: bool) -> None:
+        self._store, self._skipped = store, skipped
         self._setting = self._default = unclean
         self._of_broker = [config_path(BROKER_CONFIGS, name) for name in (str(node), DEFAULT)]
         """The first that says something counts."""
@@ -61,16 +61,17 @@ class Configs:
                 value = _unclean(node, paths[name])
                 allowed[name] = self._default if value is None else value
             except CorruptZnodeError as bad:
-                self._corrupt(bad)
+                self._corrupt(bad, node)
         return allowed
 
     async def unclean_of(self, topic: str) -> bool | None:
         """What the topic itself says of it; None: nothing that can be understood."""
         path = config_path(TOPIC_CONFIGS, topic)
+        node = await self._store.get(path)
         try:
-            return _unclean(await self._store.get(path), path)
+            return _unclean(node, path)
         except CorruptZnodeError as bad:
-            self._corrupt(bad)
+            self._corrupt(bad, node)
             return None
 
     # --- the broker
@@ -84,7 +85,7 @@ class Configs:
                 if (value := _unclean(node, path)) is not None:
                     self._default = value
             except CorruptZnodeError as bad:
-                self._corrupt(bad)
+                self._corrupt(bad, node)
         return self._default and not before
 
     def concerns_default(self, kind: str, name: str) -> bool:
@@ -107,7 +108,7 @@ class Configs:
                 if node is not None and name > self._seen:
                     changed.append(decode_config_change(node.data, path))
             except CorruptZnodeError as bad:
-                self._corrupt(bad)
+                self._corrupt(bad, node)
         self._seen = max(names, default=self._seen)
         old = [path for path, node in nodes.items() if node is not None and now_ms - node.stat.ctime_ms > OBSOLETE_MS]
         return Changes(changed, old)
@@ -117,8 +118,8 @@ class Configs:
         children = await self._store.children(CONFIG_CHANGES, watch=True)
         return sorted(children.names) if children else []
 
-    def _corrupt(self, bad: CorruptZnodeError) -> None:
-        self._record(ControllerEventFailed(event="read configuration", error=str(bad)))
+    def _corrupt(self, bad: CorruptZnodeError, node: Node | None) -> None:
+        self._skipped.unreadable(bad, node, event="read configuration")
 
 
 def _unclean(node: Node | None, path: str) -> bool | None:

@@ -26,6 +26,7 @@ from pytest_kcontroller.controller.events.watches import event_of
 from pytest_kcontroller.controller.failover import fail_over
 from pytest_kcontroller.controller.failures import consequence, log_failure
 from pytest_kcontroller.controller.metrics import Metrics
+from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Address, Broker
@@ -163,6 +164,8 @@ class Controller:
         began_us = self._runtime.clock.now_us()
         try:
             await event.handle(self)
+            if self._term is not None:
+                await complete_elected(self._term)
         except Exception as failed:  # noqa: BLE001 - Kafka's rule: logged, and the next event has its turn
             self._failed(event, failed)
             if consequence(failed).recheck:

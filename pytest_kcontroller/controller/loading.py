@@ -30,8 +30,13 @@ from pytest_kcontroller.zookeeper.znodes import (
 async def registered_brokers(term: Term) -> dict[int, Broker]:
     """By id, ascending. All are read, since a bounced one differs from before in nothing but its epoch; all are watched."""
     children = await term.store.children(BROKER_IDS, watch=True)
-    ids = (broker_of(name) for name in (children.names if children else ()))
-    return await read_brokers(term, sorted(broker for broker in ids if broker is not None))
+    ids: list[int] = []
+    for name in sorted(children.names if children else ()):
+        if (broker := broker_of(name)) is None:
+            term.skipped.report(f"{BROKER_IDS}/{name}", "ignored: its name is not a broker id")
+        else:
+            ids.append(broker)
+    return await read_brokers(term, sorted(ids))
 
 
 async def read_brokers(term: Term, ids: Sequence[int]) -> dict[int, Broker]:
@@ -44,7 +49,7 @@ async def read_brokers(term: Term, ids: Sequence[int]) -> dict[int, Broker]:
         try:
             brokers[broker] = decode_broker(broker, node.data, node.stat.czxid)
         except CorruptZnodeError as bad:
-            term.corrupt(str(bad))
+            term.skipped.unreadable(bad, node)
     return brokers
 
 
@@ -82,7 +87,7 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
         try:
             topic = decode_topic(name, node.data)
         except CorruptZnodeError as bad:
-            term.corrupt(str(bad))
+            term.skipped.unreadable(bad, node)
             continue
         if topic.topic_id is None:
             topic = replace(topic, topic_id=term.context.topic_id(name) or _new_id(name, node.stat.czxid))

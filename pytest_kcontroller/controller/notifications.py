@@ -43,7 +43,7 @@ async def _read(term: Term, paths: list[str], decode: Callable[[bytes, str], T])
         try:
             said.append(None if node is None else decode(node.data, path))
         except CorruptZnodeError as bad:
-            term.corrupt(str(bad))
+            term.skipped.unreadable(bad, node)
     return said
 
 

@@ -9,7 +9,7 @@ Source: kafka.controller.KafkaController.onPartitionReassignment (3.9).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from pytest_kcontroller.controller import topic_deletion
@@ -25,7 +25,7 @@ from pytest_kcontroller.controller.transitions import (
     ReplicaState,
     ReplicaTransition,
 )
-from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition, next_epoch
+from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition, next_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ReassignmentFailed, ReplicasReassigned
 from pytest_kcontroller.model.text import shown
@@ -63,6 +63,15 @@ async def complete(term: Term, tps: Iterable[TopicPartition]) -> None:
     for tp in tps:
         if term.context.is_reassigning(tp) and await _in_sync(term, tp):
             await _advance_or_fail(term, tp, term.context.assignments[tp])
+
+
+async def complete_elected(term: Term) -> None:
+    """Finishes the reassignments whose target an election has put into the ISR. Raises as `start`.
+
+    An unclean election and a first election write the ISR, so no AlterPartition follows. Kafka 3.9 keeps waiting for one.
+    """
+    context, elected = term.context, term.partitions.take_elected()
+    await complete(term, [tp for tp in elected if context.is_reassigning(tp) and is_complete(context, tp)])
 
 
 async def resume_with(term: Term, brokers: Sequence[int]) -> None:
@@ -138,9 +147,27 @@ async def _update(term: Term, tp: TopicPartition, assignment: Assignment) -> Non
     for replica in (r for r in left if r not in current.replicas):
         context.set_replica_state(replica, [tp], ReplicaState.DELETION_INELIGIBLE)
     dropped = [r for r in current.replicas if r not in assignment.replicas]
-    await _stop(term, tp, dict.fromkeys((*dropped, *left)))
+    leaving = dict.fromkeys((*dropped, *left))
+    await _hand_over(term, tp, leaving)
+    await _stop(term, tp, leaving)
     context.strays.pop(tp, None)
     context.begin_reassignment(tp)
+
+
+async def _hand_over(term: Term, tp: TopicPartition, leaving: Collection[int]) -> None:
+    """Replaces a leader that U3 is about to stop: by a replica of the target if one is in sync, else by one of the origin.
+
+    Kafka stops the leader first, which leaves the partition offline.
+    """
+    context, assignment = term.context, term.context.assignments[tp]
+    for reason, candidates in (
+        (ElectionReason.REASSIGNED, assignment.target),
+        (ElectionReason.OFFLINE, assignment.replicas),
+    ):
+        known = context.leadership.get(tp)
+        if known is not None and known.leader in leaving and _in_sync_among(context, tp, candidates):
+            move = PartitionTransition(target=PartitionState.ONLINE, cause=CAUSE, election=reason)
+            await term.partitions.transition([tp], move)
 
 
 # --- A
@@ -149,7 +176,6 @@ async def _update(term: Term, tp: TopicPartition, assignment: Assignment) -> Non
 async def _prepare(term: Term, tp: TopicPartition) -> None:
     """A1 and A2. A partition that never had a leader gets replicas all the same: it may be deleted, or be led one day."""
     context = term.context
-    await _replace_stopped_leader(term, tp)
     led = tp in context.leadership
     if led:
         await raise_leader_epoch(term, tp)
@@ -158,15 +184,6 @@ async def _prepare(term: Term, tp: TopicPartition) -> None:
     await term.replicas.transition({r: [tp] for r in new}, ReplicaTransition(target=ReplicaState.NEW, cause=CAUSE))
     if not led:
         raise CannotReassignError(f"{tp} has no leader yet")
-
-
-async def _replace_stopped_leader(term: Term, tp: TopicPartition) -> None:
-    """It was a replica of the reassignment that this one supplants (U3). Kafka leaves such a partition without a leader."""
-    known = term.context.leadership.get(tp)
-    if known is not None and known.leader == NO_LEADER and _in_sync_among(term.context, tp, known.isr):
-        for target in (PartitionState.OFFLINE, PartitionState.ONLINE):
-            move = PartitionTransition(target=target, cause=CAUSE, election=ElectionReason.OFFLINE)
-            await term.partitions.transition([tp], move)
 
 
 async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:

@@ -75,5 +75,5 @@ def _entries(term: Term, node: Node | None) -> Targets:
     try:
         return decode_reassignments(node.data)
     except CorruptZnodeError as bad:
-        term.corrupt(str(bad))
+        term.skipped.unreadable(bad, node)
         return {}

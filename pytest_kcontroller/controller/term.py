@@ -16,7 +16,8 @@ from pytest_kcontroller.controller.machines.partitions import PartitionMachine
 from pytest_kcontroller.controller.machines.refusals import Refusals
 from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
 from pytest_kcontroller.controller.machines.states import StateZnodes
-from pytest_kcontroller.model.history import ControllerEventFailed, ControllerResigned, HistoryEvent
+from pytest_kcontroller.controller.skipped import Skipped
+from pytest_kcontroller.model.history import ControllerResigned, HistoryEvent
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.runtime.ports import Runtime
 from pytest_kcontroller.zookeeper.store import Store
@@ -44,21 +45,18 @@ class Term:
         self._timer: asyncio.TimerHandle | None = None
         self.context = context = Context(won.epoch, won.epoch_version)
         self.requests = Requests(node, context, channels.send)
-        self.states = StateZnodes(context, store, runtime.holds, runtime.record)
+        self.skipped = skipped = Skipped(runtime.record)
+        self.states = StateZnodes(context, store, runtime.holds, runtime.record, skipped)
         refusals = Refusals(context, runtime.record)
         unclean = UNCLEAN_LEADER_ELECTION.of(config)
-        self.configs = configs = Configs(store, node, runtime.record, unclean=unclean)
+        self.configs = configs = Configs(store, node, skipped, unclean=unclean)
         self.partitions = PartitionMachine(
-            context, self.states, elections, self.requests, configs, refusals, runtime.record
+            context, self.states, elections, self.requests, configs, refusals, runtime.record, skipped
         )
         self.replicas = ReplicaMachine(context, self.states, self.requests, refusals)
 
     def record(self, event: HistoryEvent) -> None:
         self.runtime.record(event)
-
-    def corrupt(self, error: str) -> None:
-        """A znode that cannot be understood costs only itself."""
-        self.record(ControllerEventFailed(event="load", error=error))
 
     def put_later(self, seconds: float, event: Event) -> None:
         """Puts it when so much time has passed, unless the term has ended by then. One at a time."""

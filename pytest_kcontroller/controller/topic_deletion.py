@@ -34,6 +34,7 @@ from pytest_kcontroller.zookeeper.session import Delete
 from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
 
 CAUSE = "TopicDeletion"
+DISABLED = f"{DELETE_TOPIC.name} is false"
 
 
 async def load(term: Term) -> None:
@@ -44,7 +45,7 @@ async def load(term: Term) -> None:
     """
     marked = await topics_to_delete(term)
     if not DELETE_TOPIC.of(term.config):
-        await remove_markers(term, marked)
+        await reject(term, marked, DISABLED)
         return
     deletions = term.context.deletions
     deletions.queue(marked)
@@ -119,6 +120,14 @@ async def resume(term: Term) -> None:
         await _move(term, ineligible, ReplicaState.OFFLINE)
     if eligible:
         await _start(term, eligible)
+
+
+async def reject(term: Term, topics: Sequence[str], why: str) -> None:
+    """Reports why these topics are not deleted, and removes their markers."""
+    for topic in sorted(topics):
+        version = term.store.session.last_zxid  # the marker is removed now, so a later one is a new request
+        term.skipped.report(delete_topic_path(topic), f"removed without deleting anything: {why}", version=version)
+    await remove_markers(term, topics)
 
 
 async def remove_markers(term: Term, topics: Iterable[str]) -> None:

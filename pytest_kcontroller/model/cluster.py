@@ -108,6 +108,15 @@ class Assignment:
         return Assignment(*map(tuple, kept))
 
 
+def why_unavailable(replicas: tuple[int, ...]) -> str:
+    """Why a partition cannot have a leader, given that none of `replicas` is a registered broker."""
+    if not replicas:
+        return "it has no replicas"
+    if len(replicas) == 1:
+        return f"broker {replicas[0]} is not registered"
+    return f"brokers {', '.join(map(str, replicas))} are not registered"
+
+
 @value(frozen=True, slots=True, kw_only=True)
 class LeaderAndIsr:
     """The content of a partition's state znode; `partition_epoch` is that znode's version (never in its JSON)."""

@@ -64,9 +64,17 @@ _TOPIC_ID = re.compile(r"[A-Za-z0-9_-]{22}(==)?")
 class CorruptZnodeError(KControllerError):
     """A znode's content cannot be understood."""
 
+    hint = "correct it or delete it with a ZooKeeper client"
+
     def __init__(self, path: str, data: bytes, why: str) -> None:
         self.path, self.data, self.why = path, data, why
-        super().__init__(f"znode {path}: {why}: {data[:80]!r}\n  -> correct it or delete it with a ZooKeeper client")
+        super().__init__(f"znode {path}: {why}: {data[:80]!r}\n  -> {self.hint}")
+
+
+class NoPlaintextListenerError(CorruptZnodeError):
+    """A valid registration that nodes cannot use. It is skipped wherever an unreadable one is."""
+
+    hint = "nodes connect without TLS or SASL: add a PLAINTEXT listener to that broker"
 
 
 def broker_path(broker: int) -> str:
@@ -145,27 +153,42 @@ def encode_broker(broker: Broker, timestamp_ms: int) -> bytes:
 
 
 def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
-    """A registration of any version; the first PLAINTEXT endpoint, else host and port, is the address."""
+    """A registration of any version. The address is the first endpoint with the PLAINTEXT protocol, else host and port.
+
+    Raises NoPlaintextListenerError if all listeners use another protocol, and CorruptZnodeError.
+    """
     path = broker_path(broker)
     value = json_object(data, path)
     try:
-        rack = None if value.get("rack") is None else _text(value["rack"])
-        for endpoint in value.get("endpoints") or []:
-            name, sep, rest = str(endpoint).partition("://")
-            if sep and name == "PLAINTEXT":
-                return Broker(id=broker, address=Address.parse(_text(rest)), epoch=czxid, rack=rack)
-        host, port = _text(value.get("host")), value.get("port")
-    except (TypeError, ValueError) as bad:
+        rack = None if value.get("rack") is None else _text(value["rack"], "rack")
+        listeners = _listeners(value)
+        if (plain := next((address for protocol, address in listeners if protocol == "PLAINTEXT"), None)) is not None:
+            return Broker(id=broker, address=Address.parse(plain), epoch=czxid, rack=rack)
+        if listeners and value.get("host") is None:
+            protocols = ", ".join(dict.fromkeys(protocol for protocol, _ in listeners))
+            raise NoPlaintextListenerError(path, data, f"broker {broker} has no PLAINTEXT listener, only {protocols}")
+        host, port = _text(value.get("host"), "host"), value.get("port")
+    except ValueError as bad:
         raise CorruptZnodeError(path, data, str(bad)) from None
     if not isinstance(port, int) or not 0 <= port <= 65535:
-        raise CorruptZnodeError(path, data, "has no PLAINTEXT endpoint")
+        raise CorruptZnodeError(path, data, f"port is {port!r}, not a port number")
     return Broker(id=broker, address=Address(host, port), epoch=czxid, rack=rack)
 
 
-def _text(value: object) -> str:
-    """JSON may have halves of characters, which no request takes. Raises ValueError."""
+def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """(security protocol, HOST:PORT) of each endpoint. Before version 4 the listener name is the protocol."""
+    endpoints = registration.get("endpoints") or []
+    protocols = registration.get("listener_security_protocol_map") or {}
+    if not isinstance(endpoints, list) or not isinstance(protocols, dict):
+        raise ValueError("endpoints must be a list, and listener_security_protocol_map an object")
+    parts = (_text(endpoint, "an endpoint").partition("://") for endpoint in endpoints)
+    return [(_text(protocols.get(name, name), "a protocol"), address) for name, sep, address in parts if sep]
+
+
+def _text(value: object, field: str) -> str:
+    """JSON allows lone surrogates, which no request can carry. Raises ValueError."""
     if not isinstance(value, str) or any("\ud800" <= char <= "\udfff" for char in value):
-        raise ValueError(f"{value!r} is no text")
+        raise ValueError(f"{field} is {value!r}, not a valid string")
     return value
 
 
@@ -233,19 +256,19 @@ def _decode_any_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAn
             partition_epoch=version,
             recovering=value.get("leader_recovery_state", 0) == 1,
         )
-    except (KeyError, TypeError, ValueError) as bad:
+    except (KeyError, TypeError, ValueError, OverflowError) as bad:
         raise CorruptZnodeError(path, data, f"is no partition state ({bad!r})") from None
 
 
 def _int32(value: Any) -> int:
-    """Raises TypeError or ValueError."""
+    """Raises TypeError, ValueError or OverflowError."""
     if not _LEAST <= (number := int(value)) <= _MOST:
         raise ValueError(f"{number} is over 32 bits")
     return number
 
 
 def _brokers(ids: Any) -> tuple[int, ...]:
-    """Raises TypeError or ValueError."""
+    """Raises TypeError, ValueError or OverflowError."""
     if not isinstance(ids, list):
         raise TypeError(f"{ids!r} is no list of brokers")
     brokers = tuple(map(int, ids))
@@ -281,7 +304,7 @@ def decode_topic(name: str, data: bytes) -> TopicState:
             )
             for p, replicas in value["partitions"].items()
         }
-    except (KeyError, TypeError, ValueError, AttributeError) as bad:
+    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as bad:
         raise CorruptZnodeError(path, data, f"is no assignment ({bad!r})") from None
     topic_id = value.get("topic_id")
     if topic_id is not None and not (isinstance(topic_id, str) and _TOPIC_ID.fullmatch(topic_id)):
@@ -302,10 +325,10 @@ def decode_reassignments(data: bytes, path: str = REASSIGN_PARTITIONS) -> dict[T
     entries = json_object(data, path).get("partitions")
     try:
         return {
-            TopicPartition(_text(entry["topic"]), _int32(entry["partition"])): _brokers(entry["replicas"])
+            TopicPartition(_text(entry["topic"], "topic"), _int32(entry["partition"])): _brokers(entry["replicas"])
             for entry in entries or []
         }
-    except (KeyError, TypeError, ValueError, AttributeError) as bad:
+    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as bad:
         raise CorruptZnodeError(path, data, f"is no reassignment ({bad!r})") from None
 
 

@@ -35,7 +35,7 @@ class AllocateProducerIds(RequestEvent):
         try:
             start = await _next_block(term, known.id)
         except CorruptZnodeError as bad:
-            term.corrupt(str(bad))
+            term.skipped.unreadable(bad, None)
             return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)
         return AllocateProducerIdsResponse(
             throttle_time_ms=0, error_code=int(ErrorCode.NONE), producer_id_start=start, producer_id_len=BLOCK

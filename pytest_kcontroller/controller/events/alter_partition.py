@@ -48,6 +48,7 @@ class AlterPartition(RequestEvent):
         wanted: dict[TopicPartition, LeaderAndIsr] = {}
         asked: dict[TopicPartition, _Key] = {}
         misled: list[TopicPartition] = []
+        unchanged: list[TopicPartition] = []
         by_name = request.version <= NAMED_UNTIL
         for topic in request.topics:
             name = topic.topic_name if by_name else context.topic_of_id(topic_id_text(topic.topic_id) or "")
@@ -62,9 +63,12 @@ class AlterPartition(RequestEvent):
                     misled.append(tp)
                 if isinstance(outcome, LeaderAndIsr) and outcome != context.leadership[tp]:
                     wanted[tp], asked[tp] = outcome, key
+                elif isinstance(outcome, LeaderAndIsr):
+                    unchanged.append(tp)
         written = (await term.states.compare_and_set(wanted)).written
-        if written:  # else it would be sent for nothing, and whoever was refused would ask again at once
-            await term.requests.update_metadata(context.registered_ids(), written)
+        # Kafka includes the rejected partitions, but UpdateMetadata makes our brokers retry at once: that would be a loop.
+        if accepted := list(dict.fromkeys((*written, *unchanged))):
+            await term.requests.update_metadata(context.registered_ids(), accepted)
         for tp in misled:
             await raise_leader_epoch(term, tp)
         results |= {key: written.get(tp, ErrorCode.INVALID_UPDATE_VERSION) for tp, key in asked.items()}

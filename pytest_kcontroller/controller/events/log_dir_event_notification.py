@@ -24,5 +24,8 @@ class LogDirEventNotification(TermEvent):
 
     async def act(self, term: Term) -> None:
         async with notifications(term, LOG_DIR_EVENT_NOTIFICATION, decode_log_dir_event) as brokers:
+            for broker in brokers:
+                if broker not in term.context.brokers:
+                    term.skipped.report(LOG_DIR_EVENT_NOTIFICATION, f"ignored broker {broker}, which is not registered")
             online = ReplicaTransition(target=ReplicaState.ONLINE, cause=self.name)
             await term.replicas.transition(term.context.replicas_on(dict.fromkeys(brokers)), online)

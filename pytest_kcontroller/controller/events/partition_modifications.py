@@ -10,6 +10,7 @@ from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.loading import read_topics
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import TopicState
+from pytest_kcontroller.model.text import one_of_many
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import encode_topic, topic_path
@@ -38,10 +39,26 @@ class PartitionModifications(TermEvent):
             context.add_topic(topic.name, topic.topic_id)
             known = frozenset(tp.partition for tp in context.partitions_of(topic.name))
             added = {number: replicas for number, replicas in topic.partitions.items() if number not in known}
+            _report_ignored_changes(term, topic)
             if added and topic.name in context.deletions.queued:
+                why = f"removed the new partitions {one_of_many(list(added))}: the topic is being deleted"
+                term.skipped.report(topic_path(topic.name), why, version=topic.topic_id)
                 await restore_assignment(term, topic.name)
             else:
                 await create_partitions(term, context.assign(topic.name, added), self.name)
+
+
+def _report_ignored_changes(term: Term, topic: TopicState) -> None:
+    """As in Kafka, an edit of an existing partition has no effect until the next controller loads the topic."""
+    context = term.context
+    if topic.name in context.deletions.queued:
+        return
+    for tp in context.partitions_of(topic.name):
+        written, known = topic.partitions.get(tp.partition), context.assignments[tp]
+        if written != known and not context.is_reassigning(tp):
+            change = "the removal" if written is None else f"the new replicas {list(written.replicas)}"
+            why = f"ignored {change} of partition {tp.partition}, which stays on {list(known.replicas)}"
+            term.skipped.report(topic_path(topic.name), why, version=topic.topic_id)
 
 
 async def restore_assignment(term: Term, topic: str) -> None:

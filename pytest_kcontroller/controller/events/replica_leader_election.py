@@ -19,6 +19,7 @@ from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason, ElectionType
+from pytest_kcontroller.model.text import one_of_many
 from pytest_kcontroller.model.turns import Pieces
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -91,8 +92,11 @@ class PreferredReplicaElection(TermEvent):
         try:
             partitions = decode_partitions(there.data, PREFERRED_ELECTION)
         except CorruptZnodeError as bad:
-            term.corrupt(str(bad))
+            term.skipped.unreadable(bad, there)
             return
+        if unknown := [str(tp) for tp in partitions if tp not in term.context.assignments]:
+            why = f"ignored partitions that do not exist: {one_of_many(unknown)}"
+            term.skipped.report(PREFERRED_ELECTION, why, version=there.stat.mzxid)
         results = await _sort_out(term.context, partitions, ElectionType.PREFERRED)
         try:
             await _carry_out(term, results, ElectionType.PREFERRED)
@@ -126,6 +130,8 @@ def _result_so_far(context: Context, tp: TopicPartition, kind: ElectionType) -> 
         return ElectionResult(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is being deleted")
     if _is_valid(context, tp, kind):
         return ElectionResult(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.")
+    if kind is ElectionType.PREFERRED and tp not in context.leadership:
+        return ElectionResult(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"{tp}: it has never had a leader")
     return _NOT_AVAILABLE[kind]
 
 

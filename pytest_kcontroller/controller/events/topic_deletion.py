@@ -8,7 +8,7 @@ from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.events.topic_change import TopicChange
 from pytest_kcontroller.controller.loading import existing_topics, topics_to_delete
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.controller.topic_deletion import enqueue, remove_markers
+from pytest_kcontroller.controller.topic_deletion import DISABLED, enqueue, reject
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 
 
@@ -30,9 +30,9 @@ class TopicDeletion(TermEvent):
         if unknown := [topic for topic in marked if not context.has_topic(topic)]:
             await TopicChange().act(term)
             there = await existing_topics(term, unknown)
-            await remove_markers(term, [topic for topic in unknown if topic not in there])
+            await reject(term, [topic for topic in unknown if topic not in there], "the topic does not exist")
             marked = [topic for topic in marked if topic not in unknown or topic in there]
         if not DELETE_TOPIC.of(term.config):
-            await remove_markers(term, marked)
+            await reject(term, marked, DISABLED)
         elif marked:
             await enqueue(term, marked)

@@ -10,11 +10,13 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections, first_leader
 from pytest_kcontroller.controller.machines.refusals import Refusals
 from pytest_kcontroller.controller.machines.states import Refused, States, StateZnodes
+from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, PartitionState, PartitionTransition, Why
-from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.cluster import TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import LeaderElected, Record
 from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_LEADER = "new"
 """The reason in the history of a partition's first leader, for which no selector is asked."""
@@ -32,9 +34,17 @@ class PartitionMachine:
         configs: Configs,
         refusals: Refusals,
         record: Record,
+        skipped: Skipped,
     ) -> None:
         self._context, self._states, self._elections, self._configs = context, states, elections, configs
         self._requests, self._refusals, self._record = requests, refusals, record
+        self._skipped = skipped
+        self._elected: dict[TopicPartition, None] = {}
+
+    def take_elected(self) -> list[TopicPartition]:
+        """The partitions under reassignment that got a new leader since the last call."""
+        elected, self._elected = self._elected, {}
+        return list(elected)
 
     async def start(self) -> None:
         """At failover: each has the state that its leadership says; those without a live leader are tried."""
@@ -113,14 +123,27 @@ class PartitionMachine:
             for tp in piece:
                 if (state := first_leader(self._context, tp)) is None:
                     nobody[tp] = Why.NO_LEADER
+                    self._report(tp, f"gets no leader: {self._why_no_first_leader(tp)}")
                 else:
                     first[tp] = state
+                    if len(replicas := self._context.assignments[tp].replicas) > len(frozenset(replicas)):
+                        self._report(tp, f"lists a broker twice in its replicas {list(replicas)}")
         changed = await self._states.create(first)
         async for written in Pieces(changed.written.items()):
             self._led(dict(written), FIRST_LEADER)
             for tp, state in written:
                 batch.leader_and_isr(state.isr, tp, state, is_new=True)
         return nobody | changed.refused
+
+    def _why_no_first_leader(self, tp: TopicPartition) -> str:
+        replicas = self._context.assignments[tp].replicas
+        if any(replica in self._context.brokers for replica in replicas):
+            return f"none of its replicas {list(replicas)} is online"
+        return why_unavailable(replicas)
+
+    def _report(self, tp: TopicPartition, what: str) -> None:
+        version = self._context.topic_id(tp.topic)
+        self._skipped.report(topic_path(tp.topic), f"partition {tp.partition} {what}", version=version)
 
     async def _elect(self, tps: Sequence[TopicPartition], to: PartitionTransition, batch: Batch) -> Refused:
         """Asks the selectors and writes what they chose; whoever was stale is asked for again.
@@ -177,5 +200,7 @@ class PartitionMachine:
 
     def _led(self, states: States, reason: str) -> None:
         self._context.set_partition_state(states, PartitionState.ONLINE)
+        if self._context.any_reassigning:
+            self._elected |= {tp: None for tp in states if self._context.is_reassigning(tp)}
         if states:
             self._record(LeaderElected.of_states(states, epoch=self._context.epoch, reason=reason))

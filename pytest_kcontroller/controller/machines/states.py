@@ -12,9 +12,10 @@ from dataclasses import dataclass, field
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.fences import fence_of_states
+from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import Why
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.history import ControllerEventFailed, ControllerFenced, Record
+from pytest_kcontroller.model.history import ControllerFenced, Record
 from pytest_kcontroller.model.turns import Pieces
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, Holds
 from pytest_kcontroller.zookeeper.session import Create, Node, SetData
@@ -49,8 +50,9 @@ class Changed:
 class StateZnodes:
     """The state znodes of one term."""
 
-    def __init__(self, context: Context, store: Store, holds: Holds, record: Record) -> None:
+    def __init__(self, context: Context, store: Store, holds: Holds, record: Record, skipped: Skipped) -> None:
         self._context, self._store, self._holds, self._record = context, store, holds, record
+        self._skipped = skipped
 
     async def load(self, tps: Iterable[TopicPartition]) -> None:
         """Takes over the states that are there and that this term may change."""
@@ -137,7 +139,7 @@ class StateZnodes:
         try:
             state = decode_state(tp, node.data, node.stat.version)
         except CorruptZnodeError as bad:
-            self._record(ControllerEventFailed(event="read state", error=str(bad)))
+            self._skipped.unreadable(bad, node, event="read state")
             return Why.NO_STATE
         return state if state.controller_epoch <= self._context.epoch else Why.SUPERSEDED
 

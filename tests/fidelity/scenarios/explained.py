@@ -79,12 +79,32 @@ def _reassigned_before_led(record: Record, until: int) -> frozenset[str]:
     return frozenset(found)
 
 
+def _partition_of(difference: Difference) -> str | None:
+    """The partition, as `t0-1`, whose state znode, requests or metadata differ."""
+    if (tp := parse_state_path(difference.what)) is not None:
+        return str(tp)
+    return difference.what.rpartition(" ")[2] if difference.what.startswith(("stub ", "metadata of ")) else None
+
+
 def _of_replica_without_state(record: Record, difference: Difference) -> bool:
-    """One that has no state is sent nothing when its broker's log directory fails."""
-    what, _, partition = difference.what.rpartition(" ")
-    nothing_sent = what.startswith("stub ") and difference.theirs is None
-    asked = record.steps[difference.step][0] == "logdir"
-    return nothing_sent and asked and partition in _reassigned_before_led(record, difference.step)
+    """Kafka rejects every transition of a replica without a state, so any later step of its partition can differ."""
+    return _partition_of(difference) in _reassigned_before_led(record, difference.step)
+
+
+def _of_rejected_alter_partition(record: Record, difference: Difference) -> bool:
+    """Only the offline replicas in the metadata differ, of a partition whose AlterPartition request was rejected."""
+    theirs, ours = difference.theirs, difference.ours
+    if not (difference.what.startswith("metadata of ") and theirs and ours):
+        return False
+    rejected = [
+        f"{topic}-{partition}"
+        for entry in record.log[: difference.step + 1]
+        if isinstance(answer := entry["ans"], list) and answer[0] == "alter"
+        for topic, partitions in answer[2]
+        for partition, error, *_ in partitions
+        if error
+    ]
+    return _partition_of(difference) in rejected and theirs | {"offline": ours["offline"]} == ours
 
 
 EXPLAINED_STEPS = (
@@ -105,6 +125,8 @@ EXPLAINED_STEPS = (
             "1031": 25,
             "1032": 23,
             "1033": 10,
+            "9009": 13,
+            "9010": 9,
         },
         differs=_of_election,
         mutant="PREFERRED-ELECTION-LOOP",
@@ -121,9 +143,18 @@ EXPLAINED_STEPS = (
         what="A partition that never had a leader is reassigned",
         why="Kafka 3.9.1 gives up before its new replicas have got a state, and does not make up for that once it is led: "
         "in record 1031 broker 104 leads `t1-4`, and is left out when the controller asks about its failed log directory. "
+        "Any later request or ISR change for such a replica can differ. "
         "Ours has a state for each replica; without it a deletion of the topic would never end",
         records={"1031": 29},
         differs=_of_replica_without_state,
+    ),
+    ExplainedSteps(
+        what="An AlterPartition request is rejected",
+        why="Kafka 3.9.1 sends UpdateMetadata for every partition of the request, which refreshes its offline replicas, for "
+        "example during a controlled shutdown. Ours sends it only for accepted partitions (record 9009, step 21): a node "
+        "retries as soon as it receives UpdateMetadata, so a rejection would start a loop",
+        records={},
+        differs=_of_rejected_alter_partition,
     ),
 )
 

@@ -233,6 +233,32 @@ def test_a_corrupt_registration_is_told_with_its_path(data: bytes) -> None:
         decode_broker(1, data, 77)
 
 
+def registration(**protocols: str) -> bytes:
+    """As Kafka writes it without a listener named PLAINTEXT; the listeners are on ports 1, 2 and so on."""
+    endpoints = [f"{name}://h:{port}" for port, name in enumerate(protocols, 1)]
+    value = {"version": 4, "host": None, "port": -1, "endpoints": endpoints}
+    return json.dumps(value | {"listener_security_protocol_map": protocols}).encode()
+
+
+def test_a_listener_is_chosen_by_its_protocol_not_by_its_name() -> None:
+    assert decode_broker(1, registration(PLAINTEXT="SSL", INTERNAL="PLAINTEXT"), 77).address == Address("h", 2)
+
+
+@pytest.mark.parametrize(
+    "data", [registration(INTERNAL="SSL"), b'{"version":3,"host":null,"port":-1,"endpoints":["SSL://h:1"]}']
+)
+def test_a_broker_without_a_plaintext_listener_is_not_called_corrupt(data: bytes) -> None:
+    with pytest.raises(CorruptZnodeError, match="broker 1001 has no PLAINTEXT listener, only SSL") as raised:
+        decode_broker(1001, data, 77)
+    assert "delete" not in str(raised.value)
+
+
+@pytest.mark.parametrize("field", ["host", "port", "rack", "endpoints"])
+def test_the_invalid_field_of_a_registration_is_named(field: str) -> None:
+    with pytest.raises(CorruptZnodeError, match=f"/brokers/ids/1: {field} "):
+        decode_broker(1, json.dumps({"host": "h", "port": 1, field: 1.5}).encode(), 77)
+
+
 def test_a_controller_is_an_object_or_in_old_clusters_a_number() -> None:
     assert encode_controller(3, 5) == b'{"version":2,"brokerid":3,"timestamp":"5","kraftControllerEpoch":-1}'
     assert decode_controller(encode_controller(3, 5)) == decode_controller(b"3") == 3

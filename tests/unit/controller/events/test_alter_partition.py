@@ -64,7 +64,7 @@ def test_the_state_that_there_is_already_is_success_without_a_write(box: Control
     box.forget()
     assert answer(box.alter_partition("t-0", [1], partition_epoch=0)) == (ErrorCode.NONE, ErrorCode.NONE)
     assert box.written() == []
-    assert box.sent() == []
+    assert box.recipients("UpdateMetadata") == {1: ["t-0"], 2: ["t-0"], 4: ["t-0"]}
 
 
 REFUSED: dict[str, tuple[dict[str, Any], ErrorCode, ErrorCode | None]] = {

@@ -18,9 +18,17 @@ from pytest_kcontroller.controller.events.list_partition_reassignments import (
     ListPartitionReassignments,
     ReassignmentsUnderWay,
 )
+from pytest_kcontroller.controller.events.replica_leader_election import ElectLeaders, ReplicaLeaderElection
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.zookeeper.config_znodes import (
+    CONFIG_CHANGE_PREFIX,
+    config_path,
+    encode_config,
+    encode_config_change,
+)
 from pytest_kcontroller.zookeeper.partition_lists import encode_partitions
 from pytest_kcontroller.zookeeper.session import Create, Delete, SetData
 from pytest_kcontroller.zookeeper.znodes import (
@@ -280,6 +288,57 @@ def test_a_partition_whose_leader_is_supplanted_gets_another_one(box: Controller
     assert leadership(box, "u-0")[0] == 4
     assert leadership(box, "u-0")[2] == (4,)
     assert assignment(box, "u-0") == Assignment((5, 3, 4), adding=(5,), removing=(3, 4))
+
+
+@pytest.mark.parametrize(
+    ("target", "leader"),
+    [((4, 5), 4), ((5,), 3), (None, 3)],
+    ids=["to-the-new-target", "to-the-origin", "cancelled"],
+)
+def test_a_leader_that_is_dropped_hands_over_first(
+    box: ControllerBox, target: tuple[int, ...] | None, leader: int
+) -> None:
+    box.register_broker(4)
+    box.register_broker(5)
+    state = LeaderAndIsr(leader=2, leader_epoch=1, isr=(3, 4, 2), controller_epoch=1)
+    box.create_topic("u", [[3, 4]])
+    ask(box, u_0=(2, 5))
+    box.set_state("u-0", state)
+    box.write(Create("/isr_change_notification/isr_change_1", encode_partitions([partition("u-0")])))
+    box.forget()
+    ask(box, u_0=target)
+    assert {state.leader for _, state in box.states_written()} == {leader}
+    assert 2 not in box.state("u-0").isr
+
+
+@pytest.mark.parametrize("trigger", ["request", "topic setting", "broker setting", "broker failure"])
+def test_an_unclean_election_that_puts_the_target_in_sync_ends_the_reassignment(
+    box: ControllerBox, trigger: str
+) -> None:
+    def allow(kind: str, name: str) -> None:
+        box.write(Create(config_path(kind, name), encode_config({"unclean.leader.election.enable": "true"})))
+        box.write(Create(f"{CONFIG_CHANGE_PREFIX}1", encode_config_change(kind, name)))
+
+    box.create_topic("u", [[3]])
+    write(box, {"u-0": (2,)})
+    if trigger == "broker failure":
+        allow("topics", "u")
+    box.remove_broker(3)
+    if trigger == "request":
+        box.put(ReplicaLeaderElection, ElectLeaders(type=ElectionType.UNCLEAN, partitions=None))
+    elif trigger == "topic setting":
+        allow("topics", "u")
+    elif trigger == "broker setting":
+        allow("brokers", "<default>")
+    assert (assignment(box, "u-0"), box.state("u-0").leader, requested(box)) == (Assignment((2,)), 2, None)
+
+
+def test_a_first_leader_that_puts_the_target_in_sync_ends_the_reassignment(box: ControllerBox) -> None:
+    box.create_topic("u", [[9]])
+    write(box, {"u-0": (2,)})
+    assert box.find_state("u-0") is None
+    box.remove_broker(3)
+    assert (assignment(box, "u-0"), box.state("u-0").leader) == (Assignment((2,)), 2)
 
 
 # --- by znode

@@ -130,7 +130,8 @@ def test_a_partition_that_never_had_a_leader_has_none_to_elect(
     box.forget()
     answer = ask(box, kind, "t-0")
     assert errors(answer) == {"t-0": error}
-    assert answer.results[partition("t-0")].message == "t-0: no replica may lead it"
+    why = "it has never had a leader" if kind is ElectionType.PREFERRED else "no replica may lead it"
+    assert answer.results[partition("t-0")].message == f"t-0: {why}"
     assert box.written() == box.events("controller.event-failed") == []
 
 
@@ -172,6 +173,7 @@ def test_the_znode_goes_whatever_came_of_it(box: ControllerBox) -> None:
     """Kafka 3.9 leaves one that names a partition without a leader, and each new controller stumbles over it."""
     box.create_topic("t", [[9]])
     box.start()
+    box.forget()
     request_znode(box, "t-0")
     assert box.data(PREFERRED_ELECTION) is None
     assert box.events("controller.event-failed") == []
