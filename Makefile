@@ -19,11 +19,13 @@ SIM_TESTS := tests/unit/sim tests/integration/broker tests/integration/node/test
   tests/integration/sim/test_slow_zookeeper.py
 TOX := $(VENV)/.kcontroller-tox
 
-.PHONY: help setup demo test unit sim twin hunt lint docs bench generated sim-proof clean
+.PHONY: help setup demo test test-slow test-all unit sim twin hunt lint docs bench generated sim-proof clean
 
 help:
 	@echo "make demo    set up, run chaos/campaigns/smoke.toml with seeds $(SEEDS), report"
-	@echo "make test    set up, lint, check types, run all tests (tox)"
+	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
+	@echo "make test-all   make test, then make test-slow"
+	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions"
 	@echo "make unit    the unit tests and the rules of the code base: under a minute, after a first set-up"
 	@echo "make sim     the tests in simulated time"
 	@echo "make twin    what Kafka's controller did, recorded: every scenario on ours, in simulated time and for real"
@@ -70,15 +72,19 @@ demo: $(INSTALLED)
 	$(BIN)/kcontroller report $(RUNS)/demo -o $(REPORT)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
-# Environments are made two at a time, then used one after the other: tests have the machine for themselves. A terminal shows
-# which are being made.
 test: $(TOX)
-	$(BIN)/tox run-parallel --notest --parallel 2 $$(test -t 2 || echo --parallel-no-spinner)
-	$(BIN)/tox run
+	$(BIN)/tox run -m fast
+
+test-slow: $(TOX)
+	$(BIN)/tox run -m slow
+
+test-all:
+	$(MAKE) test
+	$(MAKE) test-slow
 
 # What a person runs while working: one environment, no wheel, no Java, no sockets beyond this machine.
 unit: $(WORKBENCH)
-	$(BIN)/pytest tests/unit tests/meta -q -n 2 --dist loadfile
+	$(BIN)/pytest tests/unit tests/meta -m "not slow" -q -n 2 --dist loadfile
 
 sim: $(WORKBENCH)
 	$(BIN)/pytest $(SIM_TESTS) -q -n 2 --dist loadfile

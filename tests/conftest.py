@@ -5,14 +5,13 @@ from __future__ import annotations
 import shutil
 import signal
 from collections.abc import Iterator
-from pathlib import Path
 from typing import Any
 
 import pytest
 from hypothesis import settings
 
+from kcontroller_chaos.backends import Backend
 from pytest_kcontroller.cluster.cache import CACHE, cache_directory
-from tests.tools.parts import files_of
 from tests.tools.required import not_here
 
 pytest_plugins = ["pytester"]
@@ -26,27 +25,19 @@ if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
 KEPT = str(cache_directory() or "")
-played = pytest.StashKey[set[Path]]()
-"""The test files of this part."""
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
+SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "zookeeper_image"})
+"""Fixtures that need more than Python and Java."""
 
 
-def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--part", metavar="N/PARTS", default="1/1", help="1/2: the first half of the files; or real")
-
-
-def pytest_configure(config: pytest.Config) -> None:
-    config.stash[played] = files_of(config.getoption("--part"), Path(__file__).parent.rglob("test_*.py"))
-
-
-def pytest_report_header(config: pytest.Config) -> str | None:
-    part = config.getoption("--part")
-    return None if part == "1/1" else f"part {part}: {len(config.stash[played])} files"
-
-
-def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """To read a file is a good part of what a test of it costs: those of another part are not read."""
-    return (collection_path.match("test_*.py") and collection_path not in config.stash[played]) or None
+@pytest.hookimpl(tryfirst=True)  # before `-m` selects
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Marks a test `slow` if it needs Docker, a Kafka release or a browser."""
+    for item in items:
+        parameters = item.callspec.params.values() if hasattr(item, "callspec") else ()
+        on_slow_backend = any(isinstance(value, Backend) and value.requirement for value in parameters)
+        if on_slow_backend or SLOW_FIXTURES.intersection(getattr(item, "fixturenames", ())):
+            item.add_marker(pytest.mark.slow)
 
 
 @pytest.fixture

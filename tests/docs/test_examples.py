@@ -42,9 +42,14 @@ def passed(ran: subprocess.CompletedProcess[str], tests: int) -> None:
     assert re.search(rf"\b{tests} passed", ran.stdout), f"{tests} tests are on the pages:\n{ran.stdout}"
 
 
-def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
-    examples = of("python")
-    assert len({block.page for block in examples}) > 3
+@pytest.mark.parametrize("with_kafka", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["built-in", "kafka"])
+def test_the_python_examples_pass(
+    docs_project: Callable[..., Any], with_kafka: bool, request: pytest.FixtureRequest
+) -> None:
+    if with_kafka:
+        request.getfixturevalue("kafka_release")("3.9.1")  # skips without Maven
+    examples = [block for block in of("python") if (block.page.name == "kafka-releases.md") is with_kafka]
+    assert examples
     written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 

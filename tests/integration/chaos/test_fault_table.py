@@ -14,7 +14,7 @@ import pytest
 from kcontroller_chaos import backends
 from tests.tools import fault_table
 
-PLAYED = ("sim", "process", "docker")
+PLAYED = ("sim", *(pytest.param(name, marks=pytest.mark.slow) for name in ("process", "docker")))
 """Kafka's brokers take minutes of many processors: their newest times are kept, and what is said of them holds here."""
 BYTES = ("bandwidth", "limit_data", "slicer", "slow_close", "timeout")
 CONTAINED = ("disconnect", "memory_limit")

@@ -32,7 +32,7 @@ HOSTILE = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=ale
 HELD = {"verdict": "held", "detail": ""}
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")  # an open session filters the logs of the whole process
 def spark() -> Iterator[SparkSession]:
     with spark_session("tests") as session:
         yield session

@@ -13,7 +13,10 @@ from tests.tools.toxiproxy_servers import REAL, Server, Upstream, embedded, real
 
 @pytest.fixture(
     scope="module",
-    params=["embedded", pytest.param("real", marks=pytest.mark.skipif(not REAL, reason="no real toxiproxy server"))],
+    params=[
+        "embedded",
+        pytest.param("real", marks=[pytest.mark.slow, pytest.mark.skipif(not REAL, reason="no real toxiproxy server")]),
+    ],
 )
 def running(request: pytest.FixtureRequest) -> Iterator[Server]:
     with embedded() if request.param == "embedded" else real() as server:

@@ -120,7 +120,9 @@ def test_a_reset_may_name_another_seed(upstream: Upstream) -> None:
         client.close()
 
 
-@pytest.mark.parametrize("options", [(), ("--strict",), None], ids=["ours", "strict", "real"])
+@pytest.mark.parametrize(
+    "options", [(), ("--strict",), pytest.param(None, marks=pytest.mark.slow)], ids=["ours", "strict", "real"]
+)
 def test_who_is_hit_stays_so_unless_it_is_to_be_as_in_the_real_server(
     upstream: Upstream, options: tuple[str, ...] | None
 ) -> None:
