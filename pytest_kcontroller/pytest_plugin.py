@@ -36,6 +36,7 @@ from pytest_kcontroller.fixtures.definitions import (
     zk_proxy,
     zookeeper,
 )
+from pytest_kcontroller.fixtures.forks import exit_forked_child
 from pytest_kcontroller.fixtures.noted import clusters_key, failed_key, fixtures_of, left_key, logs_key
 from pytest_kcontroller.fixtures.options import TIMEOUT_SCALE_VARIABLE, KcSettings, add_options, given, read_settings
 from pytest_kcontroller.fixtures.server_fixtures import (
@@ -162,6 +163,12 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
         _begin(name, cluster)
 
 
+@pytest.hookimpl(wrapper=True, trylast=True, specname="pytest_runtest_setup")
+def pytest_runtest_setup_exits_forked_child(item: pytest.Item) -> Generator[None]:
+    with exit_forked_child(lambda: _uses_ours(item)):
+        yield
+
+
 @pytest.hookimpl(wrapper=True, trylast=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     if (run := item.stash.get(campaign_marker.run_key, None)) is not None:
@@ -171,7 +178,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
 
         item.stash[before_key] = Before.now()
     try:
-        yield
+        with exit_forked_child(lambda: _uses_ours(item)):
+            yield
     except (KeyboardInterrupt, pytest.exit.Exception):  # of which there is no report
         _mark_failed(item)
         if (clusters := _clusters(item)) and read_settings(item.config).keep != "never":
@@ -197,7 +205,8 @@ def _mark_failed(item: pytest.Item) -> None:
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
     try:
-        yield
+        with exit_forked_child(lambda: _uses_ours(item)):
+            yield
     finally:
         before, found = item.stash.get(before_key, None), _found_left(item)
         item.stash[before_key] = None  # it may be run again

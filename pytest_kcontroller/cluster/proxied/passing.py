@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+from pytest_kcontroller.cluster.proxied.child_watches import ChildWatches
 from pytest_kcontroller.cluster.zookeeper.handshake import Granted, Handshake, Question, Refused
 from pytest_kcontroller.cluster.zookeeper.relay import Witness
 from pytest_kcontroller.model.cluster import Address
@@ -23,6 +24,8 @@ class Passed:
     """The server of the newest connection that it was granted or resumed on."""
     connections: int = 0
     """That are open and carry it."""
+    child_watches: ChildWatches | None = field(default=None, repr=False)
+    """Those of its newest connection, while that is open."""
 
     @property
     def connected(self) -> bool:
@@ -129,21 +132,25 @@ class _Connection(Witness):
     def __init__(self, passing: Passing, member: Address) -> None:
         self._passing, self._member = passing, member
         self._question, self._answer = Question(), Handshake()
+        self._child_watches = ChildWatches()
         self._asks_for = 0
         self._session: Passed | None = None
         passing.connections += 1
         passing._opened(member, +1)
 
     def ask(self, data: bytes) -> None:
+        self._child_watches.from_client(data)
         if (session_id := self._question.hear(data)) is not None:
             self._asks_for = session_id
             if (trace := self._passing._traces.get(session_id)) is not None:
                 trace.asked.set()
 
     def hear(self, data: bytes) -> None:
+        self._child_watches.from_server(data)
         match self._answer.hear(data):
             case Granted() as granted:
                 self._session = self._passing._granted(self._member, granted)
+                self._session.child_watches = self._child_watches
             case Refused() if (trace := self._passing._traces.get(self._asks_for)) is not None:
                 trace.answered.set()
 
@@ -154,5 +161,7 @@ class _Connection(Witness):
 
     def end(self) -> None:
         if self._session is not None:
+            if self._session.child_watches is self._child_watches:
+                self._session.child_watches = None
             self._passing._ended(self._session)
         self._passing._opened(self._member, -1)

@@ -86,9 +86,10 @@ class ProxiedZooKeeper:
         *,
         below: str,
         bystanders: Callable[[], Collection[int]],
+        paused: Callable[[], Collection[Address]] = tuple,
     ) -> Self:
-        """`below` and `bystanders` as in Watchman."""
-        passing, proxies, view = Passing(), Proxies(client), ServerView(place.members, place.access)
+        """`below` and `bystanders` as in Watchman, `paused` as in Members."""
+        passing, proxies, view = Passing(), Proxies(client), ServerView(place.members, place.access, paused)
         addresses: list[Address] = []
         made = cls(place.access, view, passing, proxies, Watchman(passing, view, below, addresses, bystanders))
         try:
@@ -143,16 +144,19 @@ class ProxiedZooKeeper:
 
     async def _answering(self) -> list[Member]:
         """A server of an ensemble may be down; what passes the proxy before it cannot be seen. Raises EnvironmentFailure."""
-        there: list[Member] = []
-        for member in self._members:
+        members = {member.server: member for member in self._members}
+
+        async def answers(server: Address) -> Member | None:
             try:
-                await straight_s(member, self.passing)
+                await straight_s(members[server], self.passing)
             except EnvironmentFailure:
-                if member is self._members[-1] and not there:
-                    raise
-            else:
-                there.append(member)
-        return there
+                return None
+            return members[server]
+
+        if not (there := await self.view.servers.ask(answers)):
+            where = ",".join(map(str, members))
+            raise EnvironmentFailure("ZooKeeper does not answer, with the proxy or without", where=where)
+        return list(there.values())
 
     async def slow(self, ms: int, jitter_ms: int, direction: Direction) -> None:
         """Everything in this direction is late by `ms` +- `jitter_ms`."""

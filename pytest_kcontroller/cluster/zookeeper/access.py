@@ -24,6 +24,9 @@ AUTH_XID = -4
 SESSION_MS = 10_000
 ALL = 31
 """Every permission."""
+TLS_SHUTDOWN_S = 0.05
+"""How long a closed TLS connection waits for the server's close_notify. ZooKeeper sends none, and keeps the connection until
+the socket is closed."""
 
 
 class _Hidden(str):
@@ -96,7 +99,10 @@ class Access:
 
     async def open(self, server: Address) -> Streams:
         """Raises OSError: no connection is made, or one of the two does not accept the other's TLS (ssl.SSLError)."""
-        reader, writer = await asyncio.open_connection(server.host, server.port, ssl=self.tls)
+        shutdown_s = None if self.tls is None else TLS_SHUTDOWN_S
+        reader, writer = await asyncio.open_connection(
+            server.host, server.port, ssl=self.tls, ssl_shutdown_timeout=shutdown_s
+        )
         if self.opened is not None:
             self.opened(Address(*writer.get_extra_info("sockname")[:2]))
         return reader, writer

@@ -85,6 +85,10 @@ class Ensemble:
     def addresses(self) -> tuple[Address, ...]:
         return tuple(server.address for server in self.servers.values())
 
+    def paused(self) -> list[Address]:
+        """The servers that are stopped by SIGSTOP now."""
+        return [server.address for server in self.servers.values() if server.process_state() == "T"]
+
     @property
     def connect_string(self) -> str:
         """HOST:PORT of each."""

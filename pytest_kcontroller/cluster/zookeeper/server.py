@@ -7,9 +7,10 @@ import re
 import shutil
 import signal
 from abc import ABC, abstractmethod
-from collections.abc import Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from pytest_kcontroller.cluster.children.patience import Patience
 from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS
@@ -18,6 +19,7 @@ from pytest_kcontroller.cluster.zookeeper.access import PLAIN, Access
 from pytest_kcontroller.cluster.zookeeper.words import read_connections
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.timeouts import within
 
 START_S = 30.0
@@ -224,11 +226,31 @@ async def modes_of(
 
 
 async def serving(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> Address:
-    """The first that serves clients, else the first of all, which whoever asks it will find out. One alone is not asked."""
-    modes = await modes_of(servers, limit_s, access) if len(servers) > 1 else {1: None}
-    return next((server for server, mode in zip(servers, modes.values(), strict=True) if mode is not None), servers[0])
+    """The quickest server that serves clients. If none does, or there is only one, the first."""
+    if len(servers) == 1:
+        return servers[0]
+    return await _first_to_respond(servers, lambda server: mode_of(server, limit_s, access)) or servers[0]
 
 
 async def answering(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> bool:
-    """Whether one of them says anything; an old server, or one that may not say it, says so."""
-    return any(await asyncio.gather(*(four_letter_word(server, "srvr", limit_s, access) for server in servers)))
+    """Whether any server responds to `srvr`, even if only to reject it."""
+    found = await _first_to_respond(servers, lambda server: four_letter_word(server, "srvr", limit_s, access))
+    return found is not None
+
+
+async def _first_to_respond(
+    servers: Sequence[Address], request: Callable[[Address], Coroutine[Any, Any, str | None]]
+) -> Address | None:
+    """Asks all servers at once, and does not wait for the others."""
+    results: asyncio.Queue[Address | None] = asyncio.Queue()
+
+    async def send(server: Address) -> None:
+        results.put_nowait(server if await request(server) else None)
+
+    async with Nursery() as tasks:
+        for server in servers:
+            tasks.start(send(server), name=f"request to {server}")
+        for _ in servers:
+            if (found := await results.get()) is not None:
+                return found
+    return None

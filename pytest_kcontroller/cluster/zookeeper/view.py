@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Collection, Sequence
 
 from pytest_kcontroller.cluster.zookeeper.access import Access
+from pytest_kcontroller.cluster.zookeeper.members import Members
 from pytest_kcontroller.cluster.zookeeper.server import four_letter_word
 from pytest_kcontroller.cluster.zookeeper.words import (
     NOT_ALLOWED,
@@ -23,13 +23,16 @@ class WordNotAllowedError(EnvironmentFailure):
     """The server's configuration keeps it from us."""
 
 
-@dataclass(frozen=True, slots=True)
 class ServerView:
     """Of one server, or an ensemble. Everything raises WordNotAllowedError, and EnvironmentFailure if
     no server answers."""
 
-    members: Sequence[Address]
-    access: Access
+    def __init__(
+        self, members: Sequence[Address], access: Access, paused: Callable[[], Collection[Address]] = tuple
+    ) -> None:
+        """`paused`: see Members."""
+        self.members, self.access = members, access
+        self.servers = Members(members, paused)
 
     async def connections(self) -> dict[int, tuple[Address, Connected]]:
         """Session id -> the server that it is on, and its connection."""
@@ -49,22 +52,24 @@ class ServerView:
         )
 
     async def watches(self) -> dict[int, tuple[str, ...]]:
-        """Session id -> paths. Each server knows those of its own connections."""
+        """Session id -> paths with data watches; `wchc` omits child watches. Each server knows its own connections."""
         answers = (await self._ask("wchc")).values()
         return {session: paths for wchc in answers for session, paths in read_watches(wchc).items()}
 
     async def _ask(self, word: str) -> dict[Address, str]:
         """Of those that answer: a server of an ensemble may be down."""
-        answers = {}
-        for member in self.members:
-            if answer := await four_letter_word(member, word, access=self.access):
-                if NOT_ALLOWED in answer:
-                    raise WordNotAllowedError(
-                        f"ZooKeeper does not allow the four-letter word {word!r}",
-                        where=str(member),
-                        hint=f"add {word} to 4lw.commands.whitelist in its configuration",
-                    )
-                answers[member] = answer
+
+        async def ask(member: Address) -> str | None:
+            return await four_letter_word(member, word, access=self.access) or None
+
+        answers = await self.servers.ask(ask)
+        for member, answer in answers.items():
+            if NOT_ALLOWED in answer:
+                raise WordNotAllowedError(
+                    f"ZooKeeper does not allow the four-letter word {word!r}",
+                    where=str(member),
+                    hint=f"add {word} to 4lw.commands.whitelist in its configuration",
+                )
         if not answers:
             where = ",".join(map(str, self.members))
             raise EnvironmentFailure(f"ZooKeeper does not answer the four-letter word {word!r}", where=where)
