@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.cluster.cache import cache_directory, keep_file
+from pytest_kcontroller.cluster.java import classpath_jars, shares_classes
 
 WRITE_S = 60.0
 """So long a JVM may write what it has loaded, which takes it a second or two, on a busy machine more."""
@@ -37,7 +38,8 @@ class ClassData:
     @classmethod
     def of(cls, name: str, java: Path, classpath: str, directory: Path, *, after: int = 0) -> Self:
         """For a JVM called `name` that may write into `directory`, if there were `after` before it."""
-        cache = cache_directory()
+        # Without a base archive no JVM can write one, and Java 17 exits when it is asked to.
+        cache = cache_directory() if shares_classes(java) else None
         kept = None if cache is None else cache / "classes" / f"{name}-{_key(java, classpath)}.jsa"
         if kept is not None and after and not kept.exists() and not _enough_before(after, kept.with_suffix(".before")):
             kept = None
@@ -97,13 +99,9 @@ def _forget_unused(kept: Path, name: str) -> None:
 
 def _key(java: Path, classpath: str) -> str:
     """Changes with the Java and with the jars."""
-    parts = [java.resolve(), *(jar for entry in classpath.split(":") for jar in _jars(entry))]
+    parts = [java.resolve(), *classpath_jars(classpath)]
     text = "\n".join(f"{path} {_stamp(path)}" for path in parts)
     return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()[:16]
-
-
-def _jars(entry: str) -> list[Path]:
-    return sorted(Path(entry[:-2]).glob("*.jar")) if entry.endswith("/*") else [Path(entry)]
 
 
 def _stamp(path: Path) -> str:

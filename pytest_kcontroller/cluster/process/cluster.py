@@ -24,6 +24,7 @@ from pytest_kcontroller.cluster.children.directories import new_directory
 from pytest_kcontroller.cluster.children.processes import expect_ours
 from pytest_kcontroller.cluster.contract import CLIENT, LinkState, NodeSession
 from pytest_kcontroller.cluster.ending import end_all
+from pytest_kcontroller.cluster.java import check_zookeeper_version
 from pytest_kcontroller.cluster.misuse import unknown_node
 from pytest_kcontroller.cluster.observed import MOST_ADDED, ClusterSettings, ObservedCluster, gather_all
 from pytest_kcontroller.cluster.process.ground import Choices, Ground, Grounds, choices_now
@@ -140,6 +141,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         """What the nodes stand on."""
         self._choices = choices_now()
         await self._start_zookeeper_and_links()
+        check_zookeeper_version(await self.zookeeper.version())
         self._watch_ground()
 
     async def _start_zookeeper_and_links(self) -> None:

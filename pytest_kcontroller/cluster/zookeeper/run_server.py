@@ -19,7 +19,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import IO, Any
 
-from pytest_kcontroller.cluster.children.processes import VARIABLE, owner_lives, session_of
+from pytest_kcontroller.cluster.children.processes import VARIABLE, owner_lives, session_of, state_of
 from pytest_kcontroller.cluster.children.supervisor import ready
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.cluster.zookeeper.container import PULL_S
@@ -32,6 +32,7 @@ STARTING, SERVER = "starting.lock", "server.json"
 START_S = PULL_S + 120.0
 """The keeper has limits of its own for the server's start, whose image it may have to pull."""
 END_S = 10.0
+POLL_S = 0.02
 
 
 class RunServer:
@@ -152,10 +153,8 @@ def _alone(users: IO[str]) -> bool:
 
 
 def _wait_ended(pid: int) -> None:
-    """A worker that comes at this moment is the one exception: it is kept on then."""
-    with contextlib.suppress(ProcessLookupError):
-        process = os.pidfd_open(pid)
-        try:
-            ready(process, limit_s=scaled(END_S))
-        finally:
-            os.close(process)
+    """Waits for the keeper to exit. The wait times out if another worker has just joined, since the keeper then stays."""
+    for _ in range(int(scaled(END_S) / POLL_S)):
+        if state_of(pid) is None:  # also for a zombie: the worker that started the keeper does not reap it
+            return
+        ready(limit_s=POLL_S)

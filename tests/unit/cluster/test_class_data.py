@@ -23,7 +23,13 @@ def jars(tmp_path: Path) -> Path:
     folder = tmp_path / "jars"
     folder.mkdir()
     (folder / "a.jar").write_bytes(b"a")
+    write_java(folder / "java", "mixed mode, sharing")
     return folder
+
+
+def write_java(path: Path, mode: str) -> None:
+    path.write_text(f"#!/bin/sh\necho 'OpenJDK 64-Bit Server VM (build 17.0.9+9, {mode})' >&2\n")
+    path.chmod(0o755)
 
 
 def of(jars: Path, directory: Path) -> ClassData:
@@ -52,6 +58,12 @@ def test_of_a_kind_that_takes_long_to_write_only_one_of_many_does(jars: Path, tm
     made[2].keep()
     after = [ClassData.of("large", jars / "java", f"{jars}/*", tmp_path, after=2) for _ in range(4)]
     assert {one.options[-1] for one in after} == {f"-XX:SharedArchiveFile={made[2].kept}"}
+
+
+def test_a_java_without_a_base_archive_is_not_asked_to_write_one(jars: Path, tmp_path: Path) -> None:
+    write_java(jars / "java", "mixed mode")
+    assert of(jars, tmp_path).options == ()
+    assert of(jars, tmp_path).writing_s == 0
 
 
 def test_other_jars_have_classes_of_their_own(jars: Path, tmp_path: Path) -> None:
