@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import importlib.metadata
 import importlib.util
 import os
-import re
 import resource
 import shutil
 import socket
@@ -18,7 +16,8 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
+from pytest_kcontroller.runtime.platforms import usable_cpus
 
 OK, MISSING, NOTE = "ok", "missing", "note"
 """`note`: it is not what one would wish, and everything works nevertheless."""
@@ -26,8 +25,6 @@ OK, MISSING, NOTE = "ok", "missing", "note"
 DESCRIPTORS = 256
 """A cluster of nine nodes has 90 proxies in one process, each with a listener and two sockets a connection."""
 DISK_MB = 200
-SPARK_JAVA = 17
-"""What Spark 4 runs on."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -72,12 +69,22 @@ def _java(name: str) -> Finding:
 
 
 def _zookeeper(name: str) -> Finding:
-    from pytest_kcontroller.cluster.java import ZOOKEEPER_HOME, zookeeper_classpath, zookeeper_version
+    from pytest_kcontroller.cluster.java import (
+        ZOOKEEPER_HOME,
+        check_zookeeper_version,
+        zookeeper_classpath,
+        zookeeper_version,
+    )
 
     home, classpath = os.environ.get(ZOOKEEPER_HOME), zookeeper_classpath()
     folder = Path(classpath.partition(":")[0]).parent
     whence = f"${ZOOKEEPER_HOME}" if home else "of pyspark" if "pyspark" in folder.parts else "of the system"
-    return Finding(name, OK, f"jars of version {zookeeper_version()} in {folder} ({whence})")
+    version = zookeeper_version()
+    try:
+        check_zookeeper_version(version)
+    except EnvironmentFailure as old:
+        return Finding(name, MISSING, f"jars in {folder} ({whence}): {old.what}", old.hint)
+    return Finding(name, OK, f"jars of version {version} in {folder} ({whence})")
 
 
 def _proxies(name: str) -> Finding:
@@ -128,14 +135,12 @@ def _docker_client(name: str) -> Finding:
 
 
 def _docker_engine(name: str) -> Finding:
-    from pytest_kcontroller.cluster.docker.containers import engine
+    from pytest_kcontroller.cluster.docker.containers import engine, engine_url
 
     if importlib.util.find_spec("docker") is None:
         return Finding(name, MISSING, "not looked for: that needs the docker client")
     with engine() as client:
-        return Finding(
-            name, OK, f"{client.version()['Version']} at {os.environ.get('DOCKER_HOST', 'its usual socket')}"
-        )
+        return Finding(name, OK, f"{client.version()['Version']} at {engine_url()}")
 
 
 def _kafka(name: str) -> Finding:
@@ -162,19 +167,18 @@ def _kafka_release(name: str, release: str) -> Finding:
 
 
 def _spark(name: str) -> Finding:
-    """With a Java that it runs on, if there is one."""
-    from pytest_kcontroller.cluster.java import find_java, java_version
+    """Spark may need another Java than ZooKeeper does."""
+    from pytest_kcontroller.cluster.java import find_java, java_version, spark_requirement
 
     found = _package(name, "pyspark", "pyspark", "reports")
     if found.status != OK:
         return found
-    with contextlib.suppress(UsageError, EnvironmentFailure):  # which the probe of Java tells
-        version = java_version()
-        release = re.match(r"(?:1\.)?(\d+)", version)
-        if release is not None and int(release[1]) < SPARK_JAVA:
-            what = f"{found.found} needs Java {SPARK_JAVA} or newer, and {find_java()} is {version}"
-            return Finding(name, MISSING, what, "KCONTROLLER_JAVA=PATH, one that is newer")
-    return found
+    try:
+        usual = find_java()
+    except (UsageError, EnvironmentFailure):  # the Java probe reports this
+        return found
+    java = find_java(spark_requirement())
+    return found if java == usual else Finding(name, OK, f"{found.found}, with Java {java_version(java)} at {java}")
 
 
 def _jinja2(name: str) -> Finding:
@@ -252,7 +256,7 @@ def _settings(name: str) -> Finding:
 def _processors(name: str) -> Finding:
     from pytest_kcontroller.cluster.timing import VARIABLE
 
-    count = len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    count = usable_cpus()
     if count < 2 and not os.environ.get(VARIABLE):
         return Finding(name, NOTE, f"{count}: starts will be slow", f"export {VARIABLE}=3")
     return Finding(name, OK, f"{count}")
@@ -275,9 +279,7 @@ def _package(name: str, module: str, distribution: str, extra: str) -> Finding:
 
 def _without(name: str, packages: Sequence[str], extra: str) -> Finding:
     verb = "is" if len(packages) == 1 else "are"
-    return Finding(
-        name, MISSING, f"{' and '.join(packages)} {verb} not installed", f'pip install "pytest-kcontroller[{extra}]"'
-    )
+    return Finding(name, MISSING, f"{' and '.join(packages)} {verb} not installed", install_hint(extra))
 
 
 def _version(distribution: str) -> str:

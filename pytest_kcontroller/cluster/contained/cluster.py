@@ -90,6 +90,7 @@ class InContainers(InsideContainers, ProcessCluster):
 
         try:
             await gather_all([zookeeper(), relays(), start_proxies()])
+            _check_local(proxies[0][0])
         except BaseException:
             for process, _ in proxies:
                 await process.stop()
@@ -108,6 +109,16 @@ class InContainers(InsideContainers, ProcessCluster):
         found = self.process(node)
         assert isinstance(found, InContainer)
         return found
+
+
+def _check_local(running: ContainedProcess) -> None:
+    """Nodes are signalled and inspected by process id, which would reach an unrelated process if the id is not ours."""
+    if not running.contained.pid_is_local:
+        raise EnvironmentFailure(
+            "backend 'docker' cannot see the processes of its containers: the Docker engine is in a virtual machine or "
+            "on another host, or this program runs in a container",
+            hint="run it on the engine's Linux host (in a container: --pid=host --network=host), or use backend 'process'",
+        )
 
 
 class ContainedCluster(InContainers):

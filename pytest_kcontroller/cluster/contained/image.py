@@ -16,7 +16,7 @@ from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.contained import BASE_VARIABLE
 from pytest_kcontroller.cluster.contained.contents import Files, others, ours, with_compiled
-from pytest_kcontroller.cluster.docker.containers import engine
+from pytest_kcontroller.cluster.docker.containers import engine, pull
 from pytest_kcontroller.errors import EnvironmentFailure
 
 T = TypeVar("T")
@@ -96,7 +96,7 @@ def _base_id(client: Any) -> str:
         try:
             return str(client.images.get(base()).id)
         except ImageNotFound:
-            return str(client.images.pull(base()).id)
+            return str(pull(client, base()).id)
     except (APIError, OSError) as refused:
         raise _unbuilt(refused, []) from None
 

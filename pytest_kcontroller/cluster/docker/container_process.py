@@ -4,8 +4,8 @@
 
 What to run is in the variable SPEC_VARIABLE. OWNER_FD is the read end of a pipe whose write end only the owner holds. A byte
 on it is the order to stop; end of file means that the owner is gone: then the directories of the spec are removed too.
-STATUS_FD gets JSON lines: `phase`, then `pid`, `port` and `published` (on 127.0.0.1) or `error` and `hint`, and `status`
-when the container has ended. It prints what that prints.
+STATUS_FD gets JSON lines: `phase`, then `pid`, `local`, `port` and `published` (on 127.0.0.1) or `error` and `hint`, and
+`status` when the container has ended. It prints what that prints.
 """
 
 from __future__ import annotations
@@ -18,10 +18,19 @@ import signal
 import sys
 import threading
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.cluster.children.supervisor import ready
-from pytest_kcontroller.cluster.docker.containers import DISK_MB, SPEC_VARIABLE, STOP_S, ContainerSpec, engine, labels
+from pytest_kcontroller.cluster.docker.containers import (
+    DISK_MB,
+    SPEC_VARIABLE,
+    STOP_S,
+    ContainerSpec,
+    engine,
+    labels,
+    pull,
+)
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 
 LOG_END_S = 5.0
@@ -57,7 +66,7 @@ def get_image(client: Any, spec: ContainerSpec, status: int) -> None:
     except ImageNotFound:
         report_to(status, phase=f"pulling the image {image}")
     try:
-        client.images.pull(image)
+        pull(client, image)
     except APIError as refused:
         another = f", or name another image ({spec.named_by})" if spec.named_by else ""
         raise EnvironmentFailure(
@@ -83,10 +92,9 @@ def run(client: Any, spec: ContainerSpec, owner: int, status: int) -> None:
         pid = container.attrs["State"]["Pid"]
         ports = {port: found for port in (spec.port, *spec.more_ports) if (found := _published(container, spec, port))}
         if pid and (spec.port in ports or not spec.port):  # a container that has ended already has none
-            report_to(status, pid=pid, port=ports.pop(spec.port, 0), published=list(ports.items()))
+            local = is_local(pid, container.id)
+            report_to(status, pid=pid, local=local, port=ports.pop(spec.port, 0), published=list(ports.items()))
         if owner in ready(owner, wake_read):
-            if not spec.user:
-                let_files_be_removed(container, spec)
             container.stop(timeout=STOP_S)
         for thread in threads:
             thread.join(LOG_END_S)
@@ -194,12 +202,13 @@ def wait_end(container: Any, copying: threading.Thread, status: int, wake: int) 
     os.write(wake, b"e")
 
 
-def let_files_be_removed(container: Any, spec: ContainerSpec) -> None:
-    """The image's user owns what it wrote into our directories: we may be somebody else, and not root."""
-    from docker.errors import APIError
-
-    with contextlib.suppress(APIError):  # it has ended by itself meanwhile
-        container.exec_run(["chmod", "-R", "a+rwX", *spec.volumes.values()], user="root")
+def is_local(pid: int, container_id: str) -> bool:
+    """Whether our process `pid` is in that container: its control group or its hostname mount has the id."""
+    for name, mark in (("cgroup", container_id), ("mountinfo", f"{container_id}/hostname")):
+        with contextlib.suppress(OSError):
+            if mark.encode() in Path(f"/proc/{pid}/{name}").read_bytes():
+                return True
+    return False
 
 
 def owner_is_silent(owner: int) -> bool:

@@ -15,7 +15,7 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Self
 
-from pytest_kcontroller.cluster.children.processes import VARIABLE, host, start_guard
+from pytest_kcontroller.cluster.children.processes import VARIABLE, host, start_guard, state_of
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 from pytest_kcontroller.model.cluster import Address
 
@@ -31,6 +31,7 @@ secrets."""
 DISK_MB = 8
 """Of a volume that is a disk: what a node of ours writes is far from it, and to fill it is a matter of milliseconds."""
 STOP_S = 5
+DEFAULT_URL = "unix:///var/run/docker.sock"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -85,8 +86,9 @@ def engine() -> Iterator[Any]:
     from docker.errors import DockerException
     from docker.utils import parse_host
 
-    url = os.environ.get("DOCKER_HOST", "unix:///var/run/docker.sock")
+    url = ""
     try:
+        url = engine_url()
         url = str(parse_host(url))
         if url.startswith("http+unix://"):  # docker leaves its socket open where nobody listens
             with socket.socket(socket.AF_UNIX) as probe:
@@ -101,6 +103,23 @@ def engine() -> Iterator[Any]:
         ) from None
     with contextlib.closing(client):
         yield client
+
+
+def engine_url() -> str:
+    """The engine that the SDK connects to: DOCKER_HOST, else the current Docker context, else the default socket."""
+    from docker import ContextAPI
+
+    return os.environ.get("DOCKER_HOST") or str(ContextAPI.kwargs_from_context().get("base_url", DEFAULT_URL))
+
+
+def pull(client: Any, image: str) -> Any:
+    """Pulls an image and returns it. Raises APIError, also for an error in the progress stream, which the SDK ignores."""
+    from docker.errors import APIError
+
+    for progress in client.api.pull(image, stream=True, decode=True):
+        if error := progress.get("errorDetail", {}).get("message") or progress.get("error"):
+            raise APIError("the pull failed", explanation=error)
+    return client.images.get(image)
 
 
 def labels(cluster: str = "") -> dict[str, str]:
@@ -118,7 +137,10 @@ class Contained:
         self.published: dict[int, int] = {}
         """Its further ports -> where they are on this machine's loopback."""
         self.pid: int | None = None
-        """Of its first process, as this machine sees it, once it runs."""
+        """Of its first process, as the engine sees it, once it runs."""
+        self.pid_is_local = False
+        """Whether `pid` means the same process here. It does not if the engine is in a virtual machine, or if we are in a
+        container ourselves."""
         self.phase = "its process starts"
         self.error: tuple[str, str] | None = None
         """What went wrong, and what to do."""
@@ -154,7 +176,7 @@ class Contained:
                 self.error = report["error"], report["hint"]
             if "pid" in report:
                 self.pid, self.address = report["pid"], Address("127.0.0.1", report["port"])
-                self.published = dict(report["published"])
+                self.published, self.pid_is_local = dict(report["published"]), report["local"]
             self.returncode = report.get("status", self.returncode)
             self._changed.set()
         await self._process.wait()
@@ -175,6 +197,12 @@ class Contained:
         while self.returncode is None and self.error is None and not enough():
             self._changed.clear()
             await self._changed.wait()
+
+    def state(self) -> str | None:
+        """The state of its first process, as `state_of` returns it. Asks the engine, and blocks, unless `pid_is_local`."""
+        if self.pid is None:
+            return None
+        return state_of(self.pid) if self.pid_is_local else _state_in_engine(self.name, self.pid)
 
     async def signal(self, number: signal.Signals) -> None:
         """To its process; does nothing once it has ended. Raises EnvironmentFailure: the engine refuses."""
@@ -197,6 +225,19 @@ class Contained:
             raise EnvironmentFailure(
                 f"the container {self.name} may be left: {self.error[0]}", hint="kcontroller gc removes it"
             )
+
+
+def _state_in_engine(name: str, pid: int) -> str | None:
+    from docker.errors import APIError
+
+    with engine() as client:
+        try:
+            processes = client.api.top(name, ps_args="ax -o pid,stat")["Processes"] or ()
+        except APIError as refused:
+            if refused.status_code in (404, 409):  # it is gone, or does not run
+                return None
+            raise EnvironmentFailure(f"the engine cannot list processes: {refused.explanation}", where=name) from None
+    return next(("T" if state.startswith("T") else "S" for found, state in processes if int(found) == pid), None)
 
 
 def _signal(name: str, number: signal.Signals) -> None:

@@ -5,11 +5,12 @@ from __future__ import annotations
 import asyncio
 import secrets
 import signal
+import stat
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Self
 
-from pytest_kcontroller.cluster.children.processes import session_id, state_of
+from pytest_kcontroller.cluster.children.processes import session_id
 from pytest_kcontroller.cluster.docker.containers import Contained, ContainerSpec
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.cluster.zookeeper.seats import INIT_TICKS, SYNC_TICKS, HeldPort, Seat
@@ -21,6 +22,9 @@ from pytest_kcontroller.runtime.timeouts import within
 DEFAULT_IMAGE = "zookeeper:3.9"
 PULL_S = 600.0
 CLIENT_PORT = 2181
+FILES = "version-2"
+"""ZooKeeper writes its snapshots and logs into subdirectories of this name. Only these are mounted, because the image
+takes ownership of its mounts."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,12 +54,12 @@ class ContainerZooKeeper(ZooKeeper):
         published port is not what they could tell each other; None: it is alone. With `place` it is there in any case, and
         published too."""
         directory = directory.absolute()
-        data = directory / "data"
-        log_data = data if txn_log is None else txn_log.absolute()
+        data = directory / "data" / FILES
+        log_data = data if txn_log is None else txn_log.absolute() / FILES
         self._port = None if seat is None or place is not None else HeldPort()
         port = CLIENT_PORT if self._port is None else self._port.number
         host = "" if self._port is None else "127.0.0.1"
-        super().__init__(Address("127.0.0.1", port), log_data / "version-2", log)
+        super().__init__(Address("127.0.0.1", port), log_data, log)
         self._directories = (data, log_data)
         self._spec = ContainerSpec(
             name="",
@@ -66,11 +70,10 @@ class ContainerZooKeeper(ZooKeeper):
             network="" if place is None else place.network,
             ip="" if place is None else place.ip,
             environment=_environment(tick_ms, port, seat, one_directory=log_data == data, host=host),
-            volumes={str(data): "/data"} | ({} if log_data == data else {str(log_data): "/datalog"}),
+            volumes={str(data): f"/data/{FILES}"} | ({} if log_data == data else {str(log_data): f"/datalog/{FILES}"}),
             cleanup=(str(cleanup or directory),),
         )
         self._contained: Contained | None = None
-        self._process_id: int | None = None
 
     @classmethod
     async def start(
@@ -107,15 +110,14 @@ class ContainerZooKeeper(ZooKeeper):
         return self._spec.by_hand
 
     async def _launch(self) -> None:
-        for made in self._directories:
-            made.mkdir(parents=True, exist_ok=True)
+        for mounted in self._directories:
+            _make_mount(mounted)
         self._spec = replace(self._spec, name=f"kcontroller-zookeeper-{session_id()}-{secrets.token_hex(4)}")
         self._contained = await Contained.start(self._spec, log=self.log)
         await self._running(self._contained)
         if not self._spec.host_network:
             self.address = self._contained.address
             self._spec = replace(self._spec, published=self.address.port)  # of its next start
-        self._process_id = self._contained.pid
 
     async def wait_serving(self) -> None:
         loop = asyncio.get_running_loop()
@@ -161,13 +163,14 @@ class ContainerZooKeeper(ZooKeeper):
             await self._contained.signal(number)
 
     def process_state(self) -> str | None:
-        return None if self._how_it_ended() is not None or self._process_id is None else state_of(self._process_id)
+        return None if self._contained is None or self._how_it_ended() is not None else self._contained.state()
 
     def _check_files(self, seconds: float) -> None:
-        if not self.txn_log_directory.is_dir():
+        snapshots = self._directories[0]
+        if not any(snapshots.iterdir()):  # a server writes its first snapshot or epoch before it serves clients
             raise StartError(
                 "ZooKeeper",
-                phase=f"its files are not in {self.txn_log_directory}",
+                phase=f"its files are not in {snapshots}",
                 seconds=seconds,
                 log=self.log,
                 command=self._by_hand,
@@ -185,6 +188,14 @@ class ContainerZooKeeper(ZooKeeper):
             await self._contained.signal(signal.SIGKILL)
             await self._contained.wait_ended()
             await self._contained.stop()
+
+
+def _make_mount(directory: Path) -> None:
+    """The image changes the owner of a mount to its own user, but not the group. Through the group we can still read and
+    remove the files, however the container ends."""
+    if not directory.is_dir():
+        directory.mkdir(parents=True)
+        directory.chmod(directory.stat().st_mode | stat.S_IRWXG)
 
 
 def _environment(tick_ms: int, port: int, seat: Seat | None, *, one_directory: bool, host: str) -> dict[str, str]:
@@ -205,6 +216,7 @@ def _environment(tick_ms: int, port: int, seat: Seat | None, *, one_directory: b
         "ZOO_ADMINSERVER_ENABLED": "false",
         "ZOO_4LW_COMMANDS_WHITELIST": "*",
         "ZOO_CFG_EXTRA": " ".join(extra),
+        "JMXDISABLE": "true",  # else zkServer.sh opens a JMX port on all interfaces
         "JVMFLAGS": " ".join((*JVM_OPTIONS, "-Xmx256m")),
         **({"ZOO_DATA_LOG_DIR": "/data"} if one_directory else {}),
         **ensemble,

@@ -88,8 +88,8 @@ def test_a_container_says_whose_it_is_and_is_gone_after_stop(zookeeper_image: st
 
 
 def test_a_server_that_ends_at_once_is_a_start_error_with_its_log(zookeeper_image: str, tmp_path: Path) -> None:
-    (tmp_path / "zk" / "data" / "myid").mkdir(parents=True)
-    (tmp_path / "zk" / "data" / "version-2").write_text("a file where a directory must be")
+    (tmp_path / "zk" / "data" / "version-2").mkdir(parents=True)
+    (tmp_path / "zk" / "data" / "version-2" / "log.1").write_text("not a transaction log")
 
     async def run() -> None:
         await ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
@@ -97,7 +97,7 @@ def test_a_server_that_ends_at_once_is_a_start_error_with_its_log(zookeeper_imag
     with pytest.raises(StartError, match=r"the container ended with status [1-9]") as caught:
         asyncio.run(run())
     assert "docker run --rm" in caught.value.command
-    assert "version-2" in str(caught.value)
+    assert "Transaction logs header" in str(caught.value)
     assert mine() == []
 
 
