@@ -1,11 +1,19 @@
-# Copy to .github/workflows/chaos.yml. Four machines play the campaigns of chaos/campaigns/, one makes the report of all.
-# Until there is a release on a package index: build a wheel (`pip wheel --no-deps .` in a checkout), commit it or put it where
-# the machines can get it, and name it in place of "pytest-kcontroller".
+# Copy to .github/workflows/chaos.yml. Four machines run the campaigns, one runs your tests, and one writes the report.
+# pytest-kcontroller is not on a package index. Build its wheel, and commit it to your repository:
+#   pip wheel --no-deps --wheel-dir vendor /path/to/the/checkout
 name: chaos
 
 env:
-  KC_TIMEOUT_SCALE: "2" # shared machines are slow: every time limit is multiplied, nothing sleeps longer
-  PYTHONPATH: ${{ github.workspace }}/plugins # where your own selectors are, if you have any
+  WHEEL: ./vendor/pytest_kcontroller-0.1.0-py3-none-any.whl
+  # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
+  PROCESS_CAMPAIGNS: >-
+    chaos/campaigns/smoke.toml chaos/campaigns/zombie.toml
+    chaos/campaigns/links.toml chaos/campaigns/ensemble.toml
+  SIM_CAMPAIGNS: chaos/campaigns/explore.toml chaos/campaigns/everything.toml
+  SEEDS: 1..20
+  MAX_SECONDS: "1500" # for each backend: no new run starts after this time
+  KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies every timeout, but no sleep
+  PYTHONPATH: ${{ github.workspace }}/plugins # your own selectors, if you have any
 
 on:
   schedule:
@@ -15,26 +23,30 @@ on:
 jobs:
   play:
     runs-on: ubuntu-latest
-    timeout-minutes: 30
+    timeout-minutes: 60
     strategy:
-      fail-fast: false # the other shards' findings are wanted too
+      fail-fast: false # keep the other shards' findings
       matrix:
         shard: [1, 2, 3, 4]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install "pytest-kcontroller[embedded,toxiproxy]"
-      - name: play
+      - run: pip install "${WHEEL}[embedded,toxiproxy]"
+      - name: real processes
         run: >-
-          kcontroller campaign run chaos/campaigns/*.toml
-          --seeds 1..40
-          --shard ${{ matrix.shard }}/4
-          --max-seconds 1200
-          --out runs
-      - uses: actions/upload-artifact@v4
-        if: always() # a failing run is the one to look at
+          kcontroller campaign run $PROCESS_CAMPAIGNS
+          --seeds $SEEDS --shard ${{ matrix.shard }}/4
+          --max-seconds $MAX_SECONDS --out runs
+      - name: simulation
+        if: ${{ !cancelled() }} # also after a violation on real processes
+        run: >-
+          kcontroller campaign run $SIM_CAMPAIGNS --backend sim
+          --seeds $SEEDS --shard ${{ matrix.shard }}/4
+          --max-seconds $MAX_SECONDS --out runs
+      - uses: actions/upload-artifact@v7
+        if: always() # failing runs matter most
         with:
           name: runs-${{ matrix.shard }}
           path: runs
@@ -45,17 +57,17 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install -e . "pytest-kcontroller[embedded,toxiproxy]" # your own service, and this
+      - run: pip install "${WHEEL}[embedded,toxiproxy]" # add what your tests need, such as `-e .`
       - name: test
         run: >-
           pytest --junitxml=tests.xml
           --kc-require=java,toxiproxy --kc-keep=on-failure
           --basetemp=kept -o tmp_path_retention_policy=failed
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: tests
@@ -71,17 +83,18 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 15
     steps:
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v6 # for the wheel
+      - uses: actions/setup-python@v6
         with:
           python-version: "3.12"
-      - run: pip install "pytest-kcontroller[reports]"
-      - uses: actions/download-artifact@v4
+      - run: pip install "${WHEEL}[reports]"
+      - uses: actions/download-artifact@v8
         with:
           pattern: runs-*
           path: shards
       # The verdict table goes into the step summary; junit.xml, report.md and summary.json are beside report.html.
       - run: kcontroller report shards -o report
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: report

@@ -35,7 +35,7 @@ from pytest_kcontroller.cluster.process.toxiproxy_client import ToxiproxyClient
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 
 NAMED_BY = {
-    **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST",)),
+    **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST", "DOCKER_CONTEXT")),
     "proxies": (CHOICE, URL),
 }
 """Kinds that are somewhere else when one of these variables names the place."""

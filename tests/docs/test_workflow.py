@@ -1,68 +1,106 @@
-"""The finished GitHub Actions workflow: its commands are understood, and its jobs fit together."""
-
-from __future__ import annotations
+"""The example GitHub Actions workflow: its shell steps run as written, and its jobs fit together."""
 
 import fnmatch
-import re
-import shlex
+import importlib.metadata
+import os
+import shutil
+import subprocess
+import sys
+import zipfile
 from pathlib import Path
-from typing import Any
+from xml.etree import ElementTree
 
 import pytest
 import yaml
 from pages import ROOT
 
-from pytest_kcontroller import cli
-from tests.tools.programs import run_pytest
+from kcontroller_chaos.backends import able
+from kcontroller_chaos.campaign.file import load_campaign
+from pytest_kcontroller import __version__
+from pytest_kcontroller.cluster.timing import scaled
 
-JOBS: dict[str, Any] = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())["jobs"]
-STEPS = [(name, step) for name, job in JOBS.items() for step in job["steps"]]
-LINES = [(name, shlex.split(re.sub(r"\$\{\{.*?\}\}", "1", step["run"]))) for name, step in STEPS if "run" in step]
-
-
-def lines(program: str) -> list[list[str]]:
-    return [words[1:] for _, words in LINES if words[0] == program]
+WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
+JOBS, ENV = WORKFLOW["jobs"], WORKFLOW["env"]
 
 
-def test_nothing_is_run_but_what_is_checked_here() -> None:
-    assert {words[0] for _, words in LINES} == {"pip", "kcontroller", "pytest"}
+def step_using(job, action):
+    (step,) = [step for step in JOBS[job]["steps"] if step.get("uses", "").startswith(f"actions/{action}@")]
+    return step
 
 
-@pytest.mark.parametrize("words", lines("kcontroller"), ids=" ".join)
-def test_its_kcontroller_lines_are_understood(words: list[str], capsys: pytest.CaptureFixture[str]) -> None:
-    try:
-        cli._parser(cli._commands()).parse_args(words)
-    except SystemExit:
-        pytest.fail(capsys.readouterr().err)
+def check_out(workspace):
+    """A user's repository: the shipped campaigns, one test, and a wheel with this project's metadata."""
+    shutil.copytree(ROOT / "chaos/campaigns", workspace / "chaos/campaigns")
+    (workspace / "test_service.py").write_text("def test_zookeeper(zk):\n    assert zk.create('/a') == '/a'\n")
+    (workspace / "vendor").mkdir()
+    installed = importlib.metadata.distribution("pytest-kcontroller")
+    with zipfile.ZipFile(workspace / f"vendor/pytest_kcontroller-{__version__}-py3-none-any.whl", "w") as wheel:
+        for name in ("METADATA", "WHEEL"):
+            wheel.writestr(f"pytest_kcontroller-{__version__}.dist-info/{name}", installed.read_text(name))
 
 
-@pytest.mark.parametrize("words", lines("pytest"), ids=" ".join)
-def test_its_pytest_lines_are_understood(words: list[str], tmp_path: Path) -> None:
-    ran = run_pytest("-c", "/dev/null", *words, "--help", cwd=tmp_path)
-    assert ran.returncode == 0, ran.stderr
+def run_job(job, workspace, artifacts):
+    """Runs the steps as GitHub does, for shard 1, with one run per backend. pip resolves offline and installs nothing."""
+    workspace.mkdir()
+    env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    env |= {name: value.replace("${{ github.workspace }}", str(workspace)) for name, value in ENV.items()}
+    env |= {"SEEDS": "1", "PIP_DRY_RUN": "1", "PIP_NO_INDEX": "1", "PIP_DISABLE_PIP_VERSION_CHECK": "1"}
+    env |= {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{env['PATH']}"}
+    env |= {"GITHUB_STEP_SUMMARY": str(workspace / "summary.md")}
+    for step in JOBS[job]["steps"]:
+        action, inputs = step.get("uses", "").partition("@")[0], step.get("with", {})
+        if action == "actions/checkout":
+            check_out(workspace)
+        elif action == "actions/upload-artifact":
+            artifacts[inputs["name"].replace("${{ matrix.shard }}", "1")] = workspace / inputs["path"]
+        elif action == "actions/download-artifact":
+            for name in fnmatch.filter(artifacts, inputs["pattern"]):
+                shutil.copytree(artifacts[name], workspace / inputs["path"] / name)
+        elif action != "actions/setup-python":
+            command = ["bash", "-ec", step["run"].replace("${{ matrix.shard }}", "1")]
+            done = subprocess.run(
+                command, cwd=workspace, env=env, capture_output=True, text=True, check=False, timeout=scaled(300)
+            )
+            assert done.returncode == 0, f"{step['run']}\n{done.stdout}\n{done.stderr}"
+            assert "does not provide the extra" not in done.stderr
 
 
-def test_it_installs_extras_that_exist() -> None:
-    import tomllib
+@pytest.mark.slow
+def test_every_shell_step_runs_as_written(tmp_path):
+    for module in ("pip", "pyspark", "matplotlib", "toxiproxy"):
+        pytest.importorskip(module, reason=f"the workflow needs {module}")
+    artifacts = {}
+    for job in JOBS:
+        run_job(job, tmp_path / job, artifacts)
+    assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testcase").get("name") == "test_zookeeper"
+    cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
+    assert sorted(case.get("classname") for case in cases) == ["explore", "smoke"]
+    assert "held" in (tmp_path / "report/summary.md").read_text()
 
-    extras = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["optional-dependencies"]
-    for words in lines("pip"):
-        for extra in re.findall(r"\[(.*?)\]", " ".join(words))[0].split(","):
-            assert extra in extras
+
+def test_every_shipped_campaign_is_listed_for_a_backend_that_can_run_it():
+    listed = {file: name for name in ("process", "sim") for file in ENV[f"{name.upper()}_CAMPAIGNS"].split()}
+    assert {ROOT / file for file in listed} == set(ROOT.glob("chaos/campaigns/*.toml"))
+    for file, name in listed.items():
+        assert name in [backend.name for backend in able(load_campaign(ROOT / file))]
 
 
-def test_every_shard_is_played_and_reported() -> None:
+@pytest.mark.parametrize("job", JOBS)
+def test_every_job_checks_out_the_wheel_of_this_version(job):
+    assert JOBS[job]["steps"][0] == step_using(job, "checkout")
+    assert ENV["WHEEL"].endswith(f"/pytest_kcontroller-{__version__}-py3-none-any.whl")
+
+
+def test_every_shard_is_run_and_reported():
     shards = JOBS["play"]["strategy"]["matrix"]["shard"]
-    (play,) = [step["run"] for step in JOBS["play"]["steps"] if "campaign run" in step.get("run", "")]
-    assert f"--shard ${{{{ matrix.shard }}}}/{len(shards)} " in play
     assert shards == list(range(1, len(shards) + 1))
-    (upload,) = [step for step in JOBS["play"]["steps"] if "upload-artifact" in step.get("uses", "")]
-    (download,) = [step for step in JOBS["report"]["steps"] if "download-artifact" in step.get("uses", "")]
+    runs = [step["run"] for step in JOBS["play"]["steps"] if "campaign run" in step.get("run", "")]
+    assert [f"--shard ${{{{ matrix.shard }}}}/{len(shards)} " in run for run in runs] == [True, True]
+    upload, download = step_using("play", "upload-artifact"), step_using("report", "download-artifact")
     assert fnmatch.fnmatch(upload["with"]["name"], download["with"]["pattern"])
     assert upload["if"] == JOBS["report"]["if"] == "always()"
-    assert ["report", download["with"]["path"], "-o", "report"] in lines("kcontroller")
     assert JOBS["report"]["needs"] == "play"
 
 
-def test_the_page_shows_this_very_file() -> None:
+def test_the_page_shows_this_very_file():
     assert '--8<-- "docs/examples/chaos.yml"' in (ROOT / "docs/ci.md").read_text()

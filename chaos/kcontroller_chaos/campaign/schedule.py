@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import hashlib
 import json
-import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -15,6 +14,7 @@ from typing import Any
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_room
+from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError
@@ -72,7 +72,7 @@ class Schedule:
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as bad:
                 raise UsageError(f"no action: {bad.what}", where=where, hint=bad.hint) from None
-        return cls(seed, tuple(actions), campaign.topics, no_room, _follows(campaign), _during(campaign))
+        return cls(seed, tuple(actions), campaign.topics, no_room, follows(campaign), during(campaign))
 
 
 def draw(campaign: Campaign, seed: int) -> Schedule:
@@ -85,42 +85,8 @@ def draw(campaign: Campaign, seed: int) -> Schedule:
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
     return Schedule(
-        seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), _follows(campaign), _during(campaign)
+        seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), follows(campaign), during(campaign)
     )
-
-
-def admin_id(number: int) -> str:
-    """Of the file's admin actions, from 0."""
-    return f"admin-{number}"
-
-
-def _follows(campaign: Campaign) -> dict[str, tuple[str, ...]]:
-    """Of faults that must happen at a time: the earlier ones that end by then, or as soon as they are seen."""
-    timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.when is None]
-    spans = [(spec.id, at_s, round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed if spec.until is None]
-    return {
-        spec.id: tuple(other for other, from_s, to_s in spans if from_s < at_s and to_s <= at_s)
-        for spec, at_s in timed
-        if not spec.if_possible
-    }
-
-
-def _during(campaign: Campaign) -> dict[str, tuple[str, ...]]:
-    """Among faults that must happen at a time. Of an admin action: only those that lie in wait for what it brings about."""
-    needed = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
-    timed = [(spec, spec.at_s) for spec in needed if spec.at_s is not None]
-
-    def going_on(at_s: float) -> list[FaultSpec]:
-        spans = ((spec, from_s, math.inf if spec.until else spec.duration_s or 0) for spec, from_s in timed)
-        return [spec for spec, from_s, for_s in spans if from_s < at_s < round(from_s + for_s, 6)]
-
-    def in_wait(at_s: float) -> tuple[str, ...]:
-        last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
-        since = [spec for spec, from_s in timed if last_s <= from_s <= at_s]
-        return tuple(dict.fromkeys(spec.id for spec in (*going_on(at_s), *since) if spec.fault.awaits_work))
-
-    of_faults = {spec.id: tuple(other.id for other in going_on(at_s)) for spec, at_s in timed}
-    return of_faults | {admin_id(n): in_wait(spec.at_s) for n, spec in enumerate(campaign.workload)}
 
 
 def _time(action: Action) -> int:

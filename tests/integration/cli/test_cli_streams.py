@@ -47,6 +47,9 @@ def test_a_child_of_a_command_gets_all_standard_streams(closed: str, tmp_path: P
     """`kcontroller report <&-` could not start Java, because another file had become descriptor 0."""
     child = "import os; [os.fstat(descriptor) for descriptor in (0, 1, 2)]"
     plugin = f"import subprocess, sys\nsubprocess.run([sys.executable, '-c', {child!r}], check=True)\n"
+    plugin += (
+        "from pytest_kcontroller.hookspecs import hookimpl\n@hookimpl\ndef kcontroller_leader_selectors(): return []\n"
+    )
     (tmp_path / "starts_a_child.py").write_text(plugin)
     command = ["env", "PYTHONPATH=.", sys.executable, "-c", PROGRAM, "faults", "--plugin", "starts_a_child"]
     shell = ["sh", "-c", f'exec "$@" {closed}', "sh", *command]

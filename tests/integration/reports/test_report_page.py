@@ -60,8 +60,9 @@ def hostile_run(out: Path) -> Path:
     txn(220_000, "0xb", "create-session")
     node(230_000, "zk.state", state="connected", session="0xa")
     txn(300_000, "0xa", **{"/controller": {"brokerid": 1}, "/controller_epoch": 1})
-    node(310_000, "controller.elected", epoch=1, session="0xa")
+    node(310_000, "controller.elected", epoch=1, epoch_version=1, session="0xa")
     asked = {"fault": MARKUP, "fault_kind": MARKUP, "mode": NAME, "target": MARKUP, "node": 1, "session": "0xa"}
+    asked |= {"nodes": [1], "sessions": ["0xa"], "zxid": 0, "ends_process": False, "statuses": [], "parameters": {}}
     for step, t_us in (("asked", 400_000), ("applied", 410_000), ("not-observed", 900_000)):
         engine(t_us, f"fault.{step}", **asked, why=MARKUP + NAME)
     txn(500_000, "0xa", "close-session", cxid=0)

@@ -196,7 +196,7 @@ def test_a_killed_run_is_judged_unknown(tmp_path):
     )
     assert run.path != again.path
     shutil.copy(LOG / "log.1", run.zookeeper)
-    (run.history / "node-0.jsonl").write_text('{"writer":"node-0","seq":0,"t_us":1,"kind":"node.started"}\n{"wri')
+    (run.history / "node-0.jsonl").write_text('{"writer":"node-0","seq":0,"t_us":1,"kind":"run.started"}\n{"wri')
     assert judge(run.path)["overall"] == "unknown"
     assert len(judge(run.path)["elections"]) == 2
     assert read_history(run.history).cut == (f"{run.history / 'node-0.jsonl'}:2",)

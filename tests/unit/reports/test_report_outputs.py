@@ -62,9 +62,10 @@ def drawn_timeline(leaders: int = 200) -> dict[str, Any]:
     ]
     event = {"t_us": 1_000_000, "writer": "zookeeper", "text": "a write " * 20, "witness": True}
     window = {"about": "invariant", "name": "cause 1", "at_us": 1_000_000, "from_us": 0, "to_us": 3_000_000}
+    window |= {"partition": None, "nodes": []}
     controller = {"view": "zookeeper", "node": 1, "epoch": 1, "session": "0xa", "from_us": 0, "to_us": None}
     return {
-        "schema": 1, "started_us": 0, "ended_us": 3_000_000, "last_us": 3_000_000, "controllers": [controller],
+        "schema": 2, "owners": [], "started_us": 0, "ended_us": 3_000_000, "last_us": 3_000_000, "controllers": [controller],
         "leaders": rows, "sessions": [], "faults": [], "windows": [{**window, "left_out": 7, "events": [event] * 40}],
     }  # fmt: skip
 
@@ -252,7 +253,7 @@ def test_no_two_test_cases_of_junit_have_one_name() -> None:
         ("", "damaged"),
         ('{"schema": 1', "damaged"),
         ("[1]", "damaged"),
-        ('{"schema": 2}', "newer version"),
+        ('{"schema": 999}', "upgrade pytest-kcontroller"),
         (json.dumps({**drawn_timeline(), "leaders": [{"topic": 1}]}), "damaged"),
         (json.dumps({**drawn_timeline(), "last_us": "soon", "ended_us": None}), "damaged"),
         (json.dumps({**drawn_timeline(), "controllers": [{"view": "node", "from_us": 1e300}]}), "damaged"),

@@ -1,0 +1,17 @@
+"""Nothing tells a user to install this project by its name: on a package index, that name is not ours."""
+
+import re
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+FOLDERS = ("pytest_kcontroller", "chaos", "plugins", "reports", "docs", "benchmarks")
+BY_NAME = re.compile(
+    r"""(pip3? install|pipx \w+|uv add|poetry add)( +[-.][^ ]*)* +\\?["']?pytest[-_]kcontroller(?![-\w/])"""
+)
+
+
+def test_no_message_or_page_installs_the_project_by_name():
+    assert BY_NAME.search('pip install -e . "pytest-kcontroller[reports]"')
+    files = [*ROOT.glob("*.md"), *(file for folder in FOLDERS for file in (ROOT / folder).rglob("*"))]
+    texts = {file: file.read_text() for file in files if file.suffix in (".py", ".md", ".yml", ".html", ".j2")}
+    assert [str(file) for file, text in texts.items() if BY_NAME.search(text)] == []
