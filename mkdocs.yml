@@ -82,5 +82,6 @@ nav:
       - Glossary: glossary.md
   - Extend:
       - A selector, a strategy, a fault, an invariant: extending.md
+      - Compatibility: compatibility.md
       - Contributing: contributing.md
   - Changes: changelog.md

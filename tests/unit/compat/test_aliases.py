@@ -1,0 +1,79 @@
+"""Former module paths and names give the current objects, silently."""
+
+import importlib
+import runpy
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.compat.names import FAULTS
+from pytest_kcontroller.compat import aliases
+from pytest_kcontroller.compat.imports import with_former_names
+from tests.tools.public_surface.facts import json_output
+from tests.tools.public_surface.python_api import resolve
+
+PAGE = Path(__file__).parents[3] / "docs/compatibility.md"
+
+
+@pytest.mark.parametrize(("former", "current"), [*aliases.MODULES.items(), *aliases.NAMES.items()])
+def test_a_former_name_is_the_current_object(former, current):
+    assert resolve(former) is resolve(current)
+
+
+def test_former_imports_are_silent_in_a_new_process():
+    lines = [f"import {module}" for module in aliases.MODULES]
+    lines += ["from {} import {}".format(*name.split(":")) for name in aliases.NAMES]
+    ran = subprocess.run([sys.executable, "-W", "error", "-c", "\n".join(lines)], capture_output=True, text=True)
+    assert (ran.returncode, ran.stderr) == (0, "")
+
+
+def test_unknown_names_still_fail():
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("pytest_kcontroller.no_such_module")
+    with pytest.raises(AttributeError, match="NoSuchName"):
+        resolve("kcontroller_chaos.injection:NoSuchName")
+
+
+def test_a_moved_package_covers_its_submodules_and_its_main(pytester, monkeypatch):
+    pytester.makepyfile(
+        **{"after_move/__init__": "", "after_move/part": "loads = []", "after_move/__main__": "ran_as = __name__"}
+    )
+    pytester.syspathinsert()
+    monkeypatch.setitem(aliases.MODULES, "before_move", "after_move")
+    assert importlib.import_module("before_move.part") is importlib.import_module("after_move.part")
+    assert runpy.run_module("before_move", run_name="__main__")["ran_as"] == "__main__"
+    with pytest.raises(ModuleNotFoundError):
+        importlib.import_module("before_move.missing")
+
+
+def test_a_renamed_method_follows_the_current_one(monkeypatch):
+    monkeypatch.setitem(aliases.ATTRIBUTES, "Base.former", "current")
+
+    @with_former_names
+    class Base:
+        def current(self):
+            return "base"
+
+    class Derived(Base):
+        def current(self):
+            return "derived"
+
+    assert (Base().former(), Derived().former(), Base.former) == ("base", "derived", Base.current)
+
+
+def test_json_output_has_former_and_current_keys():
+    findings = json_output("doctor")["findings"]
+    assert findings and all(finding["said"] == finding["found"] for finding in findings)
+    (kill,) = json_output("faults", "kill")["faults"]
+    assert list(kill["modes"]) == ["sigkill", "sigterm"]
+    assert "mode" in [key["name"] for key in kill["keys"]]
+
+
+def test_the_docs_list_every_alias():
+    names = [*FAULTS, *aliases.MODULES, *aliases.NAMES, *aliases.ATTRIBUTES]
+    names += [former for keys in aliases.JSON_KEYS.values() for former in keys]
+    assert [
+        name for name in names if f"`{name.replace(':', '.') if '.' in name else name}`" not in PAGE.read_text()
+    ] == []
