@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import SessionGranted, TestAction, ZkState
 from pytest_kcontroller.model.text import json_or_none, whole_number
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
@@ -18,6 +19,9 @@ from pytest_kcontroller.zookeeper.znodes import (
     LOG_DIR_EVENT_NOTIFICATION,
     REASSIGN_PARTITIONS,
     TOPICS,
+    CorruptZnodeError,
+    decode_state,
+    decode_topic,
     parse_state_path,
 )
 
@@ -177,25 +181,22 @@ def controller_named(data: Any) -> int | None:
 
 
 def partition_state(data: Any) -> dict[str, Any] | None:
-    """The JSON of a partition's state; None: it is something else."""
-    value = json_or_none(data)
-    if not isinstance(value, dict) or not _all_ints(value.get("isr")):
+    """A partition's state as the controller reads it; None if the controller cannot read it."""
+    try:
+        state = decode_state(TopicPartition("", 0), str(data).encode(), 0)
+    except CorruptZnodeError:
         return None
-    numbers = (value.get(name) for name in ("leader", "leader_epoch", "controller_epoch"))
-    return value if all(type(number) is int for number in numbers) else None
+    epochs = {"leader_epoch": state.leader_epoch, "controller_epoch": state.controller_epoch}
+    return {**(json_or_none(data) or {}), "leader": state.leader, "isr": list(state.isr), **epochs}
 
 
 def assigned_replicas(data: Any) -> dict[int, list[int]]:
-    """Partition -> replicas, of the JSON of a topic; empty: it is something else."""
-    value = json_or_none(data)
-    partitions = value.get("partitions") if isinstance(value, dict) else None
-    named = partitions.items() if isinstance(partitions, dict) else ()
-    numbered = ((whole_number(number), replicas) for number, replicas in named)
-    return {number: replicas for number, replicas in numbered if number is not None and _all_ints(replicas)}
-
-
-def _all_ints(value: Any) -> bool:
-    return isinstance(value, list) and all(type(number) is int for number in value)
+    """Partition -> replicas of a topic znode as the controller reads it; empty if the controller cannot read it."""
+    try:
+        partitions = decode_topic("", str(data).encode()).partitions
+    except CorruptZnodeError:
+        return {}
+    return {number: list(assignment.replicas) for number, assignment in partitions.items()}
 
 
 def is_state(path: str) -> bool:
