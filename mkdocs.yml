@@ -53,6 +53,7 @@ validation:
 
 nav:
   - Quick start: index.md
+  - Requirements: requirements.md
   - Test your own service in ten minutes: your-service.md
   - Use:
       - Fixtures: fixtures.md

@@ -12,7 +12,8 @@ What is public, and stays where it is:
     pytest_kcontroller.zookeeper.znodes     the paths and the data of Kafka's znodes
     kcontroller_chaos               what faults and invariants are made of: its docstring says what of it
 
-All else may move. Importing this package imports nothing heavy: a type is loaded when it is asked for.
+docs/compatibility.md has the full list and the aliases. All else may move.
+Importing this package imports nothing heavy: a type is loaded when it is asked for.
 """
 
 from __future__ import annotations
