@@ -87,12 +87,6 @@ def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSetti
     """Everything that can be wrong before something starts. `place`: the file that says the options; empty: they are typed.
     Raises UsageError."""
     backend = backends.backend(options.backend)
-    try:
-        backend.load().check(options.zookeeper_image)
-    except NotOnThisBackend as wrong:
-        if not place:
-            raise
-        raise NotOnThisBackend(wrong.what, where=f"{place}: `zookeeper_image`") from None
     backend.check_has(campaign.needs, where=str(campaign.file))
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
@@ -104,6 +98,13 @@ def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSetti
         plugins.assignments.make(options.assignment, where=f"{place}: `assignment`" if place else "--assignment")
     if options.noop_fault is not None:
         _check_noop(campaign, options.noop_fault, f"{place}: `noop_fault`" if place else "--noop-fault")
+    # Last, so that an error in the input is reported on a machine that lacks the backend too.
+    try:
+        backend.load().check(options.zookeeper_image)
+    except NotOnThisBackend as wrong:
+        if not place:
+            raise
+        raise NotOnThisBackend(wrong.what, where=f"{place}: `zookeeper_image`") from None
     return ClusterSettings(
         nodes=campaign.cluster.nodes,
         log_dirs=campaign.cluster.log_dirs,
