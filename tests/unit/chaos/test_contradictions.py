@@ -32,13 +32,6 @@ def loaded(directory: Path, kind: str, lines: str, nodes: int = 3) -> Campaign:
         ("latency:control", "at_s = 1\ndelay_ms = 0\n", 3, "late by 0 ms"),
         ("latency:zookeeper", "at_s = 1\ndelay_ms = 0\n", 3, "late by 0 ms"),
         (
-            "latency:control",
-            "at_s = 1\ndelay_ms = 40000\njitter_ms = 30000\n",
-            3,
-            "later than 60000 ms is not observed",
-        ),
-        ("latency:zookeeper", "at_s = 1\ndelay_ms = 10000\n", 3, "later than 9000 ms is not observed"),
-        (
             "slicer:control",
             "at_s = 1\naverage_size = 1000\ndelay_us = 11111\n",
             3,
