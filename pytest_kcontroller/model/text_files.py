@@ -118,7 +118,21 @@ def _syntax_error(language: str, reason: str, text: str, line: int, column: int,
         if char.strip("\t") and not (char.isascii() and char.isprintable()):
             name = f"U+{ord(char):04X} {unicodedata.name(char, 'control character')}"
             return UsageError(f"{what}; column {index + 1} has {name}", where=where, hint=_correction(char))
-    return UsageError(what, where=where, hint="correct the line")
+    return UsageError(what, where=where, hint=_common_mistake(text, line, column))
+
+
+def _common_mistake(text: str, line: int, column: int) -> str:
+    *earlier, content = text.split("\n")[:line]
+    before, rest = "".join((*earlier, content[: column - 1])).rstrip(), content[column - 1 :]
+    if not text.strip():
+        return "the file is empty"
+    if rest.startswith("```"):
+        return "delete the Markdown code fence"
+    if rest.startswith(("//", "/*", "#")):
+        return "delete the comment: JSON has none, and in TOML they start with #"
+    if before.endswith(",") and rest.startswith(("}", "]")):
+        return "delete the comma before the closing bracket"
+    return "correct the line"
 
 
 def _correction(char: str) -> str:

@@ -73,6 +73,26 @@ def test_such_characters_are_kept_in_strings_and_not_blamed_for_other_errors():
     assert "U+" not in str(raised.value)
 
 
+@pytest.mark.parametrize(
+    ("parse", "text", "cause"),
+    [
+        (parse_toml, "```toml\n[campaign]\n```\n", "code fence"),
+        (parse_json, "{\n  // why\n}", "comment"),
+        (parse_json, '{"isr": [0],\n}', "comma"),
+        (parse_json, "\n", "empty"),
+    ],
+)
+def test_a_common_mistake_is_named(parse, text, cause):
+    with pytest.raises(UsageError, match=cause):
+        parse(text, Path("file"))
+
+
+def test_pytest_collects_a_campaign_that_windows_saved(pytester):
+    (pytester.path / "SMOKE.TOML").write_bytes(SAVED_AS["PowerShell"]('[campaign]\nname = "a"\nduration_s = 3\n'))
+    items, _ = pytester.inline_genitems("SMOKE.TOML", "-p", "no:asyncio")
+    assert [item.nodeid for item in items] == ["SMOKE.TOML::seed-1"]
+
+
 def test_a_json_lines_error_has_the_line_of_the_file():
     with pytest.raises(UsageError, match="file:7: is not valid JSON"):
         parse_json("{", Path("file"), first_line=7)
