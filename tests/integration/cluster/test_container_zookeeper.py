@@ -97,7 +97,7 @@ def test_a_server_that_ends_at_once_is_a_start_error_with_its_log(zookeeper_imag
     with pytest.raises(StartError, match=r"the container ended with status [1-9]") as caught:
         asyncio.run(run())
     assert "docker run --rm" in caught.value.command
-    assert "Transaction logs header" in str(caught.value)
+    assert "No snapshot found" in str(caught.value)
     assert mine() == []
 
 
