@@ -11,7 +11,7 @@ import difflib
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Generic, TypeVar, cast
+from typing import Any, Generic, TypeVar
 
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 
@@ -56,7 +56,7 @@ class KafkaSetting(Generic[Value]):
             value = int(text) if _INTEGER.fullmatch(text) else _BOOLEANS.get(text)
         if not isinstance(value, int) or isinstance(value, bool) != isinstance(self.default, bool):
             return None
-        return cast("Value", value) if isinstance(value, bool) or self.least <= value <= self.most else None
+        return type(self.default)(value) if isinstance(value, bool) or self.least <= value <= self.most else None
 
     def accepts(self, value: object) -> bool:
         return self.parse(value) is not None
