@@ -122,6 +122,13 @@ class ReplyHeader(NamedTuple):
     @classmethod
     def deserialize(cls, bytes: bytes, offset: int) -> tuple[ReplyHeader, int]: ...
 
+class Watch(NamedTuple):
+    type: int
+    state: int
+    path: str
+    @classmethod
+    def deserialize(cls, bytes: bytes, offset: int) -> tuple[Watch, int]: ...
+
 class _Sync(NamedTuple):
     path: str
 
