@@ -9,8 +9,10 @@ is recognised by the keys that it lacks. The functions here accept damaged input
 
 from __future__ import annotations
 
+import contextlib
 import re
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import accumulate
 from pathlib import Path
@@ -169,7 +171,6 @@ def _expected(known: Any, kills: Iterable[str]) -> list[Any]:
 
 
 def _verdicts(verdicts: Json, directory: Path) -> Json:
-    """Counts that were not recorded stay absent."""
     expected = verdicts.get("expected")
     reasons = dict(str(text).partition(": ")[::2] for text in expected) if isinstance(expected, list) else {}
 
@@ -179,8 +180,37 @@ def _verdicts(verdicts: Json, directory: Path) -> Json:
 
     verdicts = _each(_each(verdicts, "faults", _renamed_fault), "recovery", _renamed_fault)
     verdicts = _each(verdicts, "invariants", invariant)
+    if (directory / "schedule.jsonl").exists():
+        with contextlib.suppress(KeyError, TypeError):  # a damaged file stays without counts
+            verdicts |= _counts(verdicts, directory)
     unexpected = "held" if reasons else verdicts.get("overall")
     return _with(verdicts, unexpected=unexpected, operations=[], did_not_come=[], notes=[])
+
+
+def _counts(verdicts: Json, directory: Path) -> Json:
+    """The `operations`, and the `parts` with `count` and `of`, so that totals in a report include the run."""
+    operations = {
+        event["op"]: {"id": event["op"], "action": event["action"], "status": status, "why": event.get("error", "")}
+        for event in _objects(directory / "history" / "engine.jsonl")
+        if (status := str(event.get("kind")).removeprefix("admin.")) in ("invoke", "ok", "fail", "info")
+    }
+    planned = Counter(action["what"] for action in _actions(directory))
+    applied, observed, healed = (
+        len({fault["id"] for fault in verdicts["faults"] if fault[key] is not None and fault["status"] != "skipped"})
+        for key in ("applied_us", "observed_us", "healed_us")
+    )
+    counts = {
+        "injected": (applied, planned["fault"]),
+        "operations": (sum(entry["status"] == "ok" for entry in operations.values()), planned["admin"]),
+        "observed": (observed, applied),
+        "invariants": (sum(entry["checks"] > 0 for entry in verdicts["invariants"]), len(verdicts["invariants"])),
+        "healed": (healed, applied),
+    }
+    parts = {"operations": {"verdict": "held", "detail": ""}, **verdicts["parts"]}
+    return {
+        "parts": {name: {**parts[name], "count": count, "of": of} for name, (count, of) in counts.items()},
+        "operations": list(operations.values()),
+    }
 
 
 def _timeline(timeline: Json, directory: Path) -> Json:
@@ -209,8 +239,12 @@ def _is_legacy_run(run: Path) -> bool | None:
 
 
 def _actions(run: Path) -> list[Json]:
-    lines = _bytes(run / "schedule.jsonl").decode(errors="replace").split("\n")
-    return [upgrade_action(entry) for entry in map(json_or_none, lines) if isinstance(entry, dict)]
+    return [upgrade_action(entry) for entry in _objects(run / "schedule.jsonl")]
+
+
+def _objects(file: Path) -> list[Json]:
+    lines = _bytes(file).decode(errors="replace").split("\n")
+    return [entry for entry in map(json_or_none, lines) if isinstance(entry, dict)]
 
 
 def _bytes(file: Path) -> bytes:

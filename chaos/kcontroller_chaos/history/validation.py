@@ -54,12 +54,12 @@ def event_problem(value: Any) -> str | None:
     if type(value) is not dict:
         return "is not a history event"
     name = value.get("kind")
-    kind = declared(name) if type(name) is str else None
-    found = _event_shape(kind).problem(value)
+    known = type(name) is str and declared(name) is not None
+    found = _event_shape(name if known else "").problem(value)
     if found is None:
         return None
     path, what = found
-    return f"invalid {'history' if kind is None else name} event: `{path.removeprefix('.')}` {what}"
+    return f"invalid {name if known else 'history'} event: `{path.removeprefix('.')}` {what}"
 
 
 def _record(fields: Mapping[str, _Shape]) -> _Shape:
@@ -185,7 +185,8 @@ _REFINED: Mapping[type[HistoryEvent], Mapping[str, _Shape]] = {
 
 
 @cache
-def _event_shape(kind: type[HistoryEvent] | None) -> _Shape:
+def _event_shape(kind_name: str) -> _Shape:
+    kind = declared(kind_name)
     fields = {"writer": _STRING, "seq": _INTEGER, "t_us": _INTEGER, "kind": _STRING}
     if kind is not None:
         hints = get_type_hints(kind)

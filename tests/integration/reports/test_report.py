@@ -449,6 +449,7 @@ DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
 ]
 
 
+@pytest.mark.slow
 def test_stored_runs_of_every_schema_are_reported_alike(spark: SparkSession, tmp_path: Path) -> None:
     made = report(spark, tmp_path / "out", stored_runs.DATA)
     assert made.remarks == ()

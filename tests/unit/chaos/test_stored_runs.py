@@ -127,6 +127,15 @@ def test_legacy_events_are_read_in_the_current_shape(run_json):
     assert crash["zxid"] == max(txn["zxid"] for txn in history.txns if txn["t_us"] < crash["t_us"])
 
 
+def test_legacy_verdicts_get_the_counts_that_checking_again_gives():
+    run = copy_of(LEGACY)
+    upgraded, again = read_document(run / "verdicts.json"), judge(run)
+    assert upgraded["operations"] == again["operations"] != []
+    for name in ("injected", "operations", "observed", "healed"):
+        assert upgraded["parts"][name] == again["parts"][name]
+    assert upgraded["parts"]["invariants"]["of"] == 15
+
+
 def test_a_legacy_run_without_verdicts_is_checked_with_the_invariants_of_its_release():
     run = copy_of(LEGACY)
     (run / "verdicts.json").unlink()
