@@ -23,7 +23,7 @@ from kcontroller_reports.scan import find_runs
 from kcontroller_reports.session import KEEPING_PAYS, spark_jars, spark_session
 from kcontroller_reports.summary import FaultKind, FaultTrouble, Invariant
 from pytest_kcontroller.cluster.class_data import ClassData
-from pytest_kcontroller.cluster.java import find_java
+from pytest_kcontroller.cluster.java import find_java, shares_classes, spark_requirement
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
 from tests.tools import stored_runs
@@ -659,20 +659,21 @@ def test_the_command_prints_the_block_and_one_sentence_for_each_thing_wrong(
     (other / "python3").chmod(0o755)
     foreign = {"PATH": f"{other}:{os.environ['PATH']}", "PYSPARK_PYTHON": "/nonexistent", "GITHUB_STEP_SUMMARY": "/"}
     monkeypatch.setenv("KCONTROLLER_CACHE", str(tmp_path / "cache"))
+    java = find_java(spark_requirement())
+    keeps = shares_classes(java)  # not with a Java that has no base class archive
     for _ in range(KEEPING_PAYS):  # earlier reports
-        before = ClassData.of("spark", find_java(), spark_jars(), tmp_path, after=KEEPING_PAYS)
+        before = ClassData.of("spark", java, spark_jars(), tmp_path, after=KEEPING_PAYS)
     done = command(*[tmp_path / name for name in given], "-o", tmp_path / "out", TMPDIR=str(temporary), **foreign)
 
     assert done.returncode == 0  # whatever the verdicts
     assert before.options == (), "not yet"
-    now = ClassData.of("spark", find_java(), spark_jars(), tmp_path, after=KEEPING_PAYS)
-    assert now.kept is not None
-    assert now.kept.stat().st_size > 50_000_000
+    now = ClassData.of("spark", java, spark_jars(), tmp_path, after=KEEPING_PAYS)
+    assert (now.kept is not None and now.kept.stat().st_size > 50_000_000) == keeps
     said = done.stderr.replace(str(tmp_path), "TMP").splitlines()
     assert [line for line in said if line.startswith("...")] == [
         "... looking for runs", "... 5 runs found; Spark starts, which takes a while", "... reading 5 runs",
         "... drawing the page", "... writing the tables",
-        "... keeping what Spark has loaded: later reports take less time",
+        *(["... keeping what Spark has loaded: later reports take less time"] if keeps else []),
     ]  # fmt: skip
     assert [line for line in said if not line.startswith("...")] == [
         *(
