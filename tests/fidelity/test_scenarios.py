@@ -53,5 +53,6 @@ def test_stale_offline_replicas_are_explained_only_after_a_rejected_alter_partit
     assert not explained(rejected)(replace(offline, ours=theirs | {"leader": 103}))
 
 
+@pytest.mark.slow
 def test_for_real(real: Record, tmp_path: Path) -> None:
     assert _unexplained(real, asyncio.run(play_real(real, tmp_path))) == []

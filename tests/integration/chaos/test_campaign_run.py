@@ -52,6 +52,7 @@ def test_smoke_holds_and_every_fault_was_seen(tmp_path: Path) -> None:
     assert len(value["elections"]) >= 5, "the first one, and one after each fault on the controller"
 
 
+@pytest.mark.slow
 def test_a_deposed_controller_is_fenced(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -60,6 +61,7 @@ def test_a_deposed_controller_is_fenced(tmp_path: Path) -> None:
     assert "ACCEPTED" not in said
 
 
+@pytest.mark.slow
 def test_without_the_fence_the_witness_names_the_write(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, "--mutant", "KAFKA-6082", out=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
@@ -73,6 +75,7 @@ def test_without_the_fence_the_witness_names_the_write(tmp_path: Path) -> None:
     assert witness["zxid"] in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "backend"),
     [("session_expiry:natural", "process"), ("session_expiry:server", "sim"), ("kill", "sim"), ("pause", "sim")],
@@ -103,6 +106,7 @@ def test_what_is_wrong_is_said_before_anything_starts(arguments: list[object], s
     assert not (tmp_path / "runs").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
 @pytest.mark.usefixtures("hangups")
 def test_a_signal_leaves_a_readable_run_and_nothing_else(number: signal.Signals, tmp_path: Path) -> None:
@@ -170,6 +174,7 @@ duration_s = 6
 """
 
 
+@pytest.mark.slow
 def test_a_node_that_ends_by_itself_is_not_held(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "crasher_plugin.py").write_text(CRASHER)
     (tmp_path / "crash.toml").write_text(CRASH)
@@ -181,6 +186,7 @@ def test_a_node_that_ends_by_itself_is_not_held(tmp_path: Path, monkeypatch: pyt
     assert "overloaded" not in done.stdout
 
 
+@pytest.mark.slow
 def test_a_fault_whose_trigger_never_comes_is_named(tmp_path: Path) -> None:
     never = (
         '[campaign]\nname = "never"\nduration_s = 1\nseeds = "1"\n[[faults]]\nkind = "kill"\nwhen = "epoch.changed"\n'

@@ -41,6 +41,7 @@ duration_s = 4
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("fault", "backend", "held_s"),
     [

@@ -215,6 +215,7 @@ def test_runs_that_hold_are_counted_and_not_kept(tmp_path: Path) -> None:
     assert int(found[1]) <= schedules + 1
 
 
+@pytest.mark.slow
 def test_a_mutant_that_no_run_reaches_is_not_called_a_survivor(tmp_path: Path) -> None:
     (tmp_path / "my_mutants.py").write_text(UNREACHED)
     done = hunt(
@@ -231,6 +232,7 @@ def test_a_mutant_that_no_run_reaches_is_not_called_a_survivor(tmp_path: Path) -
     assert "mutant UNREACHED: not reached" in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("campaign", "exits", "status", "said"),
     [
@@ -255,6 +257,7 @@ def test_what_breaks_a_run_is_said_and_fails_the_hunt(
     assert campaign is WRITTEN or "--seeds 1 --backend sim --plugin broken" in done.stderr
 
 
+@pytest.mark.slow
 def test_runs_whose_faults_are_not_applied_are_kept_and_end_the_hunt(tmp_path: Path) -> None:
     (tmp_path / "waits.toml").write_text(NEVER_APPLIED)
     done = hunt(tmp_path, tmp_path / "waits.toml")
@@ -264,6 +267,7 @@ def test_runs_whose_faults_are_not_applied_are_kept_and_end_the_hunt(tmp_path: P
     assert "no violation was found (10 environment)" in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("interrupted", "status", "told"),
     [
@@ -294,6 +298,7 @@ def test_a_hunt_in_which_no_run_ended_has_found_nothing_out(tmp_path: Path) -> N
     assert "no run ended in 0 s" in done.stdout
 
 
+@pytest.mark.slow
 def test_after_the_last_seed_a_hunt_ends(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--from-seed", MOST_SEED - 1, "--max-runs", 5)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -324,6 +329,7 @@ def hunting(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], list[psut
     os.close(ours)
 
 
+@pytest.mark.slow
 def test_no_process_outlives_a_hunt_that_is_killed(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int],
 ) -> None:
@@ -334,6 +340,7 @@ def test_no_process_outlives_a_hunt_that_is_killed(
     assert not alive
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_it_can_be_ended_and_says_how_far_it_came(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int], number: signal.Signals
@@ -346,6 +353,7 @@ def test_it_can_be_ended_and_says_how_far_it_came(
     assert re.search(r"schedules?, .* times real time\r\n", rest(terminal)), "the last line, which is whole"
 
 
+@pytest.mark.slow
 def test_what_did_not_hold_is_said_when_a_hunt_is_interrupted(tmp_path: Path) -> None:
     (tmp_path / "blocks.py").write_text(BLOCKS_THIRD)
     (tmp_path / "blocks.toml").write_text(WRITTEN.replace("broken", "blocks"))
@@ -375,6 +383,7 @@ def rest(terminal: int) -> str:
     return said.decode()
 
 
+@pytest.mark.slow
 def test_what_was_found_is_said_where_it_cannot_be_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "runs").write_text("no folder")
     zombie = str(CAMPAIGNS / "zombie.toml")

@@ -63,6 +63,7 @@ check(load_campaign(Path({file!r})), Options(mutant={mutant!r}))
 """
 
 
+@pytest.mark.slow
 def test_a_mutant_applies_where_a_node_is_another_process() -> None:
     """Nothing of a node has been imported then."""
     for mutant in ("KAFKA-14845", "KAFKA-6082"):
@@ -70,6 +71,7 @@ def test_a_mutant_applies_where_a_node_is_another_process() -> None:
         subprocess.run([sys.executable, "-c", program], check=True, timeout=scaled(60))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("name", sorted(FILES))
 def test_a_mutant_is_found(tmp_path: Path, name: str, seed: int) -> None:

@@ -42,6 +42,7 @@ REFUSED = (
 NOTHING = head(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "said"),
     [
@@ -63,6 +64,7 @@ def test_a_run_that_tested_nothing_is_unknown_and_says_why(tmp_path: Path, text:
     assert all(words in output for words in said), output
 
 
+@pytest.mark.slow
 def test_what_was_refused_is_told_where_the_rest_was_done(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(REFUSED + f'{CREATE}at_s = 4\ntopic = "small"\n')
     status, output = run(tmp_path)
@@ -73,6 +75,7 @@ def test_what_was_refused_is_told_where_the_rest_was_done(tmp_path: Path) -> Non
     assert history.read_text().count('"kind":"admin.fail"') == 2
 
 
+@pytest.mark.slow
 def test_a_file_with_neither_can_be_meant(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(NOTHING + "[thresholds]\nfaults_applied = 0\noperations_ok = 0\n")
     status, output = run(tmp_path)
@@ -88,6 +91,7 @@ def test_plan_says_what_will_not_come_about(tmp_path: Path) -> None:
     assert (status, "note: fault-1 (pause) is skipped: no topic of the file is called 'nosuch'" in output) == (0, True)
 
 
+@pytest.mark.slow
 def test_a_hunt_counts_runs_that_tested_nothing_apart_and_goes_on(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(NO_ROOM)
     status, output = kcontroller("hunt", "c.toml", "--max-runs", 3, folder=tmp_path)
@@ -111,6 +115,7 @@ def zombie(folder: Path, more: str, *options: str) -> tuple[int, list[str]]:
     return status, output.splitlines()
 
 
+@pytest.mark.slow
 def test_an_expected_failure_hides_no_environment_failure(tmp_path: Path) -> None:
     status, lines = zombie(tmp_path, NEVER + expected(FIRST, *CONSEQUENCES), "--mutant", "KAFKA-6082")
     assert status == 6, lines
@@ -125,6 +130,7 @@ def test_an_expected_failure_hides_no_other_violation(tmp_path: Path) -> None:
     assert names == [*CONSEQUENCES, f"{FIRST} (known"], "the new ones first, and the known one is marked"
 
 
+@pytest.mark.slow
 def test_an_expected_failure_alone_is_no_failure_and_one_that_did_not_come_is_said(tmp_path: Path) -> None:
     status, lines = zombie(tmp_path, expected(FIRST, *CONSEQUENCES), "--mutant", "KAFKA-6082")
     assert (status, "violated, as expected in " in lines[0]) == (0, True), lines

@@ -116,6 +116,7 @@ def played(directory: Path, plugin: str, campaign: str) -> tuple[int, History]:
     return done.returncode, read_history(history)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("ends_process", "status"), [(True, 0), (False, 6)])
 def test_a_healing_that_starts_a_process_has_the_time_of_a_start(
     tmp_path: Path, ends_process: bool, status: int
@@ -125,6 +126,7 @@ def test_a_healing_that_starts_a_process_has_the_time_of_a_start(
     assert played(tmp_path, plugin, CAMPAIGN)[0] == status
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("broken", "step"), [("inject", "observed"), ("inject", "healed"), ("observe", "observed"), ("heal", "healed")]
 )
@@ -144,6 +146,7 @@ def test_nobody_waits_for_a_step_that_has_failed(tmp_path: Path, broken: str, st
     assert ended["t_us"] < 10_000_000, "simulated time"
 
 
+@pytest.mark.slow
 def test_nobody_waits_for_the_answer_to_a_hold_that_was_not_applied(tmp_path: Path) -> None:
     campaign = CAMPAIGN.replace("duration_s = 3", "duration_s = 900") + 'id = "first"\n'
     campaign += '[[faults]]\nkind = "depose"\ntarget = "controller"\nwhen = "answered:old"\n'
@@ -152,6 +155,7 @@ def test_nobody_waits_for_the_answer_to_a_hold_that_was_not_applied(tmp_path: Pa
     assert "answered:old cannot happen any more" in [event["why"] for event in history.of("fault.not-applied")]
 
 
+@pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
 def test_one_that_hangs_on_real_nodes_is_given_up_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

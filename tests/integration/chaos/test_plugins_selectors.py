@@ -12,6 +12,8 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.timing import scaled
 
+pytestmark = pytest.mark.slow
+
 PLUGIN = """
 import time
 from pytest_kcontroller.hookspecs import hookimpl

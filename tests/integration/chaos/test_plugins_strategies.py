@@ -11,6 +11,8 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.timing import scaled
 
+pytestmark = pytest.mark.slow
+
 PLUGIN = """
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.assignment import InvalidReplicationFactorError

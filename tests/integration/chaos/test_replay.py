@@ -26,6 +26,7 @@ def kcontroller(*arguments: object, cwd: Path) -> subprocess.CompletedProcess[st
     return run_kcontroller(*arguments, timeout=scaled(180), cwd=cwd, env=environment)
 
 
+@pytest.mark.slow
 def test_a_violated_run_is_replayed_from_its_directory_alone(tmp_path: Path) -> None:
     shutil.copy(CAMPAIGNS / "zombie.toml", tmp_path / "zombie.toml")
     first = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, "--mutant", "KAFKA-6082", cwd=tmp_path)
@@ -58,6 +59,7 @@ def test_a_replay_in_simulated_time_has_the_history_of_the_run_byte_for_byte(tmp
     assert b"/brokers/topics/orders" in before["zookeeper.jsonl"]
 
 
+@pytest.mark.slow
 def test_replay_plays_the_schedule_of_the_run_and_not_what_its_campaign_gives_today(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(QUIET + '[[faults]]\nid = "f"\nkind = "pause"\nduration_s = 0.1\nat_s = 0.5\n')
     assert kcontroller("campaign", "run", "c.toml", "--seeds", 1, *SIM, cwd=tmp_path).returncode == 0
@@ -70,6 +72,7 @@ def test_replay_plays_the_schedule_of_the_run_and_not_what_its_campaign_gives_to
     assert fault["kind"] == "kill", again.stdout
 
 
+@pytest.mark.slow
 def test_a_schedule_that_lost_lines_is_noticed(tmp_path: Path) -> None:
     pause = '[[faults]]\nkind = "pause"\nduration_s = 0.1\nat_s = {}\n'
     (tmp_path / "c.toml").write_text(QUIET + pause.format(0.5) + pause.format(0.9))
@@ -115,6 +118,7 @@ def test_what_cannot_be_replayed_is_said(tmp_path: Path, prepare: str, arguments
     assert "Traceback" not in done.stderr
 
 
+@pytest.mark.slow
 def test_a_campaign_file_with_crash_points_is_played_in_simulated_time(tmp_path: Path) -> None:
     done = kcontroller("replay", CAMPAIGNS / "explore.toml", "--seed", 3, cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -143,6 +147,7 @@ def kcontroller_faults():
 """
 
 
+@pytest.mark.slow
 def test_a_campaign_file_with_a_plugins_fault_is_played_with_the_plugin(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -166,6 +171,7 @@ def test_a_run_that_lacks_what_a_replay_needs_is_said(tmp_path: Path) -> None:
     assert "`schema` is missing" in done.stderr
 
 
+@pytest.mark.slow
 def test_shards_share_all_runs_and_a_budget_stops_early(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(QUIET)
     for shard, seeds in (("1/3", ["1", "4"]), ("3/3", ["3"])):

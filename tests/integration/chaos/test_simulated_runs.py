@@ -134,6 +134,7 @@ still_ms = {still_ms}
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("still_ms", "status"), [(0, 0), (200, 1)])
 def test_a_node_stands_still_at_a_crash_point_while_the_others_act(tmp_path: Path, still_ms: int, status: int) -> None:
     """Only after some time is another controller in office when the deposed one writes what nothing fences."""
@@ -161,6 +162,7 @@ def test_who_is_not_the_controller_is_not_deposed(tmp_path: Path) -> None:
     assert len(made) == 1, "whoever was the controller is it still"
 
 
+@pytest.mark.slow
 def test_who_stands_still_for_a_session_time_out_is_not_an_overloaded_host(tmp_path: Path) -> None:
     file = tmp_path / "still.toml"
     text = STILL.format(still_ms=4000).replace('"depose"', '"latency"') + "duration_s = 1\n"
@@ -171,6 +173,7 @@ def test_who_stands_still_for_a_session_time_out_is_not_an_overloaded_host(tmp_p
     assert '"type":"close-session"' in (run / "history" / "zookeeper.jsonl").read_text()
 
 
+@pytest.mark.slow
 def test_whatever_is_drawn_holds_and_most_of_it_happens(tmp_path: Path) -> None:
     done = play(tmp_path, CAMPAIGNS / "explore.toml", "--seeds", "1..10")
     assert done.returncode == 0, done.stdout + done.stderr
@@ -284,6 +287,7 @@ def test_a_flap_of_links_that_nobody_can_look_at_for_a_while_is_seen_later(tmp_p
     assert done.returncode == 0, done.stdout + done.stderr
 
 
+@pytest.mark.slow
 def test_one_seed_is_one_history_in_every_process(tmp_path: Path) -> None:
     digests = []
     for hash_seed, malloc in (("0", "default"), ("0", "malloc"), ("1", "default"), ("1", "malloc")):
@@ -301,6 +305,7 @@ def test_containers_do_not_exist_in_simulated_time(tmp_path: Path) -> None:
     assert "simulated time has no containers" in done.stderr
 
 
+@pytest.mark.slow
 def test_many_at_a_time_are_the_same_runs(tmp_path: Path) -> None:
     files = [CAMPAIGNS / "smoke.toml", CAMPAIGNS / "zombie.toml"]
     for jobs in (1, 2):

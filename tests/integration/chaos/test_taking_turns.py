@@ -57,6 +57,7 @@ def steps(events: list[dict[str, Any]]) -> list[tuple[str, str]]:
     return [(event["fault"], event["kind"].removeprefix("fault.")) for event in events]
 
 
+@pytest.mark.slow
 def test_the_second_comes_when_the_first_is_healed(tmp_path: Path) -> None:
     events = played(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 1.5\nduration_s = 0.5", duration_s=6)
     each = ["asked", "applied", "observed", "healed"]
@@ -151,6 +152,7 @@ def test_until_outlasts_faults_that_are_held_up(tmp_path: Path) -> None:
     check_order(history_of(tmp_path, [*kills, table("a", LATENCY, 2, 0.5, until="healed:k4")]), "k4 healed", "a healed")
 
 
+@pytest.mark.slow
 def test_one_that_need_not_happen_holds_nobody_up_while_it_waits(tmp_path: Path) -> None:
     first, optional = table("a", LATENCY, 1, 0.5, until="observed:c"), table("b", LATENCY, 1, 1, if_possible=True)
     check_order(history_of(tmp_path, [first, optional, table("c", KILL, 2, 2)]), "c observed", "a healed", "b applied")
@@ -210,6 +212,7 @@ def test_a_hold_gets_the_next_action_too_if_the_first_is_in_vain(tmp_path: Path)
     check_order(history_of(tmp_path, [holding("a", 1), holding("b", 2), *actions]), "a observed", "b observed")
 
 
+@pytest.mark.slow
 def test_a_hold_that_need_not_happen_takes_no_action_from_one_that_must(tmp_path: Path) -> None:
     kills = [table("k1", KILL, 1, 0.2, duration_s=0.2), table("k2", KILL, 1, 0.7, duration_s=0.2)]
     first = [*kills, table("slow", LATENCY, 1, 1.2, duration_s=3), table("a", HOLD, 2, 0.1, if_possible=True)]

@@ -63,6 +63,7 @@ def is_whole(kcluster: KCluster) -> bool:
     return states(kcluster) == ["S"] * 3 and sorted(map(str, said[-1].values())) == ["follower", "follower", "leader"]
 
 
+@pytest.mark.slow
 def test_restart(kcluster_module: KCluster, chaos: Chaos) -> None:
     with chaos.fault("zookeeper_restart") as fault:
         (server,) = fault.observed()["servers"]
@@ -72,6 +73,7 @@ def test_restart(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_whole(kcluster_module)
 
 
+@pytest.mark.slow
 @pytest.mark.kcontroller(zookeeper=1, nodes=1, backends=["process"])
 def test_a_write_does_not_wait_for_the_healing(kcluster: KCluster, monkeypatch: pytest.MonkeyPatch) -> None:
     """Who heals is who waits."""
@@ -86,6 +88,7 @@ def test_a_write_does_not_wait_for_the_healing(kcluster: KCluster, monkeypatch: 
     kcluster.wait_until_converged()
 
 
+@pytest.mark.slow
 def test_pause(kcluster_module: KCluster, chaos: Chaos) -> None:
     before = leader(kcluster_module)
     with chaos.fault("zookeeper_pause", server="leader") as fault:
@@ -95,6 +98,7 @@ def test_pause(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_whole(kcluster_module)
 
 
+@pytest.mark.slow
 def test_kill_leader(kcluster_module: KCluster, chaos: Chaos) -> None:
     before = leader(kcluster_module)
     with chaos.fault("zookeeper_kill_leader") as fault:
@@ -105,6 +109,7 @@ def test_kill_leader(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_whole(kcluster_module)
 
 
+@pytest.mark.slow
 def test_lose_quorum(kcluster_module: KCluster, chaos: Chaos) -> None:
     with chaos.fault("zookeeper_lose_quorum") as fault:
         assert len(fault.observed()["servers"]) == 2
@@ -157,6 +162,7 @@ def test_what_cannot_be_is_refused(kcluster_module: KCluster, chaos: Chaos, kind
     assert kcluster_module.controller is not None
 
 
+@pytest.mark.slow
 @pytest.mark.kcontroller(zookeeper=1, nodes=1)
 def test_one_server_alone(kcluster: KCluster, chaos: Chaos) -> None:
     """It is all of ZooKeeper, whichever server is asked for; nobody could lead it."""
@@ -190,6 +196,7 @@ duration_s = 6
 """
 
 
+@pytest.mark.slow
 def test_the_harness_may_lose_its_session_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """To a server that stands still for longer than that lives: no host was overloaded. As a rule it does:
     ZooKeeper may hear from the harness first when it goes on."""
@@ -201,6 +208,7 @@ def test_the_harness_may_lose_its_session_too(tmp_path: Path, monkeypatch: pytes
     assert (found["overloaded"], found["overall"], status) == ([], "held", 0)
 
 
+@pytest.mark.slow
 def test_the_campaign_on_an_ensemble_holds(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     """Two leaders end in the same moment, ZooKeeper's and the cluster's; the run is judged by what three logs have."""
     status = main(["campaign", "run", str(CAMPAIGNS / "ensemble.toml"), "--seeds", "1", "--out", str(tmp_path)])
@@ -215,6 +223,7 @@ def test_the_campaign_on_an_ensemble_holds(tmp_path: Path, capsys: pytest.Captur
     assert judge(run)["transactions"] == value["transactions"] > 0
 
 
+@pytest.mark.slow
 def test_one_that_is_not_injected_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "one.toml"
     fault = '[[faults]]\nkind = "zookeeper_restart"\nat_s = 0.1\n'

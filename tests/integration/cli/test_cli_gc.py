@@ -110,6 +110,7 @@ def test_what_a_dead_session_left_is_listed_and_removed(
     assert (again.returncode, again.stdout) == (0, "0 leftovers\n")
 
 
+@pytest.mark.slow
 def test_what_a_killed_node_left_is_found(tmp_path: Path) -> None:
     """And the process with it that looks after its directory."""
     with socket.create_server(("127.0.0.1", 0)) as silent:
@@ -248,6 +249,7 @@ asyncio.run(main())
 """
 
 
+@pytest.mark.slow
 def test_proxies_of_a_dead_run_go_from_a_named_server_and_all_others_stay(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -73,6 +73,7 @@ def kcontroller_mutants():
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("jobs", "seeds"), [(1, [1]), (2, [1, 3])], ids=["one by one", "two at a time"])
 def test_runs_that_ended_are_told_when_another_shows_a_bug(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, jobs: int, seeds: list[int]
@@ -85,12 +86,14 @@ def test_runs_that_ended_are_told_when_another_shows_a_bug(
     assert value["stopped"].endswith("division by zero")
 
 
+@pytest.mark.slow
 def test_a_replay_says_how_often_the_verdict_came_back(played: tuple[Path, dict[str, Any]]) -> None:
     folder, value = played
     again = document("replay", value["runs"][0]["directory"], "--times", 2, folder=folder)
     assert (again["came_back"], again["original"]["verdict"], again["differences"]) == (2, "violated", [])
 
 
+@pytest.mark.slow
 def test_a_hunt_says_what_it_found_and_how_to_go_on(tmp_path: Path) -> None:
     value = document("hunt", ZOMBIE, "--mutant", "KAFKA-6082", "--from-seed", 7, folder=tmp_path)
     assert (value["status"], value["counted"], value["next_seed"]) == (1, {"violated": 1}, 8)
@@ -98,11 +101,13 @@ def test_a_hunt_says_what_it_found_and_how_to_go_on(tmp_path: Path) -> None:
     assert value["more"].endswith("zombie.toml --from-seed 8 --mutant KAFKA-6082")
 
 
+@pytest.mark.slow
 def test_a_report_of_nothing_is_a_document_too(tmp_path: Path) -> None:
     value = document("report", tmp_path, folder=tmp_path)
     assert (value["status"], value["runs"]) == (5, 0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("jobs", [1, 2])
 def test_a_violation_decides_the_status_whatever_fails_after_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, jobs: int
@@ -129,6 +134,7 @@ def kcontroller_mutants():
 """
 
 
+@pytest.mark.slow
 def test_a_plugins_child_spoils_no_document_and_its_thread_keeps_nobody_from_ending(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -97,6 +97,7 @@ def test_it_says_what_happens_and_stops_at_ctrl_c(tmp_path: Path) -> None:
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
 @pytest.mark.usefixtures("hangups")
 def test_other_signals_leave_nothing_either(number: signal.Signals, tmp_path: Path) -> None:
@@ -115,6 +116,7 @@ def test_other_signals_leave_nothing_either(number: signal.Signals, tmp_path: Pa
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["text", "json"])
 def test_it_can_be_stopped_when_nobody_reads_it_any_more(form: str, tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", *(["--json"] if form == "json" else [])) as cluster:
@@ -128,6 +130,7 @@ def test_it_can_be_stopped_when_nobody_reads_it_any_more(form: str, tmp_path: Pa
     assert [*tmp_path.iterdir(), *outside(cluster)] == []
 
 
+@pytest.mark.slow
 def test_ctrl_c_while_it_starts_leaves_nothing(tmp_path: Path) -> None:
     with up(tmp_path) as cluster:
         cluster.until("starting ZooKeeper and 3 nodes")
@@ -141,6 +144,7 @@ def zookeeper_of(cluster: Up) -> psutil.Process:
     return found
 
 
+@pytest.mark.slow
 def test_sigkill_after_the_end_of_zookeeper_leaves_nothing_either(tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1") as cluster:
         cluster.until("1 node is up")
@@ -161,6 +165,7 @@ def outside(cluster: Up) -> list[Path]:
     return list(Path("/tmp").glob(f"kcontroller-{cluster.process.pid}-*"))
 
 
+@pytest.mark.slow
 def test_the_end_of_zookeeper_is_status_6(tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", "--keep", str(tmp_path / "kept")) as cluster:
         cluster.until(r"^  node 0")
@@ -170,6 +175,7 @@ def test_the_end_of_zookeeper_is_status_6(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["kept"]
 
 
+@pytest.mark.slow
 def test_what_is_kept_stays(tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     with up(tmp_path, "--nodes", "1", "--keep", str(kept)) as cluster:
@@ -182,6 +188,7 @@ def test_what_is_kept_stays(tmp_path: Path) -> None:
     assert list((kept / "zookeeper").glob("log.*"))
 
 
+@pytest.mark.slow
 def test_a_start_that_fails_shows_the_log_and_is_status_6(tmp_path: Path) -> None:
     java = tmp_path / "java"
     java.write_text('#!/bin/sh\n[ "$1" = -version ] && exit 0\necho "no memory for a JVM today"\nexit 1\n')

@@ -39,6 +39,7 @@ def in_zookeeper(kcluster: KCluster, path: str) -> dict[str, object]:
     return value
 
 
+@pytest.mark.slow
 def test_a_client_is_told_the_addresses_of_its_own_links(kcluster_module: KCluster, admin: AdminClient) -> None:
     told = admin.describe_cluster()
     brokers = sorted(told["brokers"], key=lambda broker: broker["broker_id"])
@@ -49,6 +50,7 @@ def test_a_client_is_told_the_addresses_of_its_own_links(kcluster_module: KClust
     assert told["cluster_id"] == in_zookeeper(kcluster_module, "/cluster/id")["id"]
 
 
+@pytest.mark.slow
 def test_a_topic_is_created_described_enlarged_and_deleted(kcluster_module: KCluster, admin: AdminClient) -> None:
     path = "/brokers/topics/orders"
     admin.create_topics([NewTopic("orders", num_partitions=2, replication_factor=3)])
@@ -68,6 +70,7 @@ def test_a_topic_is_created_described_enlarged_and_deleted(kcluster_module: KClu
     assert kcluster_module.zk.exists(path) is None
 
 
+@pytest.mark.slow
 def test_configs_are_altered(kcluster_module: KCluster, admin: AdminClient) -> None:
     admin.create_topics([NewTopic("configured", num_partitions=1, replication_factor=3)])
     kcluster_module.wait_until_converged()
@@ -77,6 +80,7 @@ def test_configs_are_altered(kcluster_module: KCluster, admin: AdminClient) -> N
     assert described["configured"][UNCLEAN]["value"] == "true"
 
 
+@pytest.mark.slow
 def test_replicas_are_reassigned_and_leaders_elected(kcluster_module: KCluster, admin: AdminClient) -> None:
     kcluster_module.create_topic("moved", assignment={0: (0, 1)})
     kcluster_module.wait_until_converged()
@@ -95,6 +99,7 @@ def test_replicas_are_reassigned_and_leaders_elected(kcluster_module: KCluster, 
     assert in_zookeeper(kcluster_module, state)["leader"] == 2
 
 
+@pytest.mark.slow
 def test_kcat_lists_topics_and_leaders(kcluster_module: KCluster) -> None:
     kcluster_module.create_topic("listed", partitions=2, replication_factor=3)
     kcluster_module.wait_until_converged()
@@ -108,6 +113,7 @@ def test_kcat_lists_topics_and_leaders(kcluster_module: KCluster) -> None:
     assert told["controllerid"] == kcluster_module.controller
 
 
+@pytest.mark.slow
 def test_only_clients_notice_that_their_link_is_cut(kcluster_module: KCluster) -> None:
     controller, epoch = kcluster_module.controller, kcluster_module.controller_epoch
     kcluster_module.net.cut("client", controller)
@@ -120,6 +126,7 @@ def test_only_clients_notice_that_their_link_is_cut(kcluster_module: KCluster) -
     assert 'topic "meanwhile" with 3 partitions:' in kcat(kcluster_module, "-L")
 
 
+@pytest.mark.slow
 def test_the_answers_are_in_the_history_and_true(kcluster_module: KCluster, admin: AdminClient) -> None:
     admin.create_topics([NewTopic("told", num_partitions=3, replication_factor=2)])
     kcluster_module.wait_until_converged()

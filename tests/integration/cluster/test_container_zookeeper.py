@@ -112,6 +112,7 @@ def test_an_image_that_cannot_be_had_is_a_start_error(tmp_path: Path) -> None:
     assert mine() == []
 
 
+@pytest.mark.slow
 def test_no_engine_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     pytest.importorskip("docker")
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")

@@ -100,6 +100,7 @@ def test_forks_draw_numbers_of_their_own(tmp_path: Path) -> None:
     assert one != other
 
 
+@pytest.mark.slow
 def test_another_environment_is_another_fork_server(tmp_path: Path) -> None:
     """What Python or a library reads at its start is as it is for a program of its own."""
 
@@ -111,6 +112,7 @@ def test_another_environment_is_another_fork_server(tmp_path: Path) -> None:
     assert first == again != second
 
 
+@pytest.mark.slow
 def test_a_fork_has_the_umask_and_the_limits_that_its_owner_has_then(tmp_path: Path) -> None:
     kind, umask = resource.RLIMIT_NOFILE, os.umask(0o022)
     limits = resource.getrlimit(kind)
@@ -130,6 +132,7 @@ def test_a_fork_has_the_umask_and_the_limits_that_its_owner_has_then(tmp_path: P
     assert (before["nofile"][0], after["nofile"][0]) == (limits[0], limits[0] - 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
 def test_a_fork_server_that_is_ended_or_stopped_costs_nothing_but_time(
     tmp_path: Path, how: signal.Signals, monkeypatch: pytest.MonkeyPatch
@@ -165,6 +168,7 @@ asyncio.run(main(pathlib.Path(sys.argv[1])))
 """
 
 
+@pytest.mark.slow
 def test_sigkill_of_the_owner_ends_forks_and_the_fork_server(tmp_path: Path) -> None:
     (tmp_path / "trash").mkdir()
     with subprocess.Popen([sys.executable, "-c", OWNER, str(tmp_path)], stdout=subprocess.PIPE, text=True) as owner:

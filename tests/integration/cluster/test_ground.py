@@ -22,6 +22,8 @@ from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import Create, SetData
 from tests.tools.toxiproxy_servers import Upstream, drawn, drawn_from
 
+pytestmark = pytest.mark.slow
+
 LIMIT_S = 60
 Test = Callable[[ProcessRun], Awaitable[None]]
 

@@ -84,6 +84,7 @@ def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) 
     on_backend(script, session_timeout_ms=10_000)
 
 
+@pytest.mark.slow
 def test_who_is_cut_off_is_not_connected_once_it_gives_the_connection_up(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
@@ -96,6 +97,7 @@ def test_who_is_cut_off_is_not_connected_once_it_gives_the_connection_up(on_back
     on_backend(script, session_timeout_ms=2000)
 
 
+@pytest.mark.slow
 def test_a_node_that_has_ended_has_none_and_a_new_process_has_its_own(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(1)

@@ -23,6 +23,7 @@ CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 
 
+@pytest.mark.slow
 def test_a_test_whose_zookeeper_dies_fails_and_says_why(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
@@ -50,6 +51,7 @@ def test_a_test_whose_zookeeper_dies_fails_and_says_why(pytester: pytest.Pyteste
     ran.stdout.fnmatch_lines(["*ZooKeeper has ended: the JVM ended with status -9*"] * 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sent", "says"),
     [("SIGSTOP", "*ZooKeeper was stopped, and stands still"), ("SIGKILL", "*ZooKeeper has ended*")],
@@ -77,6 +79,7 @@ def test_one_that_is_gone_at_the_end_of_a_test_is_its_error_and_not_waited_for(
     ran.stdout.fnmatch_lines([says])
 
 
+@pytest.mark.slow
 def test_a_zookeeper_that_dies_in_a_test_is_that_tests_error_and_the_next_one_has_another(
     pytester: pytest.Pytester,
 ) -> None:
@@ -109,6 +112,7 @@ def test_a_server_that_gives_no_session_is_not_waited_for_for_ever(monkeypatch: 
             asyncio.run(admin.AdminSession.open(server))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("moment", "victim", "sent", "says"),
     [

@@ -21,6 +21,7 @@ pytestmark = pytest.mark.kcontroller(backends=["process"])
 RELEASE = "3.9.1"
 
 
+@pytest.mark.slow
 def test_what_does_not_work_is_shown_in_kafkas_own_words(
     kafka_release: KafkaReleases, zookeeper: TestZooKeeper
 ) -> None:
@@ -48,6 +49,7 @@ def test_a_question_that_zookeeper_does_not_answer_has_an_end(monkeypatch: pytes
     assert asyncio.run(asked()) is None
 
 
+@pytest.mark.slow
 def test_the_second_broker_maps_the_classes_of_the_first(
     kafka_release: KafkaReleases, zookeeper: TestZooKeeper, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -104,6 +106,7 @@ def test_it(kafka_release, zookeeper):
 """
 
 
+@pytest.mark.slow
 def test_its_directory_may_have_any_name(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release(RELEASE)
     place = tmp_path / "größe \\u0041 50%20"
@@ -112,6 +115,7 @@ def test_its_directory_may_have_any_name(kafka_release: KafkaReleases, tmp_path:
     assert ran.returncode == 0, ran.stdout
 
 
+@pytest.mark.slow
 def test_a_killed_pytest_leaves_no_broker(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release(RELEASE)  # skipped where it cannot be
     ran = run(tmp_path, KILLED)

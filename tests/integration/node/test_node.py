@@ -159,6 +159,7 @@ async def _leads(w: World, node: int, count: int) -> bool:
     return status is not None and status["leads"] == count
 
 
+@pytest.mark.slow
 def test_a_session_closed_by_somebody_else_is_followed_by_a_new_one(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         await w.start(0)
@@ -183,6 +184,7 @@ def test_a_session_closed_by_somebody_else_is_followed_by_a_new_one(tmp_path: Pa
     played(tmp_path, script)
 
 
+@pytest.mark.slow
 def test_three_nodes_lose_a_leader_and_take_it_back(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 
@@ -215,6 +217,7 @@ async def _same_metadata(w: World, told: list[Any]) -> bool:
     return all(answer is not None and answer == told[0] for answer in told)
 
 
+@pytest.mark.slow
 def test_a_controller_that_dies_is_followed_by_another(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 
@@ -236,6 +239,7 @@ def test_a_controller_that_dies_is_followed_by_another(tmp_path: Path) -> None:
     played(tmp_path, script)
 
 
+@pytest.mark.slow
 def test_hold_and_release_are_seen_from_outside(tmp_path: Path) -> None:
     point = "controller.before-state-write"
 
@@ -258,6 +262,7 @@ def test_hold_and_release_are_seen_from_outside(tmp_path: Path) -> None:
     played(tmp_path, script)
 
 
+@pytest.mark.slow
 def test_the_end_of_a_whole_cluster_is_no_controlled_shutdown(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         for node in (0, 1):
@@ -271,6 +276,7 @@ def test_the_end_of_a_whole_cluster_is_no_controlled_shutdown(tmp_path: Path) ->
     assert all('"node.stopping"' in text and "controlled-shutdown" not in text for text in histories)
 
 
+@pytest.mark.slow
 def test_a_bad_start_is_one_sentence(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         node = await w.start(0)
@@ -291,6 +297,7 @@ def test_a_bad_start_is_one_sentence(tmp_path: Path) -> None:
     played(tmp_path, script)
 
 
+@pytest.mark.slow
 def test_no_zookeeper_is_one_sentence(tmp_path: Path) -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
@@ -345,6 +352,7 @@ async def _status_and_sentence(file: Path) -> tuple[int, str]:
     return process.returncode, lines[0]
 
 
+@pytest.mark.slow
 def test_nodes_by_hand_have_a_directory_each_and_leave_nothing(tmp_path: Path) -> None:
     """`kcontroller node` twice in one folder, as its help shows it; a node of a named directory knows its cluster again."""
     folder = tmp_path / "here"

@@ -62,6 +62,7 @@ def check_document(said: bytes, status: int, runs: int = 1) -> None:
     assert (document["status"], document["runs"], document["files"]) == (status, runs, {})
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
 def test_nothing_is_left(number: signal.Signals, tmp_path: Path) -> None:
     temporary = tmp_path / "temporary"
@@ -105,6 +106,7 @@ sys.exit(main())
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 def test_while_spark_works_it_is_one_line(number: signal.Signals, tmp_path: Path) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")

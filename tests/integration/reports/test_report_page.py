@@ -124,6 +124,7 @@ class Tags(HTMLParser):
         (self.drawn if "text" in self._in else self.texts).append(data)
 
 
+@pytest.mark.slow
 def test_what_makes_a_setup_of_its_own_is_said_as_its_documentation_does(made: Path) -> None:
     page = "".join(Tags((made / "report.html").read_text(encoding="utf-8")).texts)
     (said,) = re.findall("never over runs that differ in (.+): each such setup", page)
@@ -215,6 +216,7 @@ COLOURS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [390, 1400])
 def test_the_page_in_a_browser(made: Path, browser: Any, width: int, scheme: str) -> None:

@@ -16,6 +16,8 @@ from pytest_kcontroller.cluster.zookeeper.server import ZooKeeper
 from pytest_kcontroller.cluster.zookeeper.source import start_zookeeper
 from pytest_kcontroller.runtime.timeouts import within
 
+pytestmark = pytest.mark.slow
+
 LIMIT_S = 20
 GRANTED_MS = {60_000: 100.0, 4000: 4.0, 400: 0.3}
 """-> asked for, in seconds. Who has the shortest comes last: on a busy machine it soon has none."""

@@ -150,6 +150,7 @@ def compare(real: Transcripts, simulate: Callable[[int], list[str]]) -> None:
         pytest.fail(f"{len(differing)} of {len(real)} programs differ; seed {seed}:\n{told}", pytrace=False)
 
 
+@pytest.mark.slow
 def test_transcripts_are_equal(real: Transcripts) -> None:
     assert len(real) == PROGRAMS
     compare(real, lambda seed: simulated(program(seed)))
@@ -181,6 +182,7 @@ class LossyServer(RealServer):
         self._proxies[client].release()
 
 
+@pytest.mark.slow
 def test_transcripts_with_lost_connections_are_equal(
     _kc_image: str | None, tmp_path: Path, cutting_proxy: Callable[[Address], Any]
 ) -> None:

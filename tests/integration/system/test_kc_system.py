@@ -86,6 +86,7 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
     assert system.running == (third,)
 
 
+@pytest.mark.slow
 def test_a_leader_that_only_its_service_may_read(kc_system: KSystems) -> None:
     """Who owns a znode is seen by the harness, whatever ACL it and its parents have."""
     command = [sys.executable, ELECT.with_name("elect_apart.py"), *COMMAND[2:]]
@@ -102,6 +103,7 @@ def test_a_leader_that_only_its_service_may_read(kc_system: KSystems) -> None:
     system.check(one_owner(LEADER)[0], owned_after_healing(LEADER), exists_after_healing("/my/members/*", count=2))
 
 
+@pytest.mark.slow
 def test_of_a_node_with_several_sessions_the_one_that_owns_is_meant(kc_system: KSystems) -> None:
     """Each of them may make the znode that says that it is ready."""
     command = [sys.executable, ELECT.with_name("elect_with_data.py"), *COMMAND[2:]]
@@ -125,6 +127,7 @@ def test_of_a_node_with_several_sessions_the_one_that_owns_is_meant(kc_system: K
     system.check(one_owner(LEADER)[0], owned_after_healing(LEADER))
 
 
+@pytest.mark.slow
 def test_what_shall_be_in_the_end_is_waited_for_as_in_a_campaign(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
     everybody = exists_after_healing("/my/members/*", count=2)
@@ -150,6 +153,7 @@ server.serve_forever()
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ready", ["port", "log:serving {dir}"])
 def test_a_port_or_a_line_says_that_it_is_ready(kc_system: KSystems, ready: str) -> None:
     from urllib.request import urlopen
@@ -181,6 +185,7 @@ BAD = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", BAD)
 def test_a_program_that_does_not_start_is_told_in_a_sentence(kc_system: KSystems, how: str) -> None:
     text, more, said = BAD[how]
@@ -199,6 +204,7 @@ time.sleep(500)
 """
 
 
+@pytest.mark.slow
 def test_the_node_that_has_ended_is_named_before_one_that_is_not_ready(kc_system: KSystems) -> None:
     """It was ready before, or was not seen to be."""
     said = "(?s)^node 1 did not start: it ended .*the address is in use"
@@ -219,6 +225,7 @@ while True:
 """
 
 
+@pytest.mark.slow
 def test_one_that_ignores_the_signal_and_forks_leaves_nothing(kc_system: KSystems) -> None:
     from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -248,6 +255,7 @@ while True:
 """
 
 
+@pytest.mark.slow
 def test_one_that_ends_when_its_session_does_is_started_again(kc_system: KSystems) -> None:
     command = [*program(MORTAL), "{zk}", "/members/{id}"]
     system = kc_system(command, nodes=1, ready="znode:/members/{id}", respawn=True)
@@ -297,6 +305,7 @@ def test_a_marker_that_says_nothing_to_it_is_told(pytester: pytest.Pytester) -> 
     result.assert_outcomes(errors=1)
 
 
+@pytest.mark.slow
 def test_the_summary_begins_with_the_reason(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         test_it="""
@@ -381,6 +390,7 @@ def test_what_nodes_of_ours_are_told_is_refused(kc_system: KSystems) -> None:
         kc_system(COMMAND, log_dirs=2)
 
 
+@pytest.mark.slow
 def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     text = "print('INFO me - {}'); print('x'); k.KazooClient(sys.argv[1]).start(); time.sleep(99)"
     system = kc_system([*program(text), "{zk}"], nodes=2)

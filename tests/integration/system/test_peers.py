@@ -67,6 +67,7 @@ def assert_links_are_hit_and_seen(system: KSystem) -> None:
             fault.heal()
 
 
+@pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
 def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=3, ready="port")

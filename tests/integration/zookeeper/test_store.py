@@ -109,6 +109,7 @@ async def versions(store: Store, paths: list[str]) -> list[int | None]:
 # --- write_each
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("count", "stale"),
     [

@@ -145,6 +145,7 @@ async def overtaken(reader: Any, writer: KazooSession, events: list[SessionEvent
     return count
 
 
+@pytest.mark.slow
 def test_a_reply_never_overtakes_the_watch_event_before_it(zookeeper: TestZooKeeper) -> None:
     async def main() -> None:
         async with session(zookeeper.server, zookeeper) as (writer, _):
@@ -155,6 +156,7 @@ def test_a_reply_never_overtakes_the_watch_event_before_it(zookeeper: TestZooKee
     run(main())
 
 
+@pytest.mark.slow
 def test_the_same_race_is_lost_on_kazoos_own_delivery(zookeeper: TestZooKeeper) -> None:
     """Otherwise the test above would race nothing."""
 
@@ -277,6 +279,7 @@ def test_cut_in_every_phase(
     run(main())
 
 
+@pytest.mark.slow
 def test_a_thousand_requests_while_cut_block_nothing_and_are_all_answered(
     zookeeper: TestZooKeeper, cutting_proxy: Any
 ) -> None:
@@ -298,6 +301,7 @@ def test_a_thousand_requests_while_cut_block_nothing_and_are_all_answered(
     run(main())
 
 
+@pytest.mark.slow
 def test_lost_requests_that_nobody_awaits_are_not_logged(
     zookeeper: TestZooKeeper, cutting_proxy: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -380,6 +384,7 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
     run(main())
 
 
+@pytest.mark.slow
 def test_expiry_by_itself(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
     """ZooKeeper gives up a session that it does not hear of."""
 

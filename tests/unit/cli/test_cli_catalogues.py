@@ -144,7 +144,9 @@ def test_a_fault_is_shown_with_all_its_modes_and_keys(capsys: pytest.CaptureFixt
         assert tuple(fault.mode_help) == fault.modes
         entry = entries(capsys, "faults", name)[name]
         own = {key.name for key in fault.keys}
-        common = {key.name for key in FAULT_KEYS} - {"kind"} - (set() if fault.modes or fault.former_modes else {"mode"})
+        common = (
+            {key.name for key in FAULT_KEYS} - {"kind"} - (set() if fault.modes or fault.former_modes else {"mode"})
+        )
         assert {key["name"] for key in entry["keys"]} == own | common
         assert main(["faults", name]) == 0
         text = capsys.readouterr().out

@@ -10,6 +10,8 @@ from tests.tools.required import not_here
 from tests.tools.toxiproxy_clients import CLIENTS, PROGRAMMED, Client
 from tests.tools.toxiproxy_servers import Server
 
+pytestmark = pytest.mark.slow
+
 GO_TESTS = 34
 
 

@@ -68,6 +68,7 @@ def test_changes_at_the_same_time_keep_the_order_of_the_bytes(proxy: Any, server
     assert bytes(got) == data
 
 
+@pytest.mark.slow
 def test_hundreds_of_proxies(server: Server, upstream: Upstream) -> None:
     for number in range(300):
         wanted = {"name": f"p{number}", "listen": f"127.2.{number // 20 + 1}.{number % 20 + 1}:0"}

@@ -104,12 +104,14 @@ def test_a_long_list_of_proxies_is_one_request() -> None:
         assert server.call("POST", "/populate", [entry]).status_code == 201
 
 
+@pytest.mark.slow
 def test_toxicity_is_drawn_from_the_seed() -> None:
     first, again, other = map(drawn_from, (7, 7, 8))
     assert first == again != other
     assert {".", "L"} == set(first)
 
 
+@pytest.mark.slow
 def test_a_reset_may_name_another_seed(upstream: Upstream) -> None:
     with embedded("--seed", "7") as server:
         client = ToxiproxyClient(f"http://{server.host}:{server.port}")
