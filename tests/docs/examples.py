@@ -1,0 +1,30 @@
+"""Helpers for the tests that execute the examples of the docs."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+
+from pages import ROOT, Block, blocks
+
+EXTENDING = ROOT / "docs/extending.md"
+OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
+"""Campaign files that examples name."""
+
+
+def of(language: str, *, extending: bool = False) -> list[Block]:
+    return [b for b in blocks() if b.language == language and (b.page == EXTENDING) is extending]
+
+
+def passed(ran: subprocess.CompletedProcess[str], tests: int) -> None:
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert re.search(rf"\b{tests} passed", ran.stdout), f"{tests} tests are on the pages:\n{ran.stdout}"
+
+
+def without_numbers(text: str) -> str:
+    return re.sub(r"0x[0-9a-f]+|\d[\d.T]*", "N", text)
+
+
+def without_times(text: str) -> str:
+    """How long it took, and when it was, is never the same."""
+    return re.sub(r"\d{8}T\d{6}", "WHEN", re.sub(r"in [\d.]+ s", "in N s", text))
