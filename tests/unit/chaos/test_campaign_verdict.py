@@ -58,7 +58,7 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             "did you mean `unclean.leader.election.enable`",
         ),
         (HEAD + '[cluster.config]\n"controller.socket.timeout.ms" = 0\n', 5, "is not a whole number of milliseconds"),
-        (HEAD + '[cluster.config]\n"unclean.leader.election.enable" = "false"\n', 5, "is not true or false"),
+        (HEAD + '[cluster.config]\n"unclean.leader.election.enable" = "no"\n', 5, "is not true or false"),
         (
             HEAD + '[cluster.config]\n"controlled.shutdown.enable" = 1\n',
             5,
