@@ -115,9 +115,9 @@ def _check_local(running: ContainedProcess) -> None:
     """Nodes are signalled and inspected by process id, which would reach an unrelated process if the id is not ours."""
     if not running.contained.pid_is_local:
         raise EnvironmentFailure(
-            "backend 'docker' cannot see the processes of its containers: the Docker engine is in a virtual machine or "
+            "this backend cannot see the processes of its containers: the Docker engine is in a virtual machine or "
             "on another host, or this program runs in a container",
-            hint="run it on the engine's Linux host (in a container: --pid=host --network=host), or use backend 'process'",
+            hint="run it on the engine's Linux host (in a container: --pid=host --network=host), or use another backend",
         )
 
 

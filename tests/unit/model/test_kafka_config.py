@@ -23,7 +23,8 @@ def modules_that_ask(constant: str) -> list[str]:
     """Those with a call of `CONSTANT.of(...)`."""
     found = []
     for file in sorted(PACKAGE.rglob("*.py")):
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
+        source = file.read_text(encoding="utf-8")
+        for node in ast.walk(ast.parse(source)) if constant in source else ():
             if isinstance(node, ast.Attribute) and node.attr == "of" and ast.unparse(node.value) == constant:
                 found.append(".".join(file.relative_to(PACKAGE).with_suffix("").parts))
     return found
