@@ -158,6 +158,10 @@ def called(one: type[Fault]) -> str:
     return f"{one.kind}:{one.mode}"
 
 
+TESTED_MOST = {("latency", "delay_ms"): 70_000, ("latency", "jitter_ms"): 70_000}
+"""A file may ask for a day, which takes too long to simulate."""
+
+
 def values(one: type[Fault]) -> dict[str, list[Any]]:
     """Of each parameter the least, the default and the greatest, or all that there are."""
     found = {}
@@ -165,7 +169,7 @@ def values(one: type[Fault]) -> dict[str, list[Any]]:
         about = field.metadata
         if field.name != "peer":
             found[field.name] = list(about["choices"]) or sorted(
-                {about["least"], field.default, about["most"]} - {None}
+                {about["least"], field.default, TESTED_MOST.get((one.kind, field.name), about["most"])} - {None}
             )
     return found
 
