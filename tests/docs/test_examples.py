@@ -103,9 +103,9 @@ def test_the_readmes_two_commands_are_real(tmp_path: Path) -> None:
 
 
 def test_every_kind_of_block_is_known() -> None:
-    """A language that nothing here checks would be an example that nobody runs; Mermaid is printed from the code."""
+    """A language that nothing here checks would be an example that nobody runs; Mermaid is generated, and text is output."""
     seen = Counter(block.language for block in blocks())
-    assert set(seen) <= {"python", "toml", "ini", "json", "console", "mermaid"}, seen
+    assert set(seen) <= {"python", "toml", "ini", "json", "console", "text", "mermaid"}, seen
 
 
 def test_what_is_json_can_be_read() -> None:

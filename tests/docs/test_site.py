@@ -64,6 +64,7 @@ def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any)
     assert wide == {}
 
 
+@pytest.mark.slow
 def test_a_cell_says_its_column_and_no_brace_is_eaten(site: Path) -> None:
     campaigns = (site / "campaigns.html").read_text(encoding="utf-8")
     assert '<td data-label="default"><code>&quot;striped&quot;</code></td>' in campaigns or (

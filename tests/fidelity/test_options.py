@@ -10,6 +10,8 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.fidelity.judging import observe, problems, unknown, why_not_run
 from tests.fidelity.scenarios.records import read_records, shared_records
 from tests.fidelity.vectors import DATA, load, shared
@@ -49,6 +51,7 @@ def corrupted(tmp_path: Path) -> dict[str, list[dict[str, Any]]]:
     return bad
 
 
+@pytest.mark.slow
 def test_of_corrupted_vectors_every_one_fails_and_what_is_unknown_is_said(tmp_path: Path) -> None:
     bad = corrupted(tmp_path)
     election = {"strategy": "offline", "assignment": [1], "isr": [1], "live": [1]}
@@ -76,6 +79,7 @@ def test_the_examples_of_the_page_are_files_that_can_be_run(tmp_path: Path) -> N
     assert {step[0] for step in record.steps} <= {step[0] for step in there.steps}
 
 
+@pytest.mark.slow
 def test_a_file_that_is_none_is_a_sentence(tmp_path: Path) -> None:
     ran = pytest_says("--kc-vectors", str(tmp_path / "missing.json"))
     assert ran.returncode == 4

@@ -56,6 +56,7 @@ def test_the_calls_are_really_removed(run):
     assert run("-c", check) == ""
 
 
+@pytest.mark.slow
 def test_a_simulated_campaign_runs(run):
     assert "held" in run(*KCONTROLLER, "campaign", "run", SMOKE, "--backend", "sim", "--seeds", "1")
 
@@ -94,6 +95,7 @@ def test_the_plugin_tools_run(run, tmp_path):
     assert "offline" in run(*KCONTROLLER, "selectors", "--plugin", "mine")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "backend"),
     [

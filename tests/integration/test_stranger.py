@@ -27,6 +27,6 @@ def test_fixtures_a_selector_a_campaign_and_its_report(tmp_path):
         assert done.returncode == 0, done.stdout + done.stderr
         return done.stdout
 
-    assert "skipped" not in run("pytest", "--kc-require=java,toxiproxy", "--kc-keep=always")
+    assert "skipped" not in run("pytest", "-p", "no:asyncio", "--kc-require=java,toxiproxy", "--kc-keep=always")
     assert "runs held" in run("kcontroller", "report", "runs", "-o", "report")
     assert "last-in-sync" in (project / "report/report.html").read_text()

@@ -8,6 +8,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from pytest_kcontroller.cluster.timing import scaled
 
 ROOT = Path(__file__).parents[2]
@@ -28,6 +30,7 @@ NEEDS = {
 }
 
 
+@pytest.mark.slow
 def test_what_a_newcomer_lacks_is_said(tmp_path: Path) -> None:
     nothing = {"PATH": str(tmp_path), "HOME": str(tmp_path), "DOCKER_HOST": f"unix://{tmp_path}/docker.sock"}
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("KC", "DOCKER"))}

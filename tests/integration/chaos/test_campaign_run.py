@@ -42,6 +42,7 @@ def fencing(run: Path) -> str:
     return subprocess.run(command, capture_output=True, text=True, check=True, cwd=root, timeout=scaled(60)).stdout
 
 
+@pytest.mark.slow
 def test_smoke_holds_and_every_fault_was_seen(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "smoke.toml", "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -88,6 +89,7 @@ def test_a_fault_that_does_not_happen_is_noticed(fault: str, backend: str, tmp_p
     assert f"({fault})" in done.stdout
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [

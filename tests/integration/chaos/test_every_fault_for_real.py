@@ -50,6 +50,7 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
 """On links of their own: those between two nodes, and each node's to ZooKeeper."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("faults", TOGETHER, ids=lambda faults: faults[0][0])
 def test_links_are_seen_to_be_hit_while_others_are_too(
     kcluster_module: KCluster, chaos: Chaos, faults: Sequence[tuple[str, int, Mapping[str, Any]]]
@@ -62,6 +63,7 @@ def test_links_are_seen_to_be_hit_while_others_are_too(
     kcluster_module.wait_until_converged()
 
 
+@pytest.mark.slow
 def test_nothing_is_seen_where_nothing_is_done(kcluster_module: KCluster) -> None:
     """That a campaign ends as it must then is tested in simulated time."""
     assert seen_where_nothing_is_done(kcluster_module.backend, HERE) == []

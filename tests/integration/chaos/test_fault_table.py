@@ -44,6 +44,7 @@ def test_every_fault_is_seen_and_healed_on_one_cluster(
     assert {result.verdict for result in results} == {"held"}, said
 
 
+@pytest.mark.slow
 def test_without_its_injection_none_is_seen_and_each_is_named(tmp_path: Path) -> None:
     backend = backends.simulated()
     results = fault_table.play(tmp_path, backend, noop=True)

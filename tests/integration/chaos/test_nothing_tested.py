@@ -123,6 +123,7 @@ def test_an_expected_failure_hides_no_environment_failure(tmp_path: Path) -> Non
     assert lines[1].startswith("    not observed: never (hold)"), "what is not expected is said first"
 
 
+@pytest.mark.slow
 def test_an_expected_failure_hides_no_other_violation(tmp_path: Path) -> None:
     status, lines = zombie(tmp_path, expected(FIRST), "--mutant", "KAFKA-6082")
     assert status == 1, lines

@@ -119,6 +119,7 @@ def kcontroller_leader_selectors():
 """
 
 
+@pytest.mark.slow
 def test_the_line_that_plays_what_is_left_names_what_is_not_in_the_file(tmp_path: Path) -> None:
     """A table of the file has no form on the command line, and the file has it."""
 
@@ -193,6 +194,7 @@ def kcontroller_invariants():
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("most", "plays", "said"),
     [(1, 4, "with 1 seed faded"), (4, 5, "with 2 seeds faded"), (500, 24, "with 21 seeds faded")],
@@ -219,6 +221,7 @@ def test_after_its_limits_the_file_is_played_once(tmp_path: Path, most: int, pla
     assert (tmp_path / "fading.played").stat().st_size == plays
 
 
+@pytest.mark.slow
 def test_on_real_nodes_what_violates_nothing_is_played_more_than_once(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[dict[str, Any], str]:
         done = run_kcontroller(*arguments, "--json", timeout=scaled(300), cwd=tmp_path)

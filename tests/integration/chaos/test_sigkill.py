@@ -55,6 +55,7 @@ def ours(mark: str) -> list[str]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fixture", ["zookeeper", "kcluster"])
 def test_kill_9_of_pytest_leaves_nothing(tmp_path: Path, fixture: str) -> None:
     (tmp_path / "test_uses.py").write_text(TEST.format(fixture=fixture, use=USES[fixture]))

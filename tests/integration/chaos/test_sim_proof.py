@@ -32,6 +32,7 @@ def prove(*arguments: object) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False, env=os.environ)
 
 
+@pytest.mark.slow
 def test_two_seeds_of_smoke() -> None:
     done = prove(SMOKE, "--seeds", "1..2", "--least", 50)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -39,6 +40,7 @@ def test_two_seeds_of_smoke() -> None:
     assert "verdicts: 2 held" in done.stdout
 
 
+@pytest.mark.slow
 def test_too_few_lines_are_said() -> None:
     done = prove(SMOKE, "--seeds", "1", "--least", 100)
     assert done.returncode == 1

@@ -108,6 +108,7 @@ at_s = 1
 """
 
 
+@pytest.mark.slow
 def test_a_broker_that_seldom_writes_is_given_time_to_notice_its_disk(tmp_path: Path) -> None:
     (tmp_path / "seldom.toml").write_text(SELDOM)
     done = play(tmp_path, tmp_path / "seldom.toml", "--seeds", 1)
@@ -150,6 +151,7 @@ def test_a_node_stands_still_at_a_crash_point_while_the_others_act(tmp_path: Pat
     assert (done.stdout.splitlines()[-1] == "did not hold: still seeds 1,2,3") == bool(status)
 
 
+@pytest.mark.slow
 def test_who_is_not_the_controller_is_not_deposed(tmp_path: Path) -> None:
     file = tmp_path / "deposed.toml"
     head = '[campaign]\nname = "deposed"\nduration_s = 2\n'
@@ -317,6 +319,7 @@ def test_many_at_a_time_are_the_same_runs(tmp_path: Path) -> None:
     assert len(found[0]) == 24
 
 
+@pytest.mark.slow
 def test_real_clusters_are_not_played_side_by_side(tmp_path: Path) -> None:
     done = run_kcontroller("campaign", "run", CAMPAIGNS / "smoke.toml", "--jobs", "2", "--out", tmp_path)
     assert done.returncode == 2

@@ -64,6 +64,7 @@ def test_the_second_comes_when_the_first_is_healed(tmp_path: Path) -> None:
     assert steps(events) == [(fault, step) for fault in ("fault-0", "fault-1") for step in each]
 
 
+@pytest.mark.slow
 def test_the_second_comes_when_its_node_is_back(tmp_path: Path) -> None:
     """While it is down nobody could say what is in whose hands: it has no session."""
     events = played(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 2\nduration_s = 0.5", duration_s=8, first=KILL)
@@ -79,6 +80,7 @@ def test_one_whose_turn_does_not_come_is_skipped_and_says_how_long_it_waited(tmp
     assert skipped["why"] == f"node 1 is in the hands of fault-0 (it waited {PATIENCE_S:g} s)"
 
 
+@pytest.mark.slow
 def test_one_that_lies_in_wait_is_skipped_when_it_is_taken_back(tmp_path: Path) -> None:
     """Nobody has come to it in the time that its observation has; until it is over somebody still could."""
     events = played(tmp_path, "at_s = 1\nduration_s = 8", "at_s = 2\nduration_s = 1", duration_s=10, first=HOLD)
@@ -90,6 +92,7 @@ def test_one_that_lies_in_wait_is_skipped_when_it_is_taken_back(tmp_path: Path) 
     assert skipped["t_us"] >= 9_000_000
 
 
+@pytest.mark.slow
 def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_path: Path) -> None:
     events = played(tmp_path, "at_s = 1\nduration_s = 4", 'when = "observed:fault-0"\nduration_s = 1', duration_s=7)
     (skipped,) = (event for event in events if event["kind"] == "fault.skipped")
@@ -98,6 +101,7 @@ def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_pat
     assert skipped["t_us"] < healed["t_us"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first", [KILL, EXPIRY], ids=["kill", "expiry"])
 @pytest.mark.parametrize("lasts", ["duration_s = 0.01", ""])
 def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path, first: str, lasts: str) -> None:
@@ -147,6 +151,7 @@ def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path, lasts: 
     check_order(history_of(tmp_path, tables, status=6), "c not-applied", "b healed")
 
 
+@pytest.mark.slow
 def test_until_outlasts_faults_that_are_held_up(tmp_path: Path) -> None:
     kills = [table(f"k{number}", KILL, 1, 1 + number / 2) for number in range(5)]
     check_order(history_of(tmp_path, [*kills, table("a", LATENCY, 2, 0.5, until="healed:k4")]), "k4 healed", "a healed")
@@ -171,6 +176,7 @@ def test_no_seed_turns_admin_actions_round(tmp_path: Path) -> None:
     assert orders == {("admin-1", "admin-0", "admin-2")}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [PAUSE, 'kind = "late_ephemerals"'])
 def test_an_admin_action_keeps_its_time(tmp_path: Path, late: str) -> None:
     events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", late, 1, 1.5, duration_s=1), creating(2)])
@@ -194,6 +200,7 @@ IN_VAIN = '[[workload]]\nkind = "admin"\naction = "elect_preferred"\ntopic = "or
 LATE = [table("kill", KILL, 1, 0.2, duration_s=0.2), table("next", LATENCY, 1, 0.5)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "first",
     [[holding("a", 1)], [holding("a", 1), IN_VAIN], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
@@ -207,6 +214,7 @@ def test_two_holds_and_their_admin_actions_wait_in_no_ring(
     check_order(events, "a observed", "a healed", "b applied", "b observed")
 
 
+@pytest.mark.slow
 def test_a_hold_gets_the_next_action_too_if_the_first_is_in_vain(tmp_path: Path) -> None:
     actions = [IN_VAIN.replace("1.5", "2.5"), creating(3), creating(5)]
     check_order(history_of(tmp_path, [holding("a", 1), holding("b", 2), *actions]), "a observed", "b observed")
@@ -225,12 +233,14 @@ def test_a_hold_is_in_place_for_an_action_of_the_same_time(tmp_path: Path) -> No
     assert draw(load_campaign(file), 1).during["admin-0"] == ("a",)
 
 
+@pytest.mark.slow
 def test_a_hold_that_a_fault_serves_does_not_take_the_action_of_the_next(tmp_path: Path) -> None:
     between = [table("b", KILL, 1, 1), table("c", LATENCY, 1, 1.5), table("d", PAUSE, 1, 2, duration_s=0.1)]
     events = history_of(tmp_path, [holding("a", 0.5), *between, holding("e", 2.5, duration_s=4), creating(3.5)])
     check_order(events, "a observed", "e observed")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "optional",
     [

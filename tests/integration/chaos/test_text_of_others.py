@@ -13,6 +13,8 @@ import pytest
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.model.text import LONGEST
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).parents[2] / "data" / "text_of_others"
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 

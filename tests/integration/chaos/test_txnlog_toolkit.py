@@ -8,6 +8,7 @@ import sys
 from pathlib import Path
 
 import pyspark
+import pytest
 
 from kcontroller_chaos.history.committed import read_all
 from pytest_kcontroller.cluster.java import find_java
@@ -17,6 +18,7 @@ ROOT = Path(__file__).parents[3]
 LOG = ROOT / "tests/data/zookeeper_log"
 
 
+@pytest.mark.slow
 def test_three_readers_agree():
     jars = str(Path(pyspark.__file__).parent / "jars" / "*")
     tool = "org.apache.zookeeper.server.persistence.TxnLogToolkit"

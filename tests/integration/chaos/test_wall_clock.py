@@ -47,6 +47,7 @@ def shift(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return library
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("step_us", "mutant", "status"), [(1_000_000, None, 0), (-1_000_000, "KAFKA-3143", 1)])
 def test_a_clock_that_is_set_changes_no_verdict(
     shift: Path, tmp_path: Path, step_us: int, mutant: str | None, status: int

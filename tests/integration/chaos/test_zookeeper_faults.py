@@ -119,6 +119,7 @@ def test_lose_quorum(kcluster_module: KCluster, chaos: Chaos) -> None:
     assert is_whole(kcluster_module)
 
 
+@pytest.mark.slow
 def test_one_that_somebody_else_takes_back_does_not_last(kcluster_module: KCluster, chaos: Chaos) -> None:
     servers = kcluster_module._cluster.capability(ZOOKEEPERS)
     fault = chaos.inject("zookeeper_pause")

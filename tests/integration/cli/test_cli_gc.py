@@ -38,6 +38,17 @@ PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import
 SLEEP = [sys.executable, "-c", "import time; print('up', flush=True); time.sleep(600)"]
 
 
+@pytest.fixture(autouse=True)
+def no_dead_engine_is_named(monkeypatch: pytest.MonkeyPatch) -> None:
+    """gc exits with status 6 if the environment names an engine that does not answer."""
+    try:
+        with engine():
+            pass
+    except EnvironmentFailure:
+        monkeypatch.delenv("DOCKER_HOST", raising=False)
+        monkeypatch.delenv("DOCKER_CONTEXT", raising=False)
+
+
 def test_a_directory_that_its_owner_removes_meanwhile_is_nobodys(tmp_path: Path) -> None:
     (tmp_path / "here").mkdir()
     (tmp_path / "gone").mkdir()
@@ -139,6 +150,7 @@ def test_json_names_each(left: tuple[subprocess.Popen[str], Path], dead: str, tm
     assert removed == {("process", str(process.pid)): True, ("directory", str(directory)): True}
 
 
+@pytest.mark.slow
 def test_what_a_living_owner_has_stays(tmp_path: Path) -> None:
     directory = tmp_path / temporary_name()
     directory.mkdir()

@@ -32,6 +32,7 @@ operations_ok = 0
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("closed", [">&-", "<&- >&- 2>&-"])
 def test_a_run_is_played_and_judged_with_closed_streams(closed: str, tmp_path: Path) -> None:
     (tmp_path / "quiet.toml").write_text(QUIET)
@@ -57,6 +58,7 @@ def test_a_child_of_a_command_gets_all_standard_streams(closed: str, tmp_path: P
     assert (ended.returncode, ended.stderr) == (0, "")
 
 
+@pytest.mark.slow
 def test_a_mistake_keeps_its_status_when_nobody_reads_what_is_said_of_it() -> None:
     reader, writer = os.pipe()
     os.close(reader)
@@ -66,6 +68,7 @@ def test_a_mistake_keeps_its_status_when_nobody_reads_what_is_said_of_it() -> No
     assert ended.returncode == 2
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("hangups")
 def test_a_closed_terminal_interrupts_a_run(tmp_path: Path) -> None:
     """Nothing can be said any more, not even that the line of its progress is over."""

@@ -25,6 +25,7 @@ def test_two_nodes_that_join_are_two(on_backend: OnBackend) -> None:
     on_backend(join)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("on_backend", OURS, indirect=True, ids=lambda backend: backend.name)
 def test_a_node_is_launched_once(on_backend: OnBackend) -> None:
     async def launch(cluster: Cluster) -> None:

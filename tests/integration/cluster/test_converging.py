@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from kcontroller_chaos.backends.run import record_state
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
@@ -92,6 +94,7 @@ def test_what_the_controller_has_yet_to_tell_is_waited_for(tmp_path: Path) -> No
     assert heard_later == [False] * 100
 
 
+@pytest.mark.slow
 @on_those_with([REPORTS])
 def test_a_watch_that_is_on_its_way_to_the_controller_is_waited_for(on_backend: OnBackend) -> None:
     """It has fired, and the controller has not heard of it: nothing else shows that there is anything to do."""

@@ -14,6 +14,7 @@ from tests.integration.cluster.conftest import on_those_with
 pytestmark = on_those_with([DISKS, REPORTS])  # a broker of Kafka's is under the same hands as our nodes
 
 
+@pytest.mark.slow
 def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_it_is_a_new_one(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         disks = cluster.capability(DISKS)

@@ -14,6 +14,7 @@ from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.zookeeper.embedded import EmbeddedZooKeeper
 
 
+@pytest.mark.slow
 def test_a_log_that_cannot_be_exported_keeps_nothing_alive(tmp_path: Path) -> None:
     async def play() -> tuple[list[int | None], Path]:
         run = new_run(ClusterSettings(nodes=1), tmp_path)

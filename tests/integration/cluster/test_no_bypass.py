@@ -5,12 +5,15 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.process.cluster import ProcessCluster
 from pytest_kcontroller.cluster.process.connections import established
 from pytest_kcontroller.cluster.timing import scaled
 
 
+@pytest.mark.slow
 def test_every_connection_of_every_node_ends_at_a_proxy(tmp_path: Path) -> None:
     async def run() -> None:
         cluster = await ProcessCluster.start(ClusterSettings(nodes=3), tmp_path)

@@ -53,6 +53,7 @@ async def not_serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) 
         writer.write(b"This ZooKeeper instance is not currently serving requests\n")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("serve", "said"),
     [
@@ -73,6 +74,7 @@ def test_nobody_is_there() -> None:
     assert asyncio.run(why_no_session(Address("127.0.0.1", 1))).startswith("nobody can be reached there: ")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("openssl") is None, reason="a certificate is made by openssl")
 def test_a_server_that_speaks_tls_only(tmp_path: Path) -> None:
     made = [

@@ -23,6 +23,7 @@ def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkey
     assert not list(tmp_path.rglob("node-*"))
 
 
+@pytest.mark.slow
 def test_the_shared_server_stops_on_a_python_without_pidfd_open(tmp_path, monkeypatch):
     monkeypatch.delattr(os, "pidfd_open", raising=False)
     server = RunServer(tmp_path / "shared", None)

@@ -16,6 +16,7 @@ def process_cluster(kcluster: KCluster) -> ProcessCluster:
     return cluster
 
 
+@pytest.mark.slow
 def test_nodes_know_a_proxy_for_each_server_and_a_cut_is_of_all(kcluster_module: KCluster, chaos: Chaos) -> None:
     cluster = process_cluster(kcluster_module)
     hosts = [[proxy.host for proxy in cluster.links.to_zookeeper(node)] for node in kcluster_module.nodes]

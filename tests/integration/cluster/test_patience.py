@@ -32,6 +32,7 @@ def test_a_process_that_does_nothing_has_the_limit_and_no_more_than_its_own_wait
     assert patience.seconds >= LIMIT_S
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     not Path("/proc/self/schedstat").exists(), reason="this kernel does not count what threads wait for"
 )

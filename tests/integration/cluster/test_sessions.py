@@ -68,6 +68,7 @@ def test_a_cluster_has_what_the_registry_says(on_backend: Any) -> None:
     on_backend(script)
 
 
+@pytest.mark.slow
 def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)

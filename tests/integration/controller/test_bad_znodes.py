@@ -27,6 +27,8 @@ from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.session import Create, NodeExistsError, NoNodeError, SetData, ZkSession
 
+pytestmark = pytest.mark.slow
+
 VICTIM, HEALTHY, AFTER = "victim", "healthy", "after"
 STATE = {"controller_epoch": 1, "leader": 1, "version": 1, "leader_epoch": 0, "isr": [1, 2]}
 TOPIC = {"version": 3, "partitions": {"0": [0, 1]}, "adding_replicas": {}, "removing_replicas": {}}

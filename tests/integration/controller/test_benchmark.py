@@ -9,12 +9,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from pytest_kcontroller.cluster.timing import scaled
 
 ROOT = Path(__file__).parents[3]
 BENCHMARK = ROOT / "benchmarks" / "controller.py"
 
 
+@pytest.mark.slow
 def test_the_benchmark_of_the_controller_measures_every_row() -> None:
     command = [sys.executable, BENCHMARK, "--partitions", "1000", "--json"]
     done = subprocess.run(command, capture_output=True, text=True, timeout=scaled(120), check=False)
@@ -24,6 +27,7 @@ def test_the_benchmark_of_the_controller_measures_every_row() -> None:
     assert rows["failover"]["requests"] == 15
 
 
+@pytest.mark.slow
 def test_without_maven_the_one_beside_kafka_says_what_it_needs(tmp_path: Path) -> None:
     command = [sys.executable, ROOT / "benchmarks" / "against_kafka.py"]
     without = {**os.environ, "PATH": str(tmp_path), "KCONTROLLER_KAFKA_CACHE": str(tmp_path)}

@@ -42,6 +42,7 @@ def get(version: str = "3.9.1") -> Path:
     return asyncio.run(release_jars(version, KafkaPlaces.of()))
 
 
+@pytest.mark.slow
 def test_many_who_ask_at_once_get_what_one_fetches(maven: Path, tmp_path: Path) -> None:
     asked = tmp_path / "asked"
     own = 'touch "$out/kafka_2.13-3.9.1.jar"'
@@ -54,6 +55,7 @@ def test_many_who_ask_at_once_get_what_one_fetches(maven: Path, tmp_path: Path) 
     assert sorted(path.name for path in (tmp_path / "cache").iterdir()) == [".3.9.1.lock", "kafka-3.9.1"]
 
 
+@pytest.mark.slow
 def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> None:
     does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', "echo '[ERROR] no such artifact'", "exit 1")
     with pytest.raises(
@@ -73,6 +75,7 @@ def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> 
     assert get().name == "kafka-3.9.1"
 
 
+@pytest.mark.slow
 def test_a_directory_that_is_named_is_all_that_there_is(
     maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -90,6 +93,7 @@ def test_a_directory_that_is_named_is_all_that_there_is(
     assert get("2.8.2") == tmp_path / "jars" / "2.8.2"
 
 
+@pytest.mark.slow
 def test_without_maven_it_is_said_how_else(maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(maven.parent))
     with pytest.raises(EnvironmentFailure, match=r"Maven is not on the path, .* Kafka 3.9.1\n.*KCONTROLLER_KAFKA_JARS"):

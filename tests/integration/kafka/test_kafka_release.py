@@ -133,6 +133,7 @@ def _command(process: psutil.Process) -> str:
         return ""
 
 
+@pytest.mark.slow
 def test_where_a_release_cannot_be_had_the_test_is_skipped_or_fails(tmp_path: Path) -> None:
     nowhere = {"KCONTROLLER_KAFKA_JARS": str(tmp_path / "nothing")}
     ran = run(tmp_path, ASKED, **nowhere)

@@ -248,6 +248,7 @@ def test_tables_hold_every_row_with_its_values(spark: SparkSession, golden_repor
     )  # fmt: skip
 
 
+@pytest.mark.slow
 def test_an_invariant_that_had_nothing_to_check_is_not_counted_as_held(golden_report: tuple[Path, Report]) -> None:
     runs, made = golden_report
     summary = made.summary

@@ -118,6 +118,7 @@ def test_while_spark_works_it_is_one_line(number: signal.Signals, tmp_path: Path
     check_document(done.stdout, 130)
 
 
+@pytest.mark.slow
 def test_where_spark_cannot_start_there_is_a_document_too(tmp_path: Path) -> None:
     (java := tmp_path / "java").write_text("#!/bin/sh\necho no virtual machine >&2\nexit 1\n")
     java.chmod(0o755)
@@ -128,6 +129,7 @@ def test_where_spark_cannot_start_there_is_a_document_too(tmp_path: Path) -> Non
     check_document(done.stdout, 6)
 
 
+@pytest.mark.slow
 def test_while_runs_are_looked_for_there_is_a_document_too(tmp_path: Path) -> None:
     (history := tmp_path / "run" / "history").mkdir(parents=True)
     (tmp_path / "run" / "run.json").touch()

@@ -132,6 +132,7 @@ def test_what_makes_a_setup_of_its_own_is_said_as_its_documentation_does(made: P
     assert f"several: {said.replace(' or ', ', ')}. No figure" in documented.replace("*", "")
 
 
+@pytest.mark.slow
 def test_markup_in_a_history_is_text_on_the_page_and_in_its_pictures(made: Path) -> None:
     text = (made / "report.html").read_text(encoding="utf-8")
     page = Tags(text)

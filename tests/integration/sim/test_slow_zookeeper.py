@@ -33,6 +33,7 @@ duration_s = 5
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("delay_ms", "states"),
     [

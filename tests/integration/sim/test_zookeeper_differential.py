@@ -156,6 +156,7 @@ def test_transcripts_are_equal(real: Transcripts) -> None:
     compare(real, lambda seed: simulated(program(seed)))
 
 
+@pytest.mark.slow
 def test_transcripts_with_sessions_that_expire_naturally_are_equal(both: tuple[Transcripts, Transcripts]) -> None:
     assert all("A: state expired" in lines and "B: state expired" in lines for lines in both[1].values())
     compare(both[1], lambda seed: simulated(silent_program(seed), timeout_ms=SILENT_TIMEOUT_MS))

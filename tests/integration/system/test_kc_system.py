@@ -341,6 +341,7 @@ def test_the_summary_begins_with_the_reason(pytester: pytest.Pytester) -> None:
     assert "contextlib.py" not in result.stdout.str(), "where it happened is in the test"
 
 
+@pytest.mark.slow
 def test_a_wrong_call_is_shown_where_it_is_made(pytester: pytest.Pytester) -> None:
     """Wherever in our code it is refused."""
     pytester.makepyfile(

@@ -106,6 +106,7 @@ def violated(example: Example, place: Path, out: Path, seed: int, invariant: str
     return bool(verdicts(out, "*")[invariant]["verdict"] == "violated")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("example", [KAZOO, CURATOR, GO], ids=lambda example: example.name)
 def test_two_believe_and_the_mend_holds(example: Example, built: Callable[[Example], Path], tmp_path: Path) -> None:
     place, path = built(example), example.path

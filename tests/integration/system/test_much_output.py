@@ -17,6 +17,8 @@ from pytest_kcontroller.cluster.system import output
 from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import InvariantError
 
+pytestmark = pytest.mark.slow
+
 BURST = """
 import json, sys, threading, kazoo.client as k
 client, go = k.KazooClient(sys.argv[1]), threading.Event()

@@ -8,9 +8,13 @@ import sys
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.model.history import FaultAsked, ProgramSaid, SessionGranted
 from tests.integration.chaos.test_campaign_run import campaign, only_run, verdicts
+
+pytestmark = pytest.mark.slow
 
 ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
 FILE = f"""\
