@@ -172,7 +172,8 @@ def _expected(known: Any, kills: Iterable[str]) -> list[Any]:
 
 def _verdicts(verdicts: Json, directory: Path) -> Json:
     expected = verdicts.get("expected")
-    reasons = dict(str(text).partition(": ")[::2] for text in expected) if isinstance(expected, list) else {}
+    parts = [str(text).partition(": ") for text in expected] if isinstance(expected, list) else []
+    reasons = {name: reason for name, _, reason in parts}
 
     def invariant(entry: Json) -> Json:
         known = {"known": reasons.get(str(entry.get("name")), "")} if entry.get("verdict") == "violated" else {}

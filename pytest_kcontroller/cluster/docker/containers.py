@@ -109,7 +109,8 @@ def engine_url() -> str:
     """The engine that the SDK connects to: DOCKER_HOST, else the current Docker context, else the default socket."""
     from docker import ContextAPI
 
-    return os.environ.get("DOCKER_HOST") or str(ContextAPI.kwargs_from_context().get("base_url", DEFAULT_URL))
+    contexts: Any = ContextAPI  # the published stubs lack kwargs_from_context, which is new in docker 7.2
+    return os.environ.get("DOCKER_HOST") or str(contexts.kwargs_from_context().get("base_url", DEFAULT_URL))
 
 
 def pull(client: Any, image: str) -> Any:
