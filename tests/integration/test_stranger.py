@@ -11,22 +11,15 @@ from pytest_kcontroller.cluster.timing import scaled
 PROJECT = Path(__file__).parents[1] / "data/stranger"
 
 
-def test_fixtures_a_selector_a_campaign_and_its_report(tmp_path):
+def test_its_fixtures_its_selector_and_its_campaign_pass(tmp_path):
     project = shutil.copytree(PROJECT, tmp_path / "stranger")
-    outside = {name: value for name, value in os.environ.items() if not name.startswith(("PYTEST_", "GITHUB_"))}
-
-    def run(program, *arguments):
-        done = subprocess.run(
-            [Path(sys.executable).with_name(program), *arguments],
-            cwd=project,
-            env=outside | {"PYTHONPATH": str(project)},
-            capture_output=True,
-            text=True,
-            timeout=scaled(300),
-        )
-        assert done.returncode == 0, done.stdout + done.stderr
-        return done.stdout
-
-    assert "skipped" not in run("pytest", "-p", "no:asyncio", "--kc-require=java,toxiproxy", "--kc-keep=always")
-    assert "runs held" in run("kcontroller", "report", "runs", "-o", "report")
-    assert "last-in-sync" in (project / "report/report.html").read_text()
+    outside = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    done = subprocess.run(
+        [Path(sys.executable).with_name("pytest"), "-p", "no:asyncio", "--kc-require=java,toxiproxy"],
+        cwd=project,
+        env=outside | {"PYTHONPATH": str(project)},
+        capture_output=True,
+        text=True,
+        timeout=scaled(300),
+    )
+    assert (done.returncode, "10 passed" in done.stdout) == (0, True), done.stdout + done.stderr

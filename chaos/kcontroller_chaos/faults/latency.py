@@ -13,7 +13,9 @@ from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
 from pytest_kcontroller.model.toxics import LATENCY, Stream, Toxic
 
 ANSWER_US = 1_000_000
-LONGEST_MS = 86_400_000
+LONGEST_MS = 220_000
+LONGEST_WITH_JITTER_MS = 60_000
+"""Above these limits, `within_s` would exceed the hour that the engine allows for observing a fault."""
 TRIPS_WITH_JITTER = 6
 """Of so many the mean is hardly ever below the delay by half the jitter."""
 
@@ -37,7 +39,11 @@ duration_s = 3
 
     delay_ms: int = parameter(200, "how late, in each direction", unit="ms", least=0, most=LONGEST_MS)
     jitter_ms: int = parameter(
-        0, "so much later or earlier, drawn evenly for each piece; the order stays", unit="ms", least=0, most=LONGEST_MS
+        0,
+        "so much later or earlier, drawn evenly for each piece; the order stays",
+        unit="ms",
+        least=0,
+        most=LONGEST_WITH_JITTER_MS,
     )
 
     def toxic(self, stream: Stream) -> Toxic:
@@ -57,6 +63,9 @@ duration_s = 3
     def wrong_at(self, at: Placement) -> Wrong | None:
         if self.delay_ms == 0 and self.jitter_ms == 0:
             return "delay_ms", "what is late by 0 ms is not late: nothing could be observed", "at least 1"
+        if self.jitter_ms and (late_ms := self.delay_ms + self.jitter_ms) > LONGEST_WITH_JITTER_MS:
+            what = f"delay and jitter add up to {late_ms} ms; more than {LONGEST_WITH_JITTER_MS} ms cannot be observed"
+            return "delay_ms", what, "lower one of them"
         return super(Latency, self).wrong_at(at)  # that of the mode; a class with slots has no other super
 
     def within_s(self, on: Injection) -> float:

@@ -148,6 +148,7 @@ def without_pyspark(name: str) -> Path | None:
     return None if name == "pyspark" else _package(name)
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(not (java_module.DEBIAN / "zookeeper.jar").exists(), reason="Debian's zookeeper is not installed")
 @asyncio_run
 async def test_it_runs_with_debians_jars_and_says_why_it_does_not(

@@ -644,6 +644,7 @@ def test_a_newer_report_replaces_the_older_one_also_in_the_current_directory(
     assert sorted(path.name for path in out.iterdir()) == parts == sorted(os.listdir("."))  # noqa: PTH208
 
 
+@pytest.mark.slow
 def test_a_directory_with_other_things_is_never_replaced(spark: SparkSession, tmp_path: Path) -> None:
     MadeRun(tmp_path / "runs", 1).write()
 

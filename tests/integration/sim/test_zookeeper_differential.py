@@ -357,6 +357,7 @@ def _faulty() -> list[type[SimZooKeeper]]:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("server_type", _faulty(), ids=lambda fault: fault.__name__.strip("_"))
 def test_a_planted_fault_is_seen(real: Transcripts, server_type: type[SimZooKeeper]) -> None:
     assert any(simulated(program(seed), server_type) != lines for seed, lines in real.items())

@@ -56,7 +56,7 @@ def test_no_seeds(seeds: object) -> None:
 
 def test_a_key_of_several_kinds_says_whose_it_is_and_what_each_has() -> None:
     (key,) = (key for key in faults_section(STOCK).keys if key.name == "delay_ms")
-    assert (key.default, key.least, key.most) == (None, 0, 86_400_000)
+    assert (key.default, key.least, key.most) == (None, 0, 220_000)
     assert key.help == (
         "of late_ephemerals: so long after the end of the session (default 1000); "
         "of latency: how late, in each direction (default 200); of slow_close: how late (default 500)"

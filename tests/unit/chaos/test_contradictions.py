@@ -31,6 +31,7 @@ def loaded(directory: Path, kind: str, lines: str, nodes: int = 3) -> Campaign:
         ("reset:zookeeper", STILL, 3, "reset:zookeeper cannot be observed then"),
         ("latency:control", "at_s = 1\ndelay_ms = 0\n", 3, "late by 0 ms"),
         ("latency:zookeeper", "at_s = 1\ndelay_ms = 0\n", 3, "late by 0 ms"),
+        ("latency:control", "at_s = 1\ndelay_ms = 40000\njitter_ms = 30000\n", 3, "add up to 70000 ms"),
         (
             "slicer:control",
             "at_s = 1\naverage_size = 1000\ndelay_us = 11111\n",

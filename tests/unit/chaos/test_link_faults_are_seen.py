@@ -19,6 +19,7 @@ from hypothesis import strategies as st
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.observable import wrong_at
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._probes import PATIENCE_MS
 from kcontroller_chaos.faults._toxics import ToxicFault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection, Placement
@@ -158,10 +159,6 @@ def called(one: type[Fault]) -> str:
     return f"{one.kind}:{one.mode}"
 
 
-TESTED_MOST = {("latency", "delay_ms"): 70_000, ("latency", "jitter_ms"): 70_000}
-"""A file may ask for a day, which takes too long to simulate."""
-
-
 def values(one: type[Fault]) -> dict[str, list[Any]]:
     """Of each parameter the least, the default and the greatest, or all that there are."""
     found = {}
@@ -169,7 +166,7 @@ def values(one: type[Fault]) -> dict[str, list[Any]]:
         about = field.metadata
         if field.name != "peer":
             found[field.name] = list(about["choices"]) or sorted(
-                {about["least"], field.default, TESTED_MOST.get((one.kind, field.name), about["most"])} - {None}
+                {about["least"], field.default, about["most"]} - {None}
             )
     return found
 
@@ -180,6 +177,8 @@ def possible(one: type[Fault], given: Mapping[str, Any]) -> Fault | None:
         fault = one(**given)
     except ValueError:
         return None
+    if called(one) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > PATIENCE_MS:
+        return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/faults.md)
     return fault if wrong_at(fault, AT) is None else None
 
 
