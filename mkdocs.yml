@@ -52,37 +52,46 @@ validation:
   anchors: warn
 
 nav:
-  - Quick start: index.md
+  - Getting started: index.md
   - Requirements: requirements.md
-  - Test your own service in ten minutes: your-service.md
-  - Use:
+  - Guides:
+      - Add fixtures to a test suite: guides/fixtures.md
+      - Write a selector or an assignment strategy: guides/plugins.md
+      - Run campaigns in CI: guides/campaigns.md
+      - Test your own service: guides/service.md
+      - Split brain and fencing: leaders.md
+      - Hunt for bugs in simulation: hunting.md
+  - Reference:
       - Fixtures: fixtures.md
-      - Faults between your program and ZooKeeper: zk-proxy.md
-      - "Stub brokers: testing a controller alone": stub-brokers.md
-      - Kafka's own clients and tools: clients.md
-      - Releases of Kafka: kafka-releases.md
-      - Nodes in containers: containers.md
+      - ZooKeeper proxy: zk-proxy.md
+      - Stub brokers: stub-brokers.md
+      - Kafka clients and tools: clients.md
+      - Kafka releases: kafka-releases.md
+      - Containers: containers.md
+      - Your service as nodes: your-service.md
+      - Plugins: extending.md
       - Campaign files: campaigns.md
       - Faults: faults.md
-      - Reassigning partitions: reassignment.md
-      - Kafka's settings: kafka-settings.md
       - Invariants: invariants.md
-      - Two that believe that they lead: leaders.md
-      - Simulated time and hunting: hunting.md
       - Mutants: mutants.md
-      - Reading a report: report.md
-      - The command line: cli.md
-      - In CI: ci.md
-  - Understand:
-      - The controller: controller.md
-      - How faithful it is: fidelity.md
-      - ZooKeeper sessions and kazoo states: zookeeper.md
+      - CI workflow: ci.md
+      - Reports: report.md
+      - Command line: cli.md
+      - Backends: backends.md
+      - Environment variables: environment.md
+      - Kafka settings: kafka-settings.md
       - Toxiproxy: toxiproxy.md
       - File formats: formats.md
-      - Architecture: architecture.md
+      - Performance: performance.md
       - Glossary: glossary.md
-  - Extend:
-      - A selector, a strategy, a fault, an invariant: extending.md
+  - Explanation:
+      - ZooKeeper sessions and kazoo states: zookeeper.md
+      - The controller: controller.md
+      - Partition reassignment: reassignment.md
+      - Fidelity to Kafka: fidelity.md
+      - How faults are scheduled: scheduling.md
+      - Architecture: architecture.md
+  - Project:
       - Compatibility: compatibility.md
       - Contributing: contributing.md
-  - Changes: changelog.md
+      - Changelog: changelog.md

@@ -13,7 +13,9 @@ OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.langua
 
 
 def of(language: str, *, extending: bool = False) -> list[Block]:
-    return [b for b in blocks() if b.language == language and (b.page == EXTENDING) is extending]
+    """The blocks in this language. Python blocks of the guides are left out: each guide has its own test."""
+    found = [b for b in blocks() if b.language == language and (b.page == EXTENDING) is extending]
+    return [b for b in found if not (language == "python" and b.page.parent.name == "guides")]
 
 
 def passed(ran: subprocess.CompletedProcess[str], tests: int) -> None:
