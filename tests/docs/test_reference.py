@@ -1,4 +1,4 @@
-"""The pages that name what the code declares name all of it, and nothing else."""
+"""The reference pages list everything that the code declares, and nothing else."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pages import ROOT, blocks, section, sections
 
 import kcontroller_chaos
 import pytest_kcontroller
-from kcontroller_chaos.backends import NAMES
+from kcontroller_chaos.backends import BACKENDS, NAMES, with_all
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
@@ -24,7 +24,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import errors
 from pytest_kcontroller.cli import gc, main
-from pytest_kcontroller.cluster import java
+from pytest_kcontroller.cluster import capabilities, java, kafka
 from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.kafka_release import KafkaRelease, ReleaseBroker
@@ -60,7 +60,84 @@ def test_a_faults_section_names_its_modes_and_keys(kind: Kind) -> None:
         assert f"| `{mode}`" in text
     if kind.modes:
         assert f"| `{kind.modes[0]}` (the default)" in text
-    assert f"| `{kind.name}` |" in FAULTS.read_text(), "the table at the top"
+    assert f"| [`{kind.name}`](#{kind.name}) |" in FAULTS.read_text(), "the table at the top"
+
+
+def rows(text: str) -> dict[str, list[str]]:
+    """The rows of the Markdown tables in `text`: first cell -> the other cells."""
+    found = [[cell.strip() for cell in line[1:-1].split("|")] for line in text.splitlines() if line.startswith("| ")]
+    return {first: others for first, *others in found}
+
+
+def quoted(text: str) -> list[str]:
+    return re.findall(r"`([^`]+)`", text)
+
+
+def test_the_faults_page_lists_the_backends_of_every_fault() -> None:
+    table = rows(section(FAULTS, "Backend support"))
+    listed = {name: quoted(backends) for names, (backends,) in table.items() for name in quoted(names)}
+    assert listed.keys() <= set(STOCK.fault_names)
+    for kind in STOCK.kinds.values():
+        for fault in kind.classes:
+            documented = listed.get(f"{kind.name}:{fault.mode}") or listed.get(kind.name) or list(NAMES)
+            assert documented == [backend.name for backend in with_all(fault.needs)], (kind.name, fault.mode)
+
+
+def test_the_backends_page_compares_what_the_backends_declare() -> None:
+    table = rows(section(ROOT / "docs/backends.md", "Comparison"))
+    assert table[""] == [f"`{name}`" for name in NAMES]
+    features = {
+        "Kafka clients can connect": capabilities.CLIENTS,
+        "ZooKeeper ensemble": capabilities.ZOOKEEPERS,
+        "Hold points": capabilities.HOLDS,
+        "Crash points": capabilities.CRASH_POINTS,
+    }
+    for title, capability in features.items():
+        assert table[title] == ["No" if capability in backend.lacks else "Yes" for backend in BACKENDS], title
+    assert [cell != "No" for cell in table["Your own service"]] == [backend.programs for backend in BACKENDS]
+    assert [cell != "No" for cell in table["`kcontroller hunt`"]] == [backend.simulated for backend in BACKENDS]
+
+
+def variable_names(node: ast.AST) -> set[str]:
+    """The strings below `node` that are spelled like an environment variable."""
+    strings = [one.value for one in ast.walk(node) if isinstance(one, ast.Constant) and isinstance(one.value, str)]
+    return {string for string in strings if re.fullmatch(r"[A-Z][A-Z0-9_]*[A-Z0-9]", string)}
+
+
+def environment_key(node: ast.AST) -> ast.expr | None:
+    """The key, if `node` reads an environment variable."""
+    if isinstance(node, ast.Call) and node.args and isinstance(node.func, ast.Attribute):
+        reads = re.search(r"(environ|environ\(\)|environment)\.get$|getenv$", ast.unparse(node.func))
+        return node.args[0] if reads else None
+    if isinstance(node, ast.Subscript) and isinstance(node.ctx, ast.Load) and ast.unparse(node.value) == "os.environ":
+        return node.slice
+    return None
+
+
+def test_the_environment_page_lists_every_variable() -> None:
+    """A variable counts if it has the project's prefix, or is read by a literal or by a module-level constant."""
+    files = [
+        file for top in ("pytest_kcontroller", "chaos", "plugins", "reports") for file in (ROOT / top).rglob("*.py")
+    ]
+    trees = [ast.parse(file.read_text()) for file in files]
+    mentioned = {name for tree in trees for name in variable_names(tree)}
+    keys = [key for tree in trees for node in ast.walk(tree) if (key := environment_key(node))]
+    constants = {key.id for key in keys if isinstance(key, ast.Name)}
+    assignments = [node for tree in trees for node in tree.body if isinstance(node, ast.Assign)]
+    values = [node.value for node in assignments if ast.unparse(node.targets[0]) in constants]
+    read = {name for node in (*keys, *values) if isinstance(node, ast.Constant) for name in variable_names(node)}
+    read |= {name for name in mentioned if name.startswith(("KC_", "KCONTROLLER_"))}
+    assert {"KC_TIMEOUT_SCALE", "JAVA_HOME", "NO_COLOR"} <= read, "the search no longer finds the reads"
+
+    listed = {name for cell in rows((ROOT / "docs/environment.md").read_text()) for name in quoted(cell)}
+    assert read - listed == set()
+    assert listed - mentioned == set()
+
+
+def test_the_environment_page_has_real_options_and_the_default_release() -> None:
+    text = (ROOT / "docs/environment.md").read_text()
+    assert set(re.findall(r"`(--kc-[\w-]+)`", text)) <= {option.flag for option in OPTIONS}
+    assert rows(text)[f"`{kafka.RELEASE_VARIABLE}`"][0] == f"`{kafka.RELEASE}`"
 
 
 def test_the_page_of_a_service_names_the_faults_that_it_can_have(tmp_path: Path) -> None:
@@ -200,7 +277,7 @@ def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path) -> None:
     (tmp_path / "quiet.toml").write_text('[campaign]\nname = "quiet"\nduration_s = 1\n')
     assert main(["campaign", "run", str(tmp_path / "quiet.toml"), "--backend", "sim", "--out", str(tmp_path)]) == 4
     (run,) = tmp_path.glob("quiet/*/run.json")
-    block = section(ROOT / "docs/formats.md", "run.json").partition("`plugin_versions` has")[0]
+    block = section(ROOT / "docs/formats.md", "run.json").partition("\n| ")[0]
     assert sorted(keys_of(block)) == sorted(json.loads(run.read_text()))
 
 
