@@ -2,7 +2,7 @@
 
     python -m tests.tools.fault_table [sim process ...] [--write]
 
-With `--write` the times go to tests/data/faults_seen.json, of which `make generated` makes the table in docs/faults.md. What
+With `--write` the times go to tests/data/faults_seen.json, of which `make generated` makes the table in docs/performance.md. What
 a backend cannot do is known beforehand, by what the fault says that it needs; nothing else may be missing.
 """
 

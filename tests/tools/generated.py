@@ -111,7 +111,7 @@ FILES = (
     Generated("docs/kafka-settings.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/kafka-releases.md", releases.docs_table, part="releases"),
     *_fault_keys(),
-    Generated("docs/faults.md", fault_table.table, part="faults-seen"),
+    Generated("docs/performance.md", fault_table.table, part="faults-seen"),
     Generated("docs/controller.md", controller_tables.events_table, part="controller-events"),
     Generated("docs/controller.md", controller_tables.partition_machine, part="partition-machine"),
     Generated("docs/controller.md", controller_tables.replica_machine, part="replica-machine"),

@@ -1,4 +1,4 @@
-"""The table of docs/faults.md is what a run gives: every fault, on one cluster, is injected, observed and healed.
+"""Backs the fault times in docs/performance.md: every fault is injected, observed and healed on one cluster.
 
 What a backend cannot do is known beforehand; and without the injections nothing of it is observed (for real:
 test_every_fault_for_real.py).
