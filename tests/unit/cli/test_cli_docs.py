@@ -41,7 +41,7 @@ def test_a_section_has_an_example_and_the_statuses(name: str) -> None:
 
 def test_every_key_of_the_example_view_is_explained() -> None:
     view = json.loads((DOCS / "examples" / "view.json").read_text())
-    table = PAGE.partition("| key | default | what |")[2].partition("\n## ")[0]
+    table = PAGE.partition("| Key | Default | Description |")[2].partition("\n## ")[0]
     keys = [key for key in view if key != "assignment"]
     keys += [f"assignment.{key}" for key in view["assignment"]]
     keys += sorted({f"brokers[].{key}" for broker in view["brokers"] for key in broker})
