@@ -24,7 +24,8 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import errors
 from pytest_kcontroller.cli import gc, main
-from pytest_kcontroller.cluster import capabilities, java, kafka
+from pytest_kcontroller.cluster import capabilities, java
+from pytest_kcontroller.cluster.kafka.cluster import RELEASE
 from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.kafka_release import KafkaRelease, ReleaseBroker
@@ -137,7 +138,7 @@ def test_the_environment_page_lists_every_variable() -> None:
 def test_the_environment_page_has_real_options_and_the_default_release() -> None:
     text = (ROOT / "docs/environment.md").read_text()
     assert set(re.findall(r"`(--kc-[\w-]+)`", text)) <= {option.flag for option in OPTIONS}
-    assert rows(text)[f"`{kafka.RELEASE_VARIABLE}`"][0] == f"`{kafka.RELEASE}`"
+    assert rows(text)["`KCONTROLLER_KAFKA_RELEASE`"][0] == f"`{RELEASE}`"
 
 
 def test_the_page_of_a_service_names_the_faults_that_it_can_have(tmp_path: Path) -> None:
