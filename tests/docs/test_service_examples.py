@@ -1,23 +1,48 @@
-"""Executes the examples of the page on a user's own service."""
+"""Executes the examples of the pages on a user's own service."""
 
 from __future__ import annotations
 
+import re
+import subprocess
 from collections.abc import Callable
 from typing import Any
 
-from examples import without_numbers
-from pages import ROOT, blocks, commands
+from examples import passed, without_numbers
+from pages import ROOT, Block, blocks
+
+GUIDE = ROOT / "docs/guides/service.md"
+REFERENCE = ROOT / "docs/your-service.md"
+FILES = [block for block in blocks(GUIDE) if block.title]
+CONSOLE = [block for block in blocks(GUIDE) if block.language == "console"]
 
 
-def test_the_page_of_a_service_finds_what_it_says(docs_project: Callable[..., Any]) -> None:
-    """A newcomer's folder: the page's files and nothing else. Which node it is, and when, differs each time."""
-    page = ROOT / "docs/your-service.md"
-    project = docs_project([block for block in blocks(page) if block.title])
-    said = ""
-    for command in commands("kcontroller", page):
-        ran = project.kcontroller(*command.words[1:])
-        assert ran.returncode == 1, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
-        said += ran.stdout
-    shown = [line for block in blocks(page) if block.language == "console" for line in block.text.splitlines()]
-    lines = [without_numbers(line) for line in shown if not line.startswith("$ ")]
-    assert [line for line in lines if line not in without_numbers(said).splitlines()] == [], said
+def run_as_shown(project: Any, console: Block, status: int) -> subprocess.CompletedProcess[str]:
+    """Runs the block's command and compares its output. Node numbers and times differ between runs."""
+    command, *shown = console.text.splitlines()
+    _prompt, program, *arguments = command.split()
+    ran: subprocess.CompletedProcess[str] = getattr(project, program)(*arguments)
+    assert ran.returncode == status, f"{console.where}: {command}\n{ran.stdout}{ran.stderr}"
+    printed = without_numbers(re.sub(r" \(\d+:\d+:\d+\)", "", ran.stdout)).splitlines()  # pytest adds (0:01:02)
+    assert [line for line in shown if without_numbers(line) not in printed] == [], ran.stdout
+    return ran
+
+
+def test_the_guides_failover_test_passes(docs_project: Callable[..., Any]) -> None:
+    passed(run_as_shown(docs_project(FILES), CONSOLE[0], status=0), tests=1)
+
+
+def test_the_guides_campaign_finds_a_split_brain(docs_project: Callable[..., Any]) -> None:
+    run_as_shown(docs_project(FILES), CONSOLE[1], status=1)
+
+
+def test_the_guides_campaign_holds_with_an_epoch(docs_project: Callable[..., Any]) -> None:
+    project = docs_project(FILES)
+    (fix,) = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
+    service = project.path / "service.py"
+    service.write_text(service.read_text().partition("def look")[0] + fix.text)
+    run_as_shown(project, CONSOLE[2], status=0)
+
+
+def test_a_partition_between_nodes_gives_two_leaders(docs_project: Callable[..., Any]) -> None:
+    (console,) = [block for block in blocks(REFERENCE) if block.language == "console"]
+    run_as_shown(docs_project([block for block in blocks(REFERENCE) if block.title]), console, status=1)
