@@ -1,13 +1,15 @@
-"""Executes the examples of the page on fixtures."""
+"""Executes the examples of the README, Getting started, and the fixture guide and reference."""
 
 from __future__ import annotations
 
 import re
+import shlex
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from examples import OF_TESTS, of, passed
-from pages import ROOT
+from pages import ROOT, blocks
 
 
 def test_the_examples_of_fixtures_pass_in_a_simulated_world(docs_project: Callable[..., Any]) -> None:
@@ -17,5 +19,35 @@ def test_the_examples_of_fixtures_pass_in_a_simulated_world(docs_project: Callab
         block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)
     ]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=8)
+    passed(ran, tests=9)
     assert "2 deselected" in ran.stdout
+
+
+@pytest.mark.parametrize(
+    ("page", "statuses"),
+    [("README.md", [0]), ("docs/index.md", [0, 0, 1]), ("docs/guides/fixtures.md", [1, 0])],
+    ids=["readme", "getting-started", "guide"],
+)
+def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], page: str, statuses: list[int]) -> None:
+    """Saves the files and runs the commands in page order, so a later block can fix an earlier file."""
+    project = docs_project([])
+    seen = []
+    for block in blocks(ROOT / page):
+        if block.language != "console":
+            (project.path / (block.title or "test_failover.py")).write_text(block.text)
+            continue
+        command, *shown = block.text.splitlines()
+        program, *arguments = shlex.split(command.removeprefix("$ "))
+        ran = getattr(project, program)(*arguments)
+        seen.append(ran.returncode)
+        assert shown, block.where
+        printed = map(_stable, ran.stdout.splitlines())  # an iterator, so the order is checked too
+        for line in shown:
+            assert line == "..." or _stable(line) in printed, f"{block.where}: {line}\n{ran.stdout}{ran.stderr}"
+    assert seen == statuses
+
+
+def _stable(line: str) -> str:
+    """Masks elapsed times and timestamps, and the padding that depends on the terminal's width."""
+    line = re.sub(r"\d{8}T\d{6}", "WHEN", re.sub(r"in [\d.]+ ?s( \([\d:]+\))?", "in N s", line))
+    return re.sub(r"([ =_-])\1+", r"\1", line).strip()
