@@ -26,7 +26,7 @@ help:
 	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
 	@echo "make test-all   make test, then make test-slow"
 	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions"
-	@echo "make unit    the unit tests and the rules of the code base: under a minute, after a first set-up"
+	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
 	@echo "make twin    what Kafka's controller did, recorded: every scenario on ours, in simulated time and for real"
 	@echo "make bench   what benchmarks/ measures: speed, in CPU seconds"

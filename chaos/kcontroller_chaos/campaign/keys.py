@@ -47,7 +47,7 @@ CAMPAIGN = Section(
     "what is played",
     (
         Key("name", "string", "names the run directories: letters, digits, hyphens", REQUIRED),
-        Key("duration_s", "number", "how long faults and workload go on", REQUIRED, "s", least=0.1, most=DAY_S),
+        Key("duration_s", "number", "the time that the schedule may fill", REQUIRED, "s", least=0.1, most=DAY_S),
         Key(
             "overtime_s",
             "number",

@@ -31,6 +31,8 @@ at_s = 2
 duration_s = 3
 """
     claims = (PROCESS,)
+    # Only built-in nodes have a clock that can be shifted. Debian 12's libfaketime is no substitute: it shifts timeouts
+    # too, and with FAKETIME_DONT_FAKE_MONOTONIC=1 every time.sleep() in Python fails.
     needs = (CLOCKS,)
 
     by_s: int = parameter(3600, "so much later it is for the node, or earlier", unit="s", least=-DAY_S, most=DAY_S)
