@@ -30,14 +30,9 @@ def named(found: Block | Command) -> str:
     return found.where
 
 
-@pytest.mark.parametrize("with_kafka", [False, pytest.param(True, marks=pytest.mark.slow)], ids=["built-in", "kafka"])
-def test_the_python_examples_pass(
-    docs_project: Callable[..., Any], with_kafka: bool, request: pytest.FixtureRequest
-) -> None:
-    if with_kafka:
-        request.getfixturevalue("kafka_release")("3.9.1")  # skips without Maven
-    examples = [block for block in of("python") if (block.page.name == "kafka-releases.md") is with_kafka]
-    assert examples
+def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
+    examples = of("python")
+    assert len({block.page for block in examples}) > 3
     written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
