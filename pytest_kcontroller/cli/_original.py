@@ -203,8 +203,12 @@ def decisions(verdicts: Mapping[str, Any]) -> list[str]:
         for n, entry in enumerate(verdicts.get("elections", ()), start=1)
     ]
     found += [
-        (fault["asked_us"], f"{fault['id']} is on node {fault['node']}")
+        (fault["asked_us"], f"{fault['id']} {_placement(fault)}")
         for fault in verdicts.get("faults", ())
         if fault["asked_us"] is not None
     ]
     return [text for _, text in sorted(found)]
+
+
+def _placement(fault: Mapping[str, Any]) -> str:
+    return "is on no node" if fault["node"] is None else f"is on node {fault['node']}"

@@ -14,6 +14,7 @@ from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
+from pytest_kcontroller.model.text import printable
 
 Value = TypeVar("Value", bool, int)
 
@@ -190,6 +191,14 @@ class WrongSetting:
     hint: str
 
 
+def _dotted(name: str, value: object) -> str:
+    """The first dotted key that TOML turned into these nested tables."""
+    while isinstance(value, Mapping) and value:
+        part, value = next(iter(value.items()))
+        name = f"{name}.{part}"
+    return printable(name)
+
+
 def find_wrong(config: Mapping[str, Any]) -> WrongSetting | None:
     """The first setting that nodes do not know or whose value is of the wrong kind; None: all is well."""
     known = {setting.name: setting for setting in KAFKA_CONFIG}
@@ -197,7 +206,9 @@ def find_wrong(config: Mapping[str, Any]) -> WrongSetting | None:
         if (setting := known.get(name)) is None:
             wrong = unknown_setting(str(name), KAFKA_CONFIG)
             if isinstance(value, Mapping):
-                return WrongSetting(wrong.name, f"{wrong.what}: a name with dots stands in quotes", wrong.hint)
+                dotted = _dotted(str(name), value)
+                what = f"TOML reads {dotted} as nested tables: a name with dots needs quotes"
+                return WrongSetting(wrong.name, what, f'write "{dotted}" = VALUE')
             return wrong
         if not setting.accepts(value):
             limit = f" (at most {setting.most})" if isinstance(value, int) and value > setting.most else ""

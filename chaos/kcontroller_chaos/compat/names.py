@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import tomllib
+from collections.abc import Collection
 from typing import Any
 
 FAULTS = {
@@ -29,13 +31,23 @@ def former_modes(kind: str) -> dict[str, str]:
 def with_current_expected(table: dict[str, Any]) -> dict[str, Any]:
     """In a campaign file that uses `kill:sigterm`, an `[[expected]]` entry for `kill` also covers `graceful_stop`."""
     try:
-        used = [f"{fault.get('kind')}:{fault.get('mode')}" for fault in table.get("faults", ())]
-        used += table.get("generator", {}).get("faults", ())
         more = [
             {**entry, "faults": ["graceful_stop" if kind == "kill" else kind for kind in entry["faults"]]}
             for entry in table.get("expected", ())
-            if "kill:sigterm" in used and "kill" in entry.get("faults", ())
+            if _uses_sigterm(table) and "kill" in entry.get("faults", ())
         ]
     except (AttributeError, TypeError):  # an invalid file: its reader names the line
         return table
     return {**table, "expected": [*table["expected"], *more]} if more else table
+
+
+def current_noop(names: str | None, campaign_text: str, faults: Collection[str]) -> str | None:
+    """In a campaign that uses `kill:sigterm`, `--noop-fault kill` also covers `graceful_stop`. `faults` are the campaign's."""
+    if names is None or "kill" not in names.split(",") or not _uses_sigterm(tomllib.loads(campaign_text)):
+        return names
+    return ",".join([*(name for name in names.split(",") if name != "kill" or name in faults), "graceful_stop"])
+
+
+def _uses_sigterm(table: dict[str, Any]) -> bool:
+    scheduled = [f"{fault.get('kind')}:{fault.get('mode')}" for fault in table.get("faults", ())]
+    return "kill:sigterm" in (*scheduled, *table.get("generator", {}).get("faults", ()))

@@ -68,7 +68,7 @@ class Hunter:
         schedule = schedule or draw(self._campaign, seed)
 
         async def played(run: Run) -> None:
-            noop, awaited = self._options.noop_fault, self._campaign.awaited
+            noop, awaited = self._options.noop_in(self._campaign), self._campaign.awaited
             await play_schedule(run, schedule, noop, self._campaign.duration_s, awaited)
 
         settings = replace(self._settings, seed=seed)

@@ -18,6 +18,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
 from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.compat.names import current_noop
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.judge.outcome import exit_status
 from kcontroller_chaos.judge.verdict import ENVIRONMENT, judge
@@ -54,6 +55,10 @@ class Options:
     """As in ClusterSettings."""
     backend: str = backends.DEFAULT
     """A name of the registry (kcontroller_chaos.backends)."""
+
+    def noop_in(self, campaign: Campaign) -> str | None:
+        """`noop_fault`, by the names that the faults have in this campaign."""
+        return current_noop(self.noop_fault, campaign.text, campaign.fault_names)
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,8 +101,8 @@ def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSetti
     plugins.selectors_for(options.selectors, where=f"{place}: selectors" if place else "--selector")
     if options.assignment is not None:
         plugins.assignments.make(options.assignment, where=f"{place}: `assignment`" if place else "--assignment")
-    if options.noop_fault is not None:
-        _check_noop(campaign, options.noop_fault, f"{place}: `noop_fault`" if place else "--noop-fault")
+    if (noop := options.noop_in(campaign)) is not None:
+        _check_noop(campaign, noop, f"{place}: `noop_fault`" if place else "--noop-fault")
     # Last, so that an error in the input is reported on a machine that lacks the backend too.
     try:
         backend.load().check(options.zookeeper_image)
@@ -169,7 +174,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     invariants = campaign.invariants
 
     async def work(run: Run) -> None:
-        await play_schedule(run, schedule, options.noop_fault, campaign.duration_s, campaign.awaited)
+        await play_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
     def judged() -> dict[str, Any]:
         """What was proven stands, however the run ended."""

@@ -64,7 +64,7 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             5,
             "a node that is stopped hands its leaders over",
         ),
-        (HEAD + "[cluster.config]\n\nunclean.leader.election.enable = true\n", 4, "a name with dots stands in quotes"),
+        (HEAD + "[cluster.config]\n\nunclean.leader.election.enable = true\n", 4, "a name with dots needs quotes"),
         (HEAD + "seeds = [-1]\n", 4, "-1 is no seed: 0 to"),
         (HEAD + f"seeds = [{2**63}]\n", 4, "is no seed: 0 to"),
         (HEAD + f"seeds = '1..{'9' * 30}'\n", 4, "is not seeds"),

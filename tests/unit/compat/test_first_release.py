@@ -92,8 +92,9 @@ def test_a_kill_mode_runs_as_its_current_fault(mode, kind, play, tmp_path):
 
 
 @pytest.mark.parametrize("mode", ["sigkill", "sigterm"])
-def test_noop_fault_takes_a_kill_mode(mode, play, tmp_path):
-    status, _ = play(stop_campaign(tmp_path, mode), "--noop-fault", f"kill:{mode}")
+@pytest.mark.parametrize("noop", ["kill:{}", "kill"])
+def test_noop_fault_takes_a_kill_mode(mode, noop, play, tmp_path):
+    status, _ = play(stop_campaign(tmp_path, mode), "--noop-fault", noop.format(mode))
     assert status == 6
 
 

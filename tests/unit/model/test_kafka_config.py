@@ -55,7 +55,7 @@ def test_no_other_place_names_a_setting_in_its_code() -> None:
     ("config", "what", "hint"),
     [
         ({"unclean.leader.election": True}, "nodes do not know Kafka's setting", "`unclean.leader.election.enable`"),
-        ({"unclean": {"leader": True}}, "a name with dots stands in quotes", "unclean.leader.election.enable"),
+        ({"unclean": {"leader": True}}, "a name with dots needs quotes", '"unclean.leader" = VALUE'),
         ({"controlled.shutdown.enable": 1}, "= 1 is not true or false", "hands its leaders over first"),
         ({"controlled.shutdown.max.retries": True}, "= True is not a whole number, 0 or more", "how often"),
         ({"controlled.shutdown.max.retries": -1}, "= -1 is not a whole number, 0 or more", "how often"),
