@@ -2,8 +2,8 @@
 
     python -m tests.tools.fault_table [sim process ...] [--write]
 
-With `--write` the times go to tests/data/faults_seen.json, of which `make generated` makes the table in docs/performance.md. What
-a backend cannot do is known beforehand, by what the fault says that it needs; nothing else may be missing.
+With `--write` the times go to tests/data/faults_seen.json, from which `make generated` writes the table in
+docs/performance.md. A fault may be missing on a backend only if it declares a capability that the backend lacks.
 """
 
 from __future__ import annotations

@@ -42,7 +42,7 @@ def with_current_expected(table: dict[str, Any]) -> dict[str, Any]:
 
 
 def current_noop(names: str | None, campaign_text: str, faults: Collection[str]) -> str | None:
-    """In a campaign that uses `kill:sigterm`, `--noop-fault kill` also covers `graceful_stop`. `faults` are the campaign's."""
+    """In a campaign with these `faults` that uses `kill:sigterm`, `--noop-fault kill` also covers `graceful_stop`."""
     if names is None or "kill" not in names.split(",") or not _uses_sigterm(tomllib.loads(campaign_text)):
         return names
     return ",".join([*(name for name in names.split(",") if name != "kill" or name in faults), "graceful_stop"])
