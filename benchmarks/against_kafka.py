@@ -34,13 +34,13 @@ from typing import Any
 from phases import additions_s
 
 from pytest_kcontroller.broker.registration import register
-from pytest_kcontroller.cluster.children.directories import session_directory
-from pytest_kcontroller.cluster.children.processes import Supervised
-from pytest_kcontroller.cluster.java import find_java
-from pytest_kcontroller.cluster.kafka.broker import BrokerSettings, KafkaBroker
-from pytest_kcontroller.cluster.kafka.jars import KafkaPlaces, release_jars
-from pytest_kcontroller.cluster.zookeeper.embedded import EmbeddedZooKeeper
 from pytest_kcontroller.errors import KControllerError
+from pytest_kcontroller.infra.jvm.java import find_java
+from pytest_kcontroller.infra.kafka.broker import BrokerSettings, KafkaBroker
+from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.supervision.directories import session_directory
+from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, TopicState
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream

@@ -93,8 +93,8 @@ def hunt(mutant: str, seed: int, limit_s: float) -> dict[str, Any]:
 def new_hunter(mutant: str) -> Any:
     """By today's names, or by those of revisions that had no package `play` yet."""
     try:
-        hunting = importlib.import_module("kcontroller_chaos.play.hunting")
-        runner = importlib.import_module("kcontroller_chaos.play.runner")
+        hunting = importlib.import_module("kcontroller_chaos.search.in_memory")
+        runner = importlib.import_module("kcontroller_chaos.runner.run")
     except ModuleNotFoundError:
         hunting = importlib.import_module("kcontroller_chaos.hunting")
         runner = importlib.import_module("kcontroller_chaos.runner")

@@ -21,8 +21,8 @@ from pathlib import Path
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.play.hunting import Hunter
-from kcontroller_chaos.play.runner import Options
+from kcontroller_chaos.runner.run import Options
+from kcontroller_chaos.search.in_memory import Hunter
 from pytest_kcontroller.cli._worker import GARBAGE
 
 CAMPAIGNS = Path(__file__).parents[1] / "chaos" / "campaigns"
@@ -35,7 +35,7 @@ PARTS = (
     ("controller", ("/pytest_kcontroller/controller/", "/kcontroller_plugins/")),
     ("broker and node", ("/pytest_kcontroller/broker/", "/pytest_kcontroller/node/")),
     ("judging", tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "judge/", "checking"))),
-    ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/play/hunting.py", "/model/history/")),
+    ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_memory.py", "/model/history/")),
     ("engine, faults and waits of the harness", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
 )
 REST = "all else (json, sorting, enum, ...)"

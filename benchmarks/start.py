@@ -24,9 +24,9 @@ from pathlib import Path
 import psutil
 
 from kcontroller_chaos.backends.process import new_run
-from pytest_kcontroller.cluster.children.processes import leftovers, session_id
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.ground import Grounds
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.real.infra_pool import Grounds
+from pytest_kcontroller.infra.supervision.processes import leftovers, session_id
 
 KINDS = ("alone", "cold", "next", "warm", "tenth")
 LIMIT_S = 60.0

@@ -28,8 +28,8 @@ import docker
 import psutil
 from kazoo.client import KazooClient
 
-from pytest_kcontroller.cluster.java import zookeeper_classpath
-from pytest_kcontroller.cluster.zookeeper.ensemble import Ensemble
+from pytest_kcontroller.infra.jvm.java import zookeeper_classpath
+from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 
 HERE = Path(__file__).parent
 MARK = "KC_BENCHMARK_START"

@@ -24,18 +24,18 @@ from typing import TYPE_CHECKING
 from pytest_kcontroller.compat.imports import add_moved_modules
 
 if TYPE_CHECKING:
-    from pytest_kcontroller.fixtures.chaos import Chaos
-    from pytest_kcontroller.fixtures.factory import KController
-    from pytest_kcontroller.fixtures.kafka_release import KafkaRelease, KafkaReleases, ReleaseBroker
-    from pytest_kcontroller.fixtures.kcluster import KCluster
-    from pytest_kcontroller.fixtures.khistory import KHistory
-    from pytest_kcontroller.fixtures.ksystem import KSystem
-    from pytest_kcontroller.fixtures.ktoxiproxy import InvalidProxy, KProxy, KToxic, KToxiproxy, ToxicExists
+    from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, KafkaReleases, ReleaseBroker
+    from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubBrokers, KStubs
+    from pytest_kcontroller.fixtures.cluster.chaos import Chaos
+    from pytest_kcontroller.fixtures.cluster.factory import KController
+    from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
+    from pytest_kcontroller.fixtures.cluster.khistory import KHistory
+    from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
+    from pytest_kcontroller.fixtures.cluster.system_fixture import KSystems
     from pytest_kcontroller.fixtures.options import KcSettings
-    from pytest_kcontroller.fixtures.stub_brokers import KStub, KStubBrokers, KStubs
-    from pytest_kcontroller.fixtures.system_fixture import KSystems
-    from pytest_kcontroller.fixtures.zk_proxy import ProxySession, ZkProxy
-    from pytest_kcontroller.fixtures.zookeeper import TestZooKeeper
+    from pytest_kcontroller.fixtures.proxy.ktoxiproxy import InvalidProxy, KProxy, KToxic, KToxiproxy, ToxicExists
+    from pytest_kcontroller.fixtures.proxy.zk_proxy import ProxySession, ZkProxy
+    from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 
 add_moved_modules()
 
@@ -66,27 +66,27 @@ __all__ = [
 ]
 
 _HOMES = {
-    "Chaos": "chaos",
-    "InvalidProxy": "ktoxiproxy",
-    "KCluster": "kcluster",
-    "KController": "factory",
-    "KHistory": "khistory",
-    "KProxy": "ktoxiproxy",
-    "KStub": "stub_brokers",
-    "KStubBrokers": "stub_brokers",
-    "KStubs": "stub_brokers",
-    "KSystem": "ksystem",
-    "KSystems": "system_fixture",
-    "KToxic": "ktoxiproxy",
-    "KToxiproxy": "ktoxiproxy",
-    "KafkaRelease": "kafka_release",
-    "KafkaReleases": "kafka_release",
+    "Chaos": "cluster.chaos",
+    "InvalidProxy": "proxy.ktoxiproxy",
+    "KCluster": "cluster.kcluster",
+    "KController": "cluster.factory",
+    "KHistory": "cluster.khistory",
+    "KProxy": "proxy.ktoxiproxy",
+    "KStub": "brokers.stub_brokers",
+    "KStubBrokers": "brokers.stub_brokers",
+    "KStubs": "brokers.stub_brokers",
+    "KSystem": "cluster.ksystem",
+    "KSystems": "cluster.system_fixture",
+    "KToxic": "proxy.ktoxiproxy",
+    "KToxiproxy": "proxy.ktoxiproxy",
+    "KafkaRelease": "brokers.kafka_release",
+    "KafkaReleases": "brokers.kafka_release",
     "KcSettings": "options",
-    "ProxySession": "zk_proxy",
-    "ReleaseBroker": "kafka_release",
-    "TestZooKeeper": "zookeeper",
-    "ToxicExists": "ktoxiproxy",
-    "ZkProxy": "zk_proxy",
+    "ProxySession": "proxy.zk_proxy",
+    "ReleaseBroker": "brokers.kafka_release",
+    "TestZooKeeper": "zk.zookeeper",
+    "ToxicExists": "proxy.ktoxiproxy",
+    "ZkProxy": "proxy.zk_proxy",
 }
 """Type -> its module in `fixtures`."""
 

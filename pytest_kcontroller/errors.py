@@ -20,11 +20,27 @@ Each message says what happened, where, and what to do.
 
 from __future__ import annotations
 
+from enum import IntEnum
 from pathlib import Path
 
 from pytest_kcontroller.compat.imports import add_former_names
 
 add_former_names(__name__)
+
+
+class ExitCode(IntEnum):
+    """Exit statuses of the `kcontroller` command."""
+
+    OK = 0
+    VIOLATED = 1
+    USAGE = 2
+    INTERNAL = 3
+    UNKNOWN = 4
+    NOTHING_RAN = 5
+    ENVIRONMENT = 6
+    INTERRUPTED = 130
+    BROKEN_PIPE = 141
+    """What a shell reports for a program that SIGPIPE killed."""
 
 
 class KControllerError(Exception):

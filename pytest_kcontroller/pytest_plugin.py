@@ -13,10 +13,12 @@ from typing import TYPE_CHECKING
 import pytest
 
 from kcontroller_chaos.backends import backend
-from pytest_kcontroller.cluster.zookeeper import PLACES
-from pytest_kcontroller.fixtures import campaign_items, campaign_marker, marker
-from pytest_kcontroller.fixtures.campaign_marker import _kc_campaign, khistory
-from pytest_kcontroller.fixtures.campaign_run import HELD, NOT_KEPT
+from pytest_kcontroller.fixtures.campaigns import items as campaign_items
+from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
+from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
+from pytest_kcontroller.fixtures.campaigns.run import HELD, NOT_KEPT
+from pytest_kcontroller.fixtures.cluster import marker
+from pytest_kcontroller.fixtures.cluster.system_fixture import kc_system
 from pytest_kcontroller.fixtures.definitions import (
     _kc_grounds,
     _kc_image,
@@ -37,18 +39,18 @@ from pytest_kcontroller.fixtures.definitions import (
     zookeeper,
 )
 from pytest_kcontroller.fixtures.forks import exit_forked_child
-from pytest_kcontroller.fixtures.noted import clusters_key, failed_key, fixtures_of, left_key, logs_key
 from pytest_kcontroller.fixtures.options import TIMEOUT_SCALE_VARIABLE, KcSettings, add_options, given, read_settings
-from pytest_kcontroller.fixtures.server_fixtures import (
+from pytest_kcontroller.fixtures.stash import clusters_key, failed_key, fixtures_of, left_key, logs_key
+from pytest_kcontroller.fixtures.zk.server_fixtures import (
     _kc_zookeeper_ensemble,
     _kc_zookeeper_of_run,
     _kc_zookeeper_server,
     _kc_zookeeper_starts,
 )
-from pytest_kcontroller.fixtures.system_fixture import kc_system
+from pytest_kcontroller.infra.zookeeper import PLACES
 
 if TYPE_CHECKING:
-    from pytest_kcontroller.fixtures.kcluster import KCluster
+    from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
     from pytest_kcontroller.fixtures.leaks import Before
 
 MARKERS = (

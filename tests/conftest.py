@@ -11,7 +11,7 @@ import pytest
 from hypothesis import settings
 
 from kcontroller_chaos.backends import Backend
-from pytest_kcontroller.cluster.cache import CACHE, cache_directory
+from pytest_kcontroller.infra.cache import CACHE, cache_directory
 from tests.tools.required import not_here
 
 pytest_plugins = ["pytester"]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from enum import StrEnum
 from functools import lru_cache
 from typing import Any
 
@@ -28,6 +29,21 @@ from pytest_kcontroller.zookeeper.znodes import (
 SAFETY, LIVENESS = "safety", "liveness"
 NEVER_EXERCISED = "never exercised"
 """The verdict of an invariant that found nothing in the whole run that it is about."""
+
+
+class Outcome(StrEnum):
+    """The verdict of a run or of one invariant. Each member equals the string that verdicts.json stores."""
+
+    HELD = "held"
+    VIOLATED = "violated"
+    UNKNOWN = "unknown"
+    """There is too little evidence for a verdict."""
+    ENVIRONMENT = "environment"
+    """For runs only: the test infrastructure failed, or a fault had no observable effect."""
+    NEVER_EXERCISED = "never exercised"
+    """For invariants only: the run had nothing to check."""
+
+
 VERDICTS = ("held", "violated", "unknown", NEVER_EXERCISED)
 WRITES = ("create", "create2", "set")
 ENDING = ("kill", "stop")

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pytest_kcontroller.broker.clients import handlers_of as handlers_of_clients
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.handlers import handlers_of
 from pytest_kcontroller.broker.isr import IsrSender
 from pytest_kcontroller.broker.log_dir import LogDirs

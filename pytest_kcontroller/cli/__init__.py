@@ -24,8 +24,8 @@ from pytest_kcontroller.cli._signals import terminated_as_interrupted
 from pytest_kcontroller.cli._streams import leave, open_closed
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.model.text import printable_lines, shown
-from pytest_kcontroller.runtime.lingering import ending
 from pytest_kcontroller.runtime.platforms import require_posix
+from pytest_kcontroller.runtime.process_exit import ending
 
 INTERNAL_ERROR = 3
 INTERRUPTED = 130

@@ -111,7 +111,7 @@ def options(offer: Any) -> tuple[Option, ...]:
 
 
 def _option(name: str, default: object) -> Option:
-    from kcontroller_chaos.campaign.written import value_text
+    from kcontroller_chaos.campaign.toml_writer import value_text
 
     if default is inspect.Parameter.empty:
         return Option(name, None, "...")

@@ -12,17 +12,17 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TextIO
 
 from kcontroller_chaos.catalogue.loading import MUTANTS
-from kcontroller_chaos.judge.outcome import HELD, UNKNOWN, aggregate, exit_status
-from kcontroller_chaos.judge.verdict import ENVIRONMENT, VIOLATED
-from kcontroller_chaos.play.hunting import fingerprint
-from kcontroller_chaos.play.runner import run_once
+from kcontroller_chaos.evaluation.outcome import aggregate, exit_status
+from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, VIOLATED
+from kcontroller_chaos.runner.run import run_once
+from kcontroller_chaos.search.in_memory import fingerprint
 from pytest_kcontroller.cli._colour import paint
 from pytest_kcontroller.cli._output import Document, document, of_run
 from pytest_kcontroller.cli._playing import CLEAR, duration
 from pytest_kcontroller.cli._results import Planned, Played, arguments, run_line, verdict_of, why
 from pytest_kcontroller.cli._signals import run_until_terminated
 from pytest_kcontroller.cli._workers import encoded, endless, play_batches, raise_failure
-from pytest_kcontroller.errors import KControllerError
+from pytest_kcontroller.errors import ExitCode, KControllerError
 from pytest_kcontroller.model.text import printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import load_plugins, typed
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -32,7 +32,7 @@ from pytest_kcontroller.runtime.timeouts import within
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.file import Campaign
-    from kcontroller_chaos.play.runner import Options, RunResult
+    from kcontroller_chaos.runner.run import Options, RunResult
 
 MOST_REASONS = 5
 ENOUGH = 10
@@ -177,8 +177,8 @@ async def _hunt(plan: Hunt, screen: Progress) -> int:
 def _statuses_of_counted(plan: Hunt) -> list[int]:
     """Of the runs that were only counted: unknown, if none of them tested anything; none, if there were none."""
     if plan.played[HELD_] + plan.played[KNOWN]:
-        return [HELD]
-    return [UNKNOWN] if plan.played[NOTHING_TESTED] else []
+        return [ExitCode.OK]
+    return [ExitCode.UNKNOWN] if plan.played[NOTHING_TESTED] else []
 
 
 async def _play_seeds(plan: Hunt, screen: Progress, clock: RealClock) -> None:

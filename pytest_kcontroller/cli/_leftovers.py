@@ -17,10 +17,10 @@ from pathlib import Path
 
 import psutil
 
-from pytest_kcontroller.cluster.children.directories import owner_of_temporary
-from pytest_kcontroller.cluster.children.processes import VARIABLE, Leftover, leftovers, owner_lives
-from pytest_kcontroller.cluster.docker.leftovers import Leftover as LeftInEngine
-from pytest_kcontroller.cluster.docker.leftovers import (
+from pytest_kcontroller.cluster.nodes.builtin import short_temporary
+from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
+from pytest_kcontroller.infra.docker.leftovers import Leftover as LeftInEngine
+from pytest_kcontroller.infra.docker.leftovers import (
     leftover_containers,
     leftover_networks,
     leftover_volumes,
@@ -28,11 +28,11 @@ from pytest_kcontroller.cluster.docker.leftovers import (
     remove_network,
     remove_volume,
 )
-from pytest_kcontroller.cluster.process.node import short_temporary
-from pytest_kcontroller.cluster.process.proxy_choice import CHOICE, URL, chosen
-from pytest_kcontroller.cluster.process.shared_proxies import leftover_proxies
-from pytest_kcontroller.cluster.process.toxiproxy_client import ToxiproxyClient
-from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
+from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
+from pytest_kcontroller.infra.proxy.server_choice import CHOICE, URL, chosen
+from pytest_kcontroller.infra.proxy.shared import leftover_proxies
+from pytest_kcontroller.infra.supervision.directories import owner_of_temporary
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, Leftover, leftovers, owner_lives
 
 NAMED_BY = {
     **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST", "DOCKER_CONTEXT")),

@@ -17,13 +17,13 @@ from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.evaluation.outcome import counted_as
+from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED, as_recorded
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, looked, read_document
 from kcontroller_chaos.history.schedule_file import INSTEAD
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
-from kcontroller_chaos.judge.outcome import counted_as
-from kcontroller_chaos.judge.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED, as_recorded
-from kcontroller_chaos.play.runner import Options
+from kcontroller_chaos.runner.run import Options
 from pytest_kcontroller.cli._results import Planned
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MOST_SEED

@@ -8,12 +8,12 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.judge.outcome import counted_as
+from kcontroller_chaos.evaluation.outcome import counted_as
 from pytest_kcontroller.cli import _results, exit_status_of
 from pytest_kcontroller.cli._results import Planned, Played
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.play.runner import RunResult
+    from kcontroller_chaos.runner.run import RunResult
     from pytest_kcontroller.cli._playing import Playing
 
 Document = dict[str, Any]

@@ -40,7 +40,7 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.file import load_campaign
     from kcontroller_chaos.campaign.schedule import JITTER_US, draw
     from kcontroller_chaos.catalogue import load_catalogue
-    from kcontroller_chaos.play.runner import Options
+    from kcontroller_chaos.runner.run import Options
     from pytest_kcontroller.cli._results import run_line
 
     _choices.check_seed(args.seed, "--seed")

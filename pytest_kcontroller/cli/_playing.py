@@ -22,7 +22,7 @@ from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.text import printable, printable_lines
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.play.runner import Options, RunResult
+    from kcontroller_chaos.runner.run import Options, RunResult
     from pytest_kcontroller.runtime.ports import Clock
 
 T = TypeVar("T")
@@ -74,7 +74,7 @@ def play(playing: Playing) -> list[RunResult]:
     """Plays them and prints. Raises KeyboardInterrupt on Ctrl-C and SIGTERM, and KControllerError if a run could not be
     played or shows a bug of ours; `played` has what ended before. After a violation such an error is only told: what
     was proven decides the exit status, else CI would take it for bad luck and try again."""
-    from kcontroller_chaos.judge.outcome import VIOLATED
+    from pytest_kcontroller.errors import ExitCode
 
     try:
         run_until_terminated(_play(playing))
@@ -83,7 +83,7 @@ def play(playing: Playing) -> list[RunResult]:
         raise
     except Exception as failed:
         playing.stopped = printable(str(failed).partition("\n")[0])
-        if all(result.status != VIOLATED for result in playing.results):
+        if all(result.status != ExitCode.VIOLATED for result in playing.results):
             raise
         tell(failed)
     return playing.results
@@ -107,7 +107,7 @@ async def _play(playing: Playing) -> None:
 
 
 async def _one_by_one(playing: Playing, screen: Screen, clock: Clock) -> None:
-    from kcontroller_chaos.play.runner import run_once
+    from kcontroller_chaos.runner.run import run_once
 
     for run in playing.planned:
         if not playing.may_start(clock.now_us() / 1e6):
@@ -119,7 +119,7 @@ async def _one_by_one(playing: Playing, screen: Screen, clock: Clock) -> None:
 
 async def _at_once(playing: Playing, screen: Screen, clock: Clock) -> None:
     """In processes of their own. Raises KControllerError if one of these fails."""
-    from kcontroller_chaos.play.runner import RunResult
+    from kcontroller_chaos.runner.run import RunResult
     from pytest_kcontroller.cli._workers import Outcome, encoded, play_batches, raise_failure
 
     by_name = {(str(run.campaign.file), run.seed): run for run in playing.planned}

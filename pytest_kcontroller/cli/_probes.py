@@ -62,14 +62,14 @@ def _python(name: str) -> Finding:
 
 
 def _java(name: str) -> Finding:
-    from pytest_kcontroller.cluster.java import find_java, java_version, whence_java
+    from pytest_kcontroller.infra.jvm.java import find_java, java_version, whence_java
 
     java = find_java()
     return Finding(name, OK, f"{java_version()} at {java} ({whence_java(java)})")
 
 
 def _zookeeper(name: str) -> Finding:
-    from pytest_kcontroller.cluster.java import (
+    from pytest_kcontroller.infra.jvm.java import (
         ZOOKEEPER_HOME,
         check_zookeeper_version,
         zookeeper_classpath,
@@ -89,8 +89,8 @@ def _zookeeper(name: str) -> Finding:
 
 def _proxies(name: str) -> Finding:
     """What the links between nodes go through: see cluster.links."""
-    from pytest_kcontroller.cluster.process.proxy_choice import CHOICE, chosen
-    from pytest_kcontroller.cluster.process.proxy_server import lacking, version_of
+    from pytest_kcontroller.infra.proxy.server import lacking, version_of
+    from pytest_kcontroller.infra.proxy.server_choice import CHOICE, chosen
 
     try:
         choice = chosen()
@@ -113,7 +113,7 @@ def _proxies(name: str) -> Finding:
 
 
 def _asked_server(name: str, url: str) -> Finding:
-    from pytest_kcontroller.cluster.process.toxiproxy_client import ToxiproxyClient
+    from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 
     client = ToxiproxyClient(url)
     try:
@@ -135,7 +135,7 @@ def _docker_client(name: str) -> Finding:
 
 
 def _docker_engine(name: str) -> Finding:
-    from pytest_kcontroller.cluster.docker.containers import engine, engine_url
+    from pytest_kcontroller.infra.docker.containers import engine, engine_url
 
     if importlib.util.find_spec("docker") is None:
         return Finding(name, MISSING, "not looked for: that needs the docker client")
@@ -145,7 +145,7 @@ def _docker_engine(name: str) -> Finding:
 
 def _kafka(name: str) -> Finding:
     """Where releases of Kafka come from."""
-    from pytest_kcontroller.cluster.kafka.jars import JARS_VARIABLE, KafkaPlaces, find_maven
+    from pytest_kcontroller.infra.kafka.jars import JARS_VARIABLE, KafkaPlaces, find_maven
 
     places = KafkaPlaces.of()
     here = ", ".join(places.here())
@@ -158,7 +158,7 @@ def _kafka(name: str) -> Finding:
 
 def _kafka_release(name: str, release: str) -> Finding:
     """A broker of it starts."""
-    from pytest_kcontroller.cluster.kafka.trial import try_release
+    from pytest_kcontroller.infra.kafka.smoke_test import try_release
 
     seconds, jars = asyncio.run(try_release(release))
     return Finding(
@@ -168,7 +168,7 @@ def _kafka_release(name: str, release: str) -> Finding:
 
 def _spark(name: str) -> Finding:
     """Spark may need another Java than ZooKeeper does."""
-    from pytest_kcontroller.cluster.java import find_java, java_version, spark_requirement
+    from pytest_kcontroller.infra.jvm.java import find_java, java_version, spark_requirement
 
     found = _package(name, "pyspark", "pyspark", "reports")
     if found.status != OK:
@@ -211,8 +211,8 @@ def _descriptors(name: str) -> Finding:
 
 def _temporary(name: str) -> Finding:
     """A directory, a file and a Unix socket can be made: a node's directory has all three."""
-    from pytest_kcontroller.cluster.children.directories import temporary_name
-    from pytest_kcontroller.cluster.process.node import short_temporary
+    from pytest_kcontroller.cluster.nodes.builtin import short_temporary
+    from pytest_kcontroller.infra.supervision.directories import temporary_name
 
     place = short_temporary()
     try:
@@ -245,7 +245,7 @@ def _plugins(name: str) -> Finding:
 
 
 def _settings(name: str) -> Finding:
-    from pytest_kcontroller.cluster.timing import VARIABLE, scaled
+    from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
     try:
         return Finding(name, OK, f"every time limit is multiplied by {scaled(1):g} (${VARIABLE})")
@@ -254,7 +254,7 @@ def _settings(name: str) -> Finding:
 
 
 def _processors(name: str) -> Finding:
-    from pytest_kcontroller.cluster.timing import VARIABLE
+    from pytest_kcontroller.infra.timing import VARIABLE
 
     count = usable_cpus()
     if count < 2 and not os.environ.get(VARIABLE):

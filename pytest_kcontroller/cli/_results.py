@@ -9,14 +9,14 @@ from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import NEVER_EXERCISED
-from kcontroller_chaos.judge.outcome import counted_as
+from kcontroller_chaos.evaluation.outcome import counted_as
 from pytest_kcontroller.model.text import in_words, printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import typed
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.file import Campaign
     from kcontroller_chaos.campaign.schedule import Schedule
-    from kcontroller_chaos.play.runner import Options, RunResult
+    from kcontroller_chaos.runner.run import Options, RunResult
 
 DRAWN = "drawn-"
 """How the ids of what a generator draws begin: of those a refusal is no news."""
@@ -127,7 +127,7 @@ def _is_the_error(detail: str, result: RunResult) -> bool:
 
 def _of_operations(result: RunResult, verbose: bool) -> Iterator[str]:
     """Those of the file that did not succeed; if all are meant, those that were drawn too."""
-    from kcontroller_chaos.judge.tested import not_done
+    from kcontroller_chaos.evaluation.coverage import not_done
 
     if result.details["parts"].get("operations", {}).get("verdict") == "unknown":
         return  # its detail has said it

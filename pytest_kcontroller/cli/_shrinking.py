@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
-from kcontroller_chaos.campaign.written import campaign_text
-from kcontroller_chaos.play.hunting import Hunter
-from kcontroller_chaos.play.runner import run_once
-from kcontroller_chaos.play.shrinking import Shrinking, Tried, violating_seed
+from kcontroller_chaos.campaign.toml_writer import campaign_text
+from kcontroller_chaos.runner.run import run_once
+from kcontroller_chaos.search.in_memory import Hunter
+from kcontroller_chaos.search.minimize import Shrinking, Tried, violating_seed
 from pytest_kcontroller.cli._original import outcome
 from pytest_kcontroller.cli._output import Document, document, of_run
 from pytest_kcontroller.cli._plan import table
@@ -25,7 +25,7 @@ from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.schedule import Schedule
-    from kcontroller_chaos.play.runner import Options, RunResult
+    from kcontroller_chaos.runner.run import Options, RunResult
 
 DONE, UNKNOWN = 0, 4
 SEEDS = 20

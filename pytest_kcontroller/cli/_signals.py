@@ -95,7 +95,7 @@ class _Stop:
 
     def _free(self) -> None:
         """In a thread of its own: a further signal lets the handler raise, out of a sleep too."""
-        from pytest_kcontroller.runtime.foreign import parts
+        from pytest_kcontroller.runtime.plugin_guard import parts
 
         kernels = Path(f"/proc/self/task/{os.getpid()}")  # of the main thread: a fork knows it by no other number
         waits = parts(DEAF_S, lambda: starved_s(kernels), lambda: on_core_s(kernels))

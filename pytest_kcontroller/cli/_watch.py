@@ -15,13 +15,13 @@ from kcontroller_chaos.backends.run import Run, perform
 from pytest_kcontroller.cli._json import print_json_line
 from pytest_kcontroller.cli._signals import until_terminated
 from pytest_kcontroller.cli._text import columns, labelled
-from pytest_kcontroller.cluster.admin import open_session
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.admin.session import open_session
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
 from pytest_kcontroller.cluster.tree import Tree
-from pytest_kcontroller.cluster.zookeeper.server import answering
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.server import answering
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector

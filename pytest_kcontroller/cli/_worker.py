@@ -17,7 +17,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TextIO
 
-from pytest_kcontroller.runtime.lingering import ending
+from pytest_kcontroller.runtime.process_exit import ending
 
 GARBAGE = (20_000, 50, 1_000)
 """How often rubbish is looked for: what killed nodes held is none, and to look through all of it again and again took a
@@ -43,8 +43,8 @@ def play(batch: Mapping[str, Any], output: TextIO) -> None:
     """What fails in one run is told of that run; the others are played nevertheless."""
     from kcontroller_chaos.campaign.file import load_campaign
     from kcontroller_chaos.catalogue import load_catalogue
-    from kcontroller_chaos.play.hunting import Hunter
-    from kcontroller_chaos.play.runner import Options, run_once
+    from kcontroller_chaos.runner.run import Options, run_once
+    from kcontroller_chaos.search.in_memory import Hunter
 
     given = {**batch["options"], "out": Path(batch["options"]["out"]), "plugins": tuple(batch["options"]["plugins"])}
     options = Options(**given)

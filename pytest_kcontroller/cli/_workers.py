@@ -20,7 +20,7 @@ from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.rng import MOST_SEED
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.play.runner import Options
+    from kcontroller_chaos.runner.run import Options
 
 BATCH = 200
 """So many runs, then a new process: what a run's nodes held when they were killed stays in memory."""

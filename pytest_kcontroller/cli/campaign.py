@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import _choices, _plan, explain
-from pytest_kcontroller.cluster.zookeeper import EMBEDDED, PLACES
+from pytest_kcontroller.infra.zookeeper import EMBEDDED, PLACES
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli._playing import Playing
@@ -78,7 +78,7 @@ def run(args: argparse.Namespace) -> int:
     """Validates every file before anything starts; then one run after the other, a line each."""
     if args.verb == "plan":
         return _plan.run(args)
-    from kcontroller_chaos.judge.outcome import aggregate
+    from kcontroller_chaos.evaluation.outcome import aggregate
     from pytest_kcontroller.cli._output import documented
     from pytest_kcontroller.cli._playing import play
 
@@ -106,11 +106,11 @@ def _playing(args: argparse.Namespace) -> Playing:
     from kcontroller_chaos.campaign.file import load_campaign
     from kcontroller_chaos.campaign.seeds import parse_seeds
     from kcontroller_chaos.catalogue import load_catalogue
-    from kcontroller_chaos.play.runner import Options, check
+    from kcontroller_chaos.runner.run import Options, check
     from pytest_kcontroller.cli._playing import Playing
     from pytest_kcontroller.cli._results import Planned
-    from pytest_kcontroller.cluster.zookeeper.source import image_of
     from pytest_kcontroller.errors import UsageError
+    from pytest_kcontroller.infra.zookeeper.source import image_of
 
     catalogue = load_catalogue(args.plugin)
     campaigns = [load_campaign(path, catalogue) for path in args.files]

@@ -64,7 +64,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli._probes import look
-    from pytest_kcontroller.cluster.kafka.releases import check_release
+    from pytest_kcontroller.infra.kafka.releases import check_release
 
     if args.kafka is not None:
         check_release(args.kafka)

@@ -33,8 +33,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli._leftovers import NAMED_BY, survey
-    from pytest_kcontroller.cluster.children.processes import SESSION
     from pytest_kcontroller.errors import UsageError
+    from pytest_kcontroller.infra.supervision.processes import SESSION
 
     if args.session is not None and not SESSION.fullmatch(args.session):
         what = f"{args.session!r} is no id of a session"

@@ -41,7 +41,7 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.backends import DEFAULT, first_able, simulated
     from kcontroller_chaos.campaign.file import load_campaign
     from kcontroller_chaos.catalogue import load_catalogue
-    from kcontroller_chaos.play.runner import Options, check
+    from kcontroller_chaos.runner.run import Options, check
     from pytest_kcontroller.cli._hunting import Hunt, document_of, hunt
     from pytest_kcontroller.cli._json import print_json
     from pytest_kcontroller.cli._output import documented

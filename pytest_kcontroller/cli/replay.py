@@ -12,7 +12,7 @@ from kcontroller_chaos import backends
 from pytest_kcontroller.cli import _choices, explain
 
 if TYPE_CHECKING:
-    from kcontroller_chaos.play.runner import Options, RunResult
+    from kcontroller_chaos.runner.run import Options, RunResult
     from pytest_kcontroller.cli._original import Original
     from pytest_kcontroller.cli._playing import Playing
     from pytest_kcontroller.cli._results import Planned
@@ -56,9 +56,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.evaluation.outcome import aggregate
     from kcontroller_chaos.history.rundir import looked
-    from kcontroller_chaos.judge.outcome import aggregate
-    from kcontroller_chaos.play.runner import check
+    from kcontroller_chaos.runner.run import check
     from pytest_kcontroller.cli._original import original_run
     from pytest_kcontroller.cli._output import documented
     from pytest_kcontroller.cli._playing import Playing, play
@@ -112,7 +112,7 @@ def _print_json(args: argparse.Namespace, playing: Playing, original: Original |
 
 
 def _options(out: Path, **given: Any) -> Options:
-    from kcontroller_chaos.play.runner import Options
+    from kcontroller_chaos.runner.run import Options
 
     return Options(out=out, **given)
 

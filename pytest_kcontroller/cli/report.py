@@ -78,8 +78,8 @@ def run(args: argparse.Namespace) -> int:
 
 def _tell(args: argparse.Namespace, remarks: Sequence[str], report: Report) -> None:
     """What the report says first, and where its parts are."""
-    from kcontroller_reports.block import block_text
     from kcontroller_reports.markdown import append_summary
+    from kcontroller_reports.overview import block_text
     from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
 
     for remark in report.remarks:

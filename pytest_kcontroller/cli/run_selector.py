@@ -92,7 +92,7 @@ def _ask(
     from pytest_kcontroller.controller.decide.isolated import Isolated
     from pytest_kcontroller.controller.decide.leader import rejection
     from pytest_kcontroller.model.text import shown
-    from pytest_kcontroller.runtime.foreign import LIMIT_S, NoAnswerError, RaisedError, answer_within
+    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, NoAnswerError, RaisedError, answer_within
     from pytest_kcontroller.runtime.scale import stretched
 
     limit_s = stretched(limit_s or LIMIT_S)

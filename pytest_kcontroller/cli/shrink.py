@@ -79,8 +79,8 @@ def _plan(args: argparse.Namespace) -> Shrink:
     """Raises UsageError: there is nothing to shrink."""
     from kcontroller_chaos import backends
     from kcontroller_chaos.checking import SAFETY
-    from kcontroller_chaos.judge.verdict import VIOLATED
-    from kcontroller_chaos.play.runner import check
+    from kcontroller_chaos.evaluation.verdict import VIOLATED
+    from kcontroller_chaos.runner.run import check
     from pytest_kcontroller.cli._original import original_run
     from pytest_kcontroller.cli._shrinking import Shrink
     from pytest_kcontroller.errors import UsageError

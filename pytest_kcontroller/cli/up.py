@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import INTERRUPTED, explain
 from pytest_kcontroller.cli._choices import named_path
-from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS, MOST_NODES
-from pytest_kcontroller.cluster.zookeeper import EMBEDDED, PLACES
+from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
+from pytest_kcontroller.infra.zookeeper import EMBEDDED, PLACES
 from pytest_kcontroller.model.cluster import MOST_LOG_DIRS
 
 if TYPE_CHECKING:
@@ -74,9 +74,9 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli._json import stdout
     from pytest_kcontroller.cli._streams import leave
     from pytest_kcontroller.cli._watch import sayer, until_asked
-    from pytest_kcontroller.cluster.observed import ClusterSettings
-    from pytest_kcontroller.cluster.zookeeper.source import check_zookeeper, image_of
+    from pytest_kcontroller.cluster.base import ClusterSettings
     from pytest_kcontroller.errors import StartError, UsageError
+    from pytest_kcontroller.infra.zookeeper.source import check_zookeeper, image_of
 
     if not 1 <= args.nodes <= MOST_NODES:
         raise UsageError(f"1 to {MOST_NODES} nodes are possible, not {args.nodes}", where="--nodes")
@@ -114,7 +114,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _topics(given: Sequence[str], nodes: int) -> list[Topic]:
     from pytest_kcontroller.cli._watch import Topic
-    from pytest_kcontroller.cluster.topics import MOST_PARTITIONS
+    from pytest_kcontroller.cluster.admin.topics import MOST_PARTITIONS
     from pytest_kcontroller.errors import UsageError
     from pytest_kcontroller.model.topic_names import RULE, why_no_topic_name
 
@@ -141,8 +141,8 @@ def _topics(given: Sequence[str], nodes: int) -> list[Topic]:
 
 @contextlib.contextmanager
 def _directory(keep: Path | None) -> Iterator[Path]:
-    from pytest_kcontroller.cluster.children.directories import session_directory
     from pytest_kcontroller.errors import UsageError
+    from pytest_kcontroller.infra.supervision.directories import session_directory
 
     if keep is None:
         with session_directory() as directory:

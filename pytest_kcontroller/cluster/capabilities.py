@@ -285,4 +285,4 @@ OPTIONAL: tuple[Capability[object], ...] = (
     CONTAINERS,
 )
 OF_PROGRAMS: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
-"""What nodes have that are programs of a user's (cluster/system), whatever these are told: see Program.offers."""
+"""What nodes have that are programs of a user's (cluster/nodes/program), whatever these are told: see Program.offers."""

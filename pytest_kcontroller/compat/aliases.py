@@ -1,13 +1,20 @@
 """The tables of former names. List every entry in docs/compatibility.md; a test checks that."""
 
 MODULES = {
-    "pytest_kcontroller.chaos_fixture": "pytest_kcontroller.fixtures.chaos",
+    "pytest_kcontroller.chaos_fixture": "pytest_kcontroller.fixtures.cluster.chaos",
     "pytest_kcontroller.cluster.api": "pytest_kcontroller.cluster.contract",
-    "pytest_kcontroller.kcluster": "pytest_kcontroller.fixtures.kcluster",
-    "pytest_kcontroller.khistory": "pytest_kcontroller.fixtures.khistory",
+    "pytest_kcontroller.cluster.observed": "pytest_kcontroller.cluster.base",
+    "pytest_kcontroller.cluster.toxiproxy": "pytest_kcontroller.infra.toxiproxy",
+    "pytest_kcontroller.fixtures.chaos": "pytest_kcontroller.fixtures.cluster.chaos",
+    "pytest_kcontroller.fixtures.kcluster": "pytest_kcontroller.fixtures.cluster.kcluster",
+    "pytest_kcontroller.fixtures.khistory": "pytest_kcontroller.fixtures.cluster.khistory",
+    "pytest_kcontroller.fixtures.net": "pytest_kcontroller.fixtures.cluster.net",
+    "pytest_kcontroller.fixtures.zookeeper": "pytest_kcontroller.fixtures.zk.zookeeper",
+    "pytest_kcontroller.kcluster": "pytest_kcontroller.fixtures.cluster.kcluster",
+    "pytest_kcontroller.khistory": "pytest_kcontroller.fixtures.cluster.khistory",
     "pytest_kcontroller.options": "pytest_kcontroller.fixtures.options",
     "pytest_kcontroller.runtime.seams": "pytest_kcontroller.seams",
-    "pytest_kcontroller.zookeeper_fixture": "pytest_kcontroller.fixtures.zookeeper",
+    "pytest_kcontroller.zookeeper_fixture": "pytest_kcontroller.fixtures.zk.zookeeper",
 }
 """Former module -> current module. An entry is all that a move needs; that of a package covers its submodules."""
 
@@ -18,7 +25,7 @@ NAMES = {
 """Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
 
 ATTRIBUTES: dict[str, str] = {}
-"""Former CLASS.NAME -> current name of that method or property. The class is decorated with `imports.with_former_names`."""
+"""Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 
 JSON_KEYS = {"doctor": {"said": "found"}}
 """Command -> former key -> current key. `--json` prints both."""

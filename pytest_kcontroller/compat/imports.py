@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
-import operator
 import sys
-from collections.abc import Callable
 from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
 from typing import Any, TypeVar
@@ -68,17 +66,40 @@ def add_former_names(module: str) -> None:
 
 
 def with_former_names(cls: C) -> C:
-    """Gives this class its entries of `ATTRIBUTES`. They follow an override of the current name in a subclass."""
-    for former, current in ATTRIBUTES.items():
-        owner, _, name = former.partition(".")
-        if owner == cls.__name__:
-            setattr(cls, name, _Forward(operator.attrgetter(current)))
+    """Gives this class its entries of `ATTRIBUTES`. A subclass may override either name; both then give the override."""
+    prefix = f"{cls.__name__}."
+    pairs = [
+        (former.removeprefix(prefix), current) for former, current in ATTRIBUTES.items() if former.startswith(prefix)
+    ]
+    own_hook = vars(cls).get("__init_subclass__")
+
+    def init_subclass(subclass: type, /, **options: Any) -> None:
+        _mirror(subclass, pairs)
+        hook: Any = own_hook.__get__(None, subclass) if own_hook else super(cls, subclass).__init_subclass__  # type: ignore[arg-type]
+        hook(**options)
+
+    _mirror(cls, pairs)
+    setattr(cls, "__init_subclass__", classmethod(init_subclass))  # noqa: B010 (type checkers reject the assignment)
     return cls
 
 
+def _mirror(cls: type, pairs: list[tuple[str, str]]) -> None:
+    """Binds both names of each pair to the nearest definition of either, so that `super()` works with both."""
+    for former, current in pairs:
+        definitions = [vars(base)[name] for base in cls.__mro__ for name in (current, former) if name in vars(base)]
+        if not definitions:  # an instance attribute
+            setattr(cls, former, _Forward(current))
+        elif not isinstance(definitions[0], _Forward):
+            setattr(cls, former, definitions[0])
+            setattr(cls, current, definitions[0])
+
+
 class _Forward:
-    def __init__(self, get: Callable[[object], object]) -> None:
-        self._get = get
+    def __init__(self, name: str) -> None:
+        self._name = name
 
     def __get__(self, instance: object, owner: type) -> object:
-        return self._get(owner if instance is None else instance)
+        return self if instance is None else getattr(instance, self._name)
+
+    def __set__(self, instance: object, value: object) -> None:
+        setattr(instance, self._name, value)

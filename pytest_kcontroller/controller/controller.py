@@ -10,33 +10,33 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, Literal
 
-from pytest_kcontroller.controller.answers import record_answer
 from pytest_kcontroller.controller.candidacy import step_down, win
 from pytest_kcontroller.controller.channels import Answered, Channels, MakeChannels
 from pytest_kcontroller.controller.decide.leader import Elections, Selectors
 from pytest_kcontroller.controller.event_queue import EventQueue
 from pytest_kcontroller.controller.events.allocate_producer_ids import AllocateProducerIds
 from pytest_kcontroller.controller.events.alter_partition import AlterPartition
-from pytest_kcontroller.controller.events.answers import event_of_answer
 from pytest_kcontroller.controller.events.controlled_shutdown import ControlledShutdown
 from pytest_kcontroller.controller.events.event import Event, RequestEvent
 from pytest_kcontroller.controller.events.expire import Expire
 from pytest_kcontroller.controller.events.register_broker_and_reelect import announce_session
+from pytest_kcontroller.controller.events.responses import event_of_answer
 from pytest_kcontroller.controller.events.watches import event_of
 from pytest_kcontroller.controller.failover import fail_over
 from pytest_kcontroller.controller.failures import consequence, log_failure
 from pytest_kcontroller.controller.metrics import Metrics
 from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
+from pytest_kcontroller.controller.responses import record_answer
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.model.turns import Breather
-from pytest_kcontroller.runtime.foreign import LIMIT_S
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS
 from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.ports import Runtime
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.messages import ApiKey

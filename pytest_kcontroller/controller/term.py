@@ -13,7 +13,7 @@ from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
-from pytest_kcontroller.controller.machines.refusals import Refusals
+from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped

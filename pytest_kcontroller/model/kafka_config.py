@@ -83,7 +83,7 @@ DELETE_TOPIC = KafkaSetting(
         "broker.clients.delete_topics",
         "controller.topic_deletion",
         "controller.events.topic_deletion",
-        "fixtures.administered",
+        "fixtures.cluster.admin_api",
     ),
 )
 AUTO_LEADER_REBALANCE = KafkaSetting(
@@ -147,7 +147,7 @@ REPLICA_CHECKPOINT_INTERVAL_MS = KafkaSetting(
     default=5000,
     most=MOST_LONG,
     help="how often a node writes down what it hosts, and so how soon it finds out that its disk is full or has failed",
-    readers=("cluster.observed", "node.main"),
+    readers=("cluster.base", "node.main"),
 )
 CONTROLLER_SOCKET_TIMEOUT_MS = KafkaSetting(
     name="controller.socket.timeout.ms",

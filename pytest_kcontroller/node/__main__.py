@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from pytest_kcontroller.node.process import command
-from pytest_kcontroller.runtime.lingering import ending
+from pytest_kcontroller.runtime.process_exit import ending
 
 if __name__ == "__main__":
     sys.exit(ending(command(sys.argv[1:])))

@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from pytest_kcontroller.broker.broker import BrokerHalf
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.znodes import notify
 from pytest_kcontroller.broker.handlers import OLDEST
 from pytest_kcontroller.broker.log_dir import LogDirFailedError, LogDirs

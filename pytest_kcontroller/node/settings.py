@@ -13,7 +13,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import MOST_LOG_DIRS, MOST_SESSION_MS, Address
 from pytest_kcontroller.model.kafka_config import find_wrong
 from pytest_kcontroller.model.text_files import parse_json, read_text
-from pytest_kcontroller.runtime.foreign import LIMIT_S
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S
 

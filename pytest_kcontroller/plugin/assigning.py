@@ -9,7 +9,7 @@ from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection
 from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import NoAnswerError, answer_within
+from pytest_kcontroller.runtime.plugin_guard import NoAnswerError, answer_within
 
 STOCK_STRATEGY = "striped"
 """What decides where the chosen strategy gave an answer that cannot be used."""

@@ -6,7 +6,7 @@ import traceback
 from pathlib import Path
 
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import GivenUp, NoAnswerError
+from pytest_kcontroller.runtime.plugin_guard import GivenUp, NoAnswerError
 from pytest_kcontroller.runtime.scale import VARIABLE
 
 FROM_OUTSIDE = (KeyboardInterrupt, GivenUp)

@@ -37,8 +37,8 @@ from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.assigning import STOCK_STRATEGY, Assigner
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE, advice, place_in, said
 from pytest_kcontroller.plugin.installed import entry_points
-from pytest_kcontroller.runtime.foreign import NoAnswerError
 from pytest_kcontroller.runtime.loading import loaded_in_time
+from pytest_kcontroller.runtime.plugin_guard import NoAnswerError
 from pytest_kcontroller.seams import Mutant
 
 STOCK = "kcontroller_plugins"

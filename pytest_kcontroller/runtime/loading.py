@@ -13,7 +13,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from pytest_kcontroller.runtime.foreign import NO_ANSWER, GivenUp, NoAnswerError, parts, place_of, raise_in
+from pytest_kcontroller.runtime.plugin_guard import NO_ANSWER, GivenUp, NoAnswerError, parts, place_of, raise_in
 from pytest_kcontroller.runtime.scale import stretched_if_possible
 from pytest_kcontroller.runtime.starvation import on_core_s, starved_s
 

@@ -13,8 +13,8 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, Address, Broker, TopicPartition
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Listening, Stream, Transport
 from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.stubs.answers import SERVED, Rule, Rules, answer
 from pytest_kcontroller.stubs.requests import ReceivedRequest
+from pytest_kcontroller.stubs.responses import SERVED, Rule, Rules, answer
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Request, Response

@@ -14,7 +14,7 @@ from pytest_kcontroller.wire.frames import read_frame
 from pytest_kcontroller.wire.headers import framed_response, request_body
 from pytest_kcontroller.wire.message import Api, Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersion, ApiVersionsResponse
-from pytest_kcontroller.wire.refusals import nearest_version, refusal
+from pytest_kcontroller.wire.rejections import nearest_version, refusal
 
 Handler = Callable[[Any], Awaitable[Response]]
 """From a decoded request to its response. It answers errors in the response; an exception closes the connection."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from kcontroller_reports.words import SKIPPED
+from kcontroller_reports.formatting import SKIPPED
 from pytest_kcontroller.model.text import NUMBER
 
 #: From how many values on a percentile says something; below, only the largest value is shown, with n.

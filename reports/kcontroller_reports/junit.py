@@ -11,7 +11,7 @@ from itertools import groupby
 from pathlib import PurePath
 from xml.etree import ElementTree
 
-from kcontroller_reports.block import replay_command
+from kcontroller_reports.overview import replay_command
 from kcontroller_reports.summary import Run, Summary
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable

@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from kcontroller_reports.block import RECOVERY_ENDS, Block, FailureLines, RecoveryLine
+from kcontroller_reports.formatting import as_sentence, seconds
+from kcontroller_reports.overview import RECOVERY_ENDS, Block, FailureLines, RecoveryLine
 from kcontroller_reports.summary import OUTCOMES, Invariant, Run, Setup, Summary
 from kcontroller_reports.tables import PARTS
-from kcontroller_reports.words import as_sentence, seconds
 from pytest_kcontroller.model.text import printable
 
 #: What GitHub takes for one step.

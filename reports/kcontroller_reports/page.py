@@ -14,15 +14,15 @@ from typing import Any
 from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
-from kcontroller_reports.block import RECOVERY_ENDS, Block, RecoveryLines
+from kcontroller_reports.descriptions import meaning, meanings
 from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, Kinds
 from kcontroller_reports.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
-from kcontroller_reports.meanings import meaning, meanings
+from kcontroller_reports.formatting import as_sentence, counted, milliseconds, moment, seconds, short
+from kcontroller_reports.overview import RECOVERY_ENDS, Block, RecoveryLines
 from kcontroller_reports.plots import nearest_rank, recovery_svg
-from kcontroller_reports.stories import SHOWN_FAILING_RUNS, make_stories
+from kcontroller_reports.run_details import SHOWN_FAILING_RUNS, make_stories
 from kcontroller_reports.summary import DIFFERENCES, OUTCOMES, FaultKind, FaultTrouble, Invariant, Run, Setup, Summary
 from kcontroller_reports.tables import PARTS, VERDICTS
-from kcontroller_reports.words import as_sentence, counted, milliseconds, moment, seconds, short
 from pytest_kcontroller.model.text import printable
 
 #: More rows make a page that nobody reads and a phone cannot open; the tables have all.

@@ -24,8 +24,8 @@ from kcontroller_reports.drawing import (
     node_colour,
     svg,
 )
+from kcontroller_reports.formatting import SKIPPED, short
 from kcontroller_reports.timelines import Fault, Session, Span, Timeline, Window
-from kcontroller_reports.words import SKIPPED, short
 
 _ROW = 0.215  # inches
 _LETTER = 0.068  # inches, an average one

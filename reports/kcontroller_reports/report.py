@@ -11,15 +11,15 @@ from pathlib import Path
 
 from pyspark.sql import DataFrame, SparkSession
 
-from kcontroller_reports.block import Block, make_block
+from kcontroller_reports.formatting import counted
 from kcontroller_reports.junit import junit_xml
 from kcontroller_reports.markdown import report_md
+from kcontroller_reports.overview import Block, make_block
 from kcontroller_reports.page import page_html
 from kcontroller_reports.scan import Place
 from kcontroller_reports.summary import Summary, summarize
 from kcontroller_reports.summary_json import summary_json
 from kcontroller_reports.tables import Tables, build_tables, read_runs, verdict, without_duplicates, write_inputs
-from kcontroller_reports.words import counted
 from pytest_kcontroller.errors import UsageError
 
 #: What a report consists of; anything else in a directory is somebody's, and keeps it from being replaced.

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.upgrade import NewerSchemaError, is_legacy_history
-from kcontroller_reports.words import counted
+from kcontroller_reports.formatting import counted
 from pytest_kcontroller.errors import UsageError
 
 

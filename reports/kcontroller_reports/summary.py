@@ -20,8 +20,8 @@ from kcontroller_reports.figures import (
     invariant_rows,
     recovery_rows,
 )
+from kcontroller_reports.formatting import SKIPPED
 from kcontroller_reports.tables import PARTS, Tables
-from kcontroller_reports.words import SKIPPED
 
 #: So many failures are told in full; the tables have all.
 SHOWN_FAILURES = 10

@@ -7,7 +7,7 @@ import math
 from dataclasses import asdict
 from typing import Any
 
-from kcontroller_reports.block import Block
+from kcontroller_reports.overview import Block
 from kcontroller_reports.summary import OUTCOMES, Recovery, Run, Summary
 from kcontroller_reports.tables import VERDICTS
 

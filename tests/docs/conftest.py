@@ -15,7 +15,7 @@ sys.path.insert(0, str(Path(__file__).parent))  # pages.py
 
 from pages import Block
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools import left_sockets
 from tests.tools.programs import run_kcontroller, run_pytest
 

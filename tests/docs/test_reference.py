@@ -24,18 +24,19 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import errors
 from pytest_kcontroller.cli import gc, main
-from pytest_kcontroller.cluster import capabilities, java
-from pytest_kcontroller.cluster.kafka.cluster import RELEASE
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster import capabilities
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.nodes.kafka_cluster import RELEASE
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.fixtures.kafka_release import KafkaRelease, ReleaseBroker
-from pytest_kcontroller.fixtures.kcluster import KCluster
-from pytest_kcontroller.fixtures.ksystem import KSystem
-from pytest_kcontroller.fixtures.net import Net
+from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
+from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubs
+from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
+from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
+from pytest_kcontroller.fixtures.cluster.net import Net
 from pytest_kcontroller.fixtures.options import OPTIONS, KcSettings
-from pytest_kcontroller.fixtures.stub_brokers import KStub, KStubs
-from pytest_kcontroller.fixtures.zk_proxy import ProxySession, ZkProxy
-from pytest_kcontroller.fixtures.zookeeper import EXPIRE_MODES, TestZooKeeper
+from pytest_kcontroller.fixtures.proxy.zk_proxy import ProxySession, ZkProxy
+from pytest_kcontroller.fixtures.zk.zookeeper import EXPIRE_MODES, TestZooKeeper
+from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.stubs.requests import ReceivedRequest
 
 STOCK = load_catalogue(installed=False)

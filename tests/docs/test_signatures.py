@@ -10,13 +10,13 @@ from inspect import Parameter
 import pytest
 from pages import ROOT
 
-from pytest_kcontroller.fixtures.kafka_release import KafkaRelease, ReleaseBroker
-from pytest_kcontroller.fixtures.kcluster import KCluster
-from pytest_kcontroller.fixtures.ksystem import KSystem
-from pytest_kcontroller.fixtures.net import Net
-from pytest_kcontroller.fixtures.stub_brokers import KStub, KStubs
-from pytest_kcontroller.fixtures.zk_proxy import ZkProxy
-from pytest_kcontroller.fixtures.zookeeper import TestZooKeeper
+from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
+from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubs
+from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
+from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
+from pytest_kcontroller.fixtures.cluster.net import Net
+from pytest_kcontroller.fixtures.proxy.zk_proxy import ZkProxy
+from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 
 CALLED = {
     "fixtures": (KCluster, Net, TestZooKeeper),

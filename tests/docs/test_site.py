@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from pages import ROOT
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 TOO_WIDE = """() => [...document.querySelectorAll('.md-typeset table')].filter(
     table => table.scrollWidth > table.closest('.md-typeset__table, article').clientWidth + 2

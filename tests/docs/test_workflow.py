@@ -17,7 +17,7 @@ from pages import ROOT
 from kcontroller_chaos.backends import able
 from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import __version__
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 WORKFLOW = yaml.safe_load((ROOT / "docs/examples/chaos.yml").read_text())
 JOBS, ENV = WORKFLOW["jobs"], WORKFLOW["env"]

@@ -3,20 +3,24 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
+import os
+import resource
 import signal
 import struct
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
+from pathlib import Path
 from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.children.processes import host, session_id
-from pytest_kcontroller.cluster.contained.image import PYTHON, base
-from pytest_kcontroller.cluster.docker.containers import HOST_LABEL, SESSION_LABEL, engine
-from pytest_kcontroller.cluster.zookeeper.container import DEFAULT_IMAGE
+from pytest_kcontroller.cluster.hosts.docker.image import PYTHON, base
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.fixtures.options import KcSettings
+from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL, engine
+from pytest_kcontroller.infra.supervision.processes import host, session_id
+from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.model.cluster import Address
 
 
@@ -198,3 +202,18 @@ def hangups() -> Iterator[None]:
     before = signal.signal(signal.SIGHUP, lambda *_: None)
     yield
     signal.signal(signal.SIGHUP, before)
+
+
+@pytest.fixture
+def many_open_files() -> Iterator[None]:
+    """Whatever is opened now has a number that `select` does not take: pytest itself has so many files open."""
+    most = 1024
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    if hard < 2 * most:
+        pytest.skip(f"this process may have no more than {hard} files open")
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2 * most), hard))
+    with contextlib.ExitStack() as opened:
+        while opened.enter_context(Path(os.devnull).open("rb")).fileno() < most:
+            pass
+        yield
+    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

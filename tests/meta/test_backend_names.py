@@ -26,12 +26,12 @@ OTHER_MEANINGS = {
     ("pytest_kcontroller/cli/doctor.py", "kafka"): "where releases come from",
     ("pytest_kcontroller/fixtures/definitions.py", "kafka"): "what --kc-require calls it",
     ("pytest_kcontroller/fixtures/options.py", "kafka"): "what --kc-require calls it",
-    ("pytest_kcontroller/cluster/kafka/jars.py", "kafka"): "a directory",
+    ("pytest_kcontroller/infra/kafka/jars.py", "kafka"): "a directory",
     **dict.fromkeys(
         [
             ("pytest_kcontroller/cli/_probes.py", "docker"),
-            ("pytest_kcontroller/cluster/docker/containers.py", "docker"),
-            ("pytest_kcontroller/cluster/docker/network.py", "docker"),
+            ("pytest_kcontroller/infra/docker/containers.py", "docker"),
+            ("pytest_kcontroller/infra/docker/network.py", "docker"),
             ("pytest_kcontroller/fixtures/definitions.py", "docker"),
             ("pytest_kcontroller/fixtures/options.py", "docker"),
         ],

@@ -20,10 +20,13 @@ PACKAGES = {
 LINT = "from importlinter.cli import lint_imports_command; lint_imports_command()"
 
 BAD_IMPORTS = {
-    "Imports point downwards": ("pytest_kcontroller/model/cluster.py", "import pytest_kcontroller.cluster.topics"),
+    "Imports point downwards": (
+        "pytest_kcontroller/model/cluster.py",
+        "import pytest_kcontroller.cluster.admin.topics",
+    ),
     "Inside the engine, imports point downwards": (
         "kcontroller_chaos/history/read.py",
-        "import kcontroller_chaos.judge.verdict",
+        "import kcontroller_chaos.evaluation.verdict",
     ),
     "No cycle between packages or modules": (
         "pytest_kcontroller/wire/frames.py",
@@ -33,7 +36,7 @@ BAD_IMPORTS = {
         "pytest_kcontroller/broker/replicas.py",
         "import time",
     ),
-    "Only the report imports Spark and what draws": ("kcontroller_chaos/judge/verdict.py", "import matplotlib"),
+    "Only the report imports Spark and what draws": ("kcontroller_chaos/evaluation/verdict.py", "import matplotlib"),
 }
 """A contract's name -> a module, and an import there that breaks the contract."""
 

@@ -10,12 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 ROOT = Path(__file__).parents[2]
-CLIENTS = "tests/integration/cluster/toxiproxy/test_toxiproxy_clients.py"
+CLIENTS = "tests/integration/infra/toxiproxy/test_toxiproxy_clients.py"
 NEED_MORE = (
-    "tests/integration/contained",
+    "tests/integration/docker",
     "tests/integration/kafka",
     f"{CLIENTS}::test_every_call_gives_what_it_gave_on_the_real_server[embedded-node]",
     f"{CLIENTS}::test_gos_own_api_tests_pass[real]",

@@ -30,8 +30,8 @@ from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition, TopicState
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.manager import load_plugins
-from pytest_kcontroller.runtime.foreign import LIMIT_S
 from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.sim.zookeeper.session import SimSession

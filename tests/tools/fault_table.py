@@ -23,10 +23,10 @@ from kcontroller_chaos.backends import Backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.play.runner import Options, RunResult, run_once
+from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
-from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.infra.timing import scaled
 
 SEEN = Path(__file__).parents[1] / "data" / "faults_seen.json"
 FAULTS = {

@@ -18,12 +18,13 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from kcontroller_chaos.campaign import published
+from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.history import formats
 from pytest_kcontroller.broker.clients import OF_CONTROLLER
 from pytest_kcontroller.broker.handlers import OLDEST
-from pytest_kcontroller.cluster.kafka import releases
+from pytest_kcontroller.compat import aliases
+from pytest_kcontroller.infra.kafka import releases
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
 from pytest_kcontroller.wire.generate.schema import load_schemas
@@ -66,6 +67,22 @@ def with_part(page: str, part: str, text: str, *, where: str) -> str:
     return written
 
 
+def _former_names() -> str:
+    rows = [
+        (
+            former.replace(":", "."),
+            current.rpartition(":")[2]
+            if former.partition(":")[0] == current.partition(":")[0]
+            else current.replace(":", "."),
+        )
+        for former, current in sorted(aliases.NAMES.items())
+    ]
+    rows += sorted(aliases.ATTRIBUTES.items())
+    return "\n".join(
+        ["| Former | Current |", "|---|---|", *(f"| `{former}` | `{current}` |" for former, current in rows)]
+    )
+
+
 def _json(value: Mapping[str, object]) -> str:
     return json.dumps(value, indent=2) + "\n"
 
@@ -80,13 +97,13 @@ def _copy_of(path: str) -> Callable[[], str]:
 
 
 def _campaign_schema() -> str:
-    return _json(published.json_schema(load_catalogue(installed=False)))
+    return _json(reference.json_schema(load_catalogue(installed=False)))
 
 
 def _fault_keys() -> Iterator[Generated]:
     for kind in load_catalogue(installed=False).kinds.values():
         if kind.keys:
-            yield Generated("docs/faults.md", partial(published.parameters_table, kind), part=f"keys-of-{kind.name}")
+            yield Generated("docs/faults.md", partial(reference.parameters_table, kind), part=f"keys-of-{kind.name}")
 
 
 def _served_versions() -> str:
@@ -104,9 +121,10 @@ FILES = (
     Generated("chaos/kcontroller_chaos/campaign/campaign.schema.json", _campaign_schema),
     Generated("docs/campaign.schema.json", _campaign_schema),
     Generated("docs/summary.schema.json", _copy_of("reports/kcontroller_reports/summary.schema.json")),
-    Generated("docs/campaigns.md", lambda: published.docs_table(load_catalogue(installed=False)), part="campaign-keys"),
-    Generated("docs/campaigns.md", published.actions_table, part="admin-actions"),
-    Generated("docs/invariants.md", published.invariants_table, part="znode-invariants"),
+    Generated("docs/campaigns.md", lambda: reference.docs_table(load_catalogue(installed=False)), part="campaign-keys"),
+    Generated("docs/campaigns.md", reference.actions_table, part="admin-actions"),
+    Generated("docs/invariants.md", reference.invariants_table, part="znode-invariants"),
+    Generated("docs/compatibility.md", _former_names, part="former-names"),
     Generated("docs/clients.md", _served_versions, part="versions"),
     Generated("docs/kafka-settings.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/kafka-releases.md", releases.docs_table, part="releases"),

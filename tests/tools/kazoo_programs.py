@@ -13,7 +13,7 @@ from kazoo.exceptions import ConnectionLoss, LockTimeout
 from kazoo.protocol.states import EventType
 from kazoo.recipe.cache import TreeCache
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import NamedRng
 
 LIMIT_S = 20

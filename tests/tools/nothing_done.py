@@ -8,11 +8,11 @@ from typing import Any
 
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Injection
-from kcontroller_chaos.play.wrappers import Noop
-from pytest_kcontroller.cluster.observed import gather_all
-from pytest_kcontroller.cluster.timing import scaled
+from kcontroller_chaos.runner.wrappers import Noop
+from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.fixtures.backend import Backend
+from pytest_kcontroller.fixtures.backends.base import Backend
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
 AT_ONCE = 5

@@ -61,7 +61,7 @@ def _import_for(program: str) -> None:
         from pytest_kcontroller import cli
 
         cli._commands()
-        import pytest_kcontroller.cluster.observed  # noqa: F401
+        import pytest_kcontroller.cluster.base  # noqa: F401
 
         return
     import pytest

@@ -23,7 +23,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.program_server import HEADER, exactly
 
 SERVER = Path(__file__).with_name("program_server.py")

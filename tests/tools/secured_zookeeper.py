@@ -6,9 +6,9 @@ import subprocess
 from dataclasses import dataclass
 from pathlib import Path
 
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.embedded import EmbeddedZooKeeper
-from pytest_kcontroller.cluster.zookeeper.seats import HeldPort
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
+from pytest_kcontroller.infra.zookeeper.ports import HeldPort
 from pytest_kcontroller.model.cluster import Address
 
 USERS = {"alice": "in-wonderland", "bob": "builder"}

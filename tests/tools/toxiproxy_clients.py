@@ -21,8 +21,8 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from pytest_kcontroller.cluster.cache import cache_directory
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.cache import cache_directory
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.toxiproxy_servers import Server, real
 
 PROGRAMS = Path(__file__).parents[1] / "data" / "toxiproxy_clients"

@@ -12,7 +12,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.toxiproxy_servers import Server, real
 
 RECORDED = Path(__file__).parents[1] / "data" / "toxiproxy_answers.json"

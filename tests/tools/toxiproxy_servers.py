@@ -15,9 +15,9 @@ from typing import Any
 import pytest
 import requests
 
-from pytest_kcontroller.cluster.process.toxiproxy_client import ToxiproxyClient
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.seats import HeldPort
+from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.ports import HeldPort
 from pytest_kcontroller.runtime.timeouts import within
 
 REAL = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
@@ -45,7 +45,7 @@ class Server:
 
 
 def _embedded(*options: str) -> tuple[subprocess.Popen[bytes], int]:
-    command = [sys.executable, "-m", "pytest_kcontroller.cluster.toxiproxy", "--port", "0", *options]
+    command = [sys.executable, "-m", "pytest_kcontroller.infra.toxiproxy", "--port", "0", *options]
     process = subprocess.Popen(command, stdout=subprocess.PIPE)
     assert process.stdout is not None
     return process, int(json.loads(process.stdout.readline())["address"].rpartition(":")[2])

@@ -10,8 +10,8 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
+from pytest_kcontroller.cluster.admin.elections import ask_for_preferred, meant
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.elections import ask_for_preferred, meant
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
 

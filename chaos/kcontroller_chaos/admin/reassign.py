@@ -10,8 +10,7 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.reassignments import (
+from pytest_kcontroller.cluster.admin.reassignments import (
     check_answer,
     origins,
     partitions_of,
@@ -19,6 +18,7 @@ from pytest_kcontroller.cluster.reassignments import (
     request_reassignment,
     why_no_replicas,
 )
+from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import HistoryEvent

@@ -10,7 +10,7 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.configuring import check_dynamic, configure
+from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.kafka_config import DYNAMIC

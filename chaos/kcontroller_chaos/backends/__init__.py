@@ -28,10 +28,10 @@ from pytest_kcontroller.cluster.capabilities import (
     ZOOKEEPERS,
     Capability,
 )
-from pytest_kcontroller.cluster.contained import BASE_VARIABLE
-from pytest_kcontroller.cluster.kafka import RELEASE_VARIABLE
-from pytest_kcontroller.cluster.zookeeper import CONTAINER, PLACES
+from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
+from pytest_kcontroller.infra.zookeeper import CONTAINER, PLACES
 from pytest_kcontroller.runtime.platforms import require_linux
 
 if TYPE_CHECKING:

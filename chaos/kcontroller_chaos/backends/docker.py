@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from kcontroller_chaos.backends.process import ProcessRun, start_of
-from pytest_kcontroller.cluster import java
-from pytest_kcontroller.cluster.contained.cluster import ContainedCluster, ContainedSystem
-from pytest_kcontroller.cluster.contained.image import base
-from pytest_kcontroller.cluster.contained.room import chosen_here
-from pytest_kcontroller.cluster.process import proxy_server
-from pytest_kcontroller.cluster.process.proxy_choice import Choice
-from pytest_kcontroller.cluster.zookeeper.container import DEFAULT_IMAGE
-from pytest_kcontroller.cluster.zookeeper.source import check_zookeeper
+from pytest_kcontroller.cluster.hosts.docker.cluster import ContainedCluster, ContainedSystem
+from pytest_kcontroller.cluster.hosts.docker.image import base
+from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
+from pytest_kcontroller.infra.jvm import java
+from pytest_kcontroller.infra.proxy import server
+from pytest_kcontroller.infra.proxy.server_choice import Choice
+from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
+from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 
 __all__ = ("check", "new_run", "play", "start_of", "versions")
 
@@ -24,12 +24,12 @@ class DockerRun(ProcessRun):
 
 def check(zookeeper_image: str | None) -> None:
     chosen_here()
-    proxy_server.check(Choice("embedded"))  # the nodes' image has what that needs, whichever is chosen
+    server.check(Choice("embedded"))  # the nodes' image has what that needs, whichever is chosen
     check_zookeeper(zookeeper_image or DEFAULT_IMAGE)
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
-    proxies = proxy_server.versions(chosen_here())
+    proxies = server.versions(chosen_here())
     return {**java.versions(zookeeper_image or DEFAULT_IMAGE), **proxies, "node base": base()}
 
 

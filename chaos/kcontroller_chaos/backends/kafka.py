@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from kcontroller_chaos.backends import process
 from kcontroller_chaos.backends.process import ProcessRun, start_of
-from pytest_kcontroller.cluster import java
-from pytest_kcontroller.cluster.kafka.cluster import KafkaCluster, chosen_release
-from pytest_kcontroller.cluster.kafka.jars import check_places
+from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster, chosen_release
+from pytest_kcontroller.infra.jvm import java
+from pytest_kcontroller.infra.kafka.jars import check_places
 
 __all__ = ("check", "new_run", "play", "start_of", "versions")
 

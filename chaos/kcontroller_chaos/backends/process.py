@@ -9,24 +9,24 @@ from typing import Any, Self
 
 from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, too_long
 from kcontroller_chaos.feed import Feed, Tail
-from kcontroller_chaos.history.following import FollowedLog, LogSource
 from kcontroller_chaos.history.read import History, read_history, zk_import
 from kcontroller_chaos.history.rundir import RunDirectory
+from kcontroller_chaos.history.tailing import FollowedLog, LogSource
 from kcontroller_chaos.history.transactions import ZOOKEEPER
-from pytest_kcontroller.cluster import java
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process import proxy_server
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
-from pytest_kcontroller.cluster.process.ground import Grounds
-from pytest_kcontroller.cluster.process.proxy_choice import chosen
-from pytest_kcontroller.cluster.system.cluster import SystemCluster
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.source import check_zookeeper
+from pytest_kcontroller.cluster.nodes.program.cluster import SystemCluster
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.infra_pool import Grounds
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.jvm import java
+from pytest_kcontroller.infra.proxy import server
+from pytest_kcontroller.infra.proxy.server_choice import chosen
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted
-from pytest_kcontroller.runtime.foreign import freed_when_held_up
 from pytest_kcontroller.runtime.nursery import settled
+from pytest_kcontroller.runtime.plugin_guard import freed_when_held_up
 from pytest_kcontroller.runtime.real import RealClock, Recorder, RunStart
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -35,11 +35,11 @@ __all__ = ("check", "new_run", "play", "start_of", "versions")
 
 def check(zookeeper_image: str | None) -> None:
     check_zookeeper(zookeeper_image)
-    proxy_server.check(chosen())
+    server.check(chosen())
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
-    return {**java.versions(zookeeper_image), **proxy_server.versions(chosen())}
+    return {**java.versions(zookeeper_image), **server.versions(chosen())}
 
 
 SESSIONS_S = 0.05

@@ -15,12 +15,12 @@ from typing import Any, Protocol
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.rundir import RunDirectory
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.ground import Grounds
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.real.infra_pool import Grounds
 from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
     FALLEN,
     HistoryEvent,

@@ -16,13 +16,13 @@ from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.read import History, in_order
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.transactions import ZOOKEEPER, txn_event
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.history import HistoryEvent, MutantCounts, RunFailed, encoded, line_of
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
-from pytest_kcontroller.runtime.foreign import OwnThread, done_apart, done_whole, setter
+from pytest_kcontroller.runtime.plugin_guard import OwnThread, done_apart, done_whole, setter
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.scheduler import WALL_START_MS, Scheduler, SimLoop
 from pytest_kcontroller.runtime.timeouts import within

@@ -14,6 +14,7 @@ from typing import Any, NoReturn
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.choices import wrong_choice
+from kcontroller_chaos.campaign.deadlocks import waits_in_a_ring
 from kcontroller_chaos.campaign.keys import Section
 from kcontroller_chaos.campaign.limits import MAX_ENTRIES, generates_too_much
 from kcontroller_chaos.campaign.seeds import parse_seeds
@@ -31,7 +32,6 @@ from kcontroller_chaos.campaign.systems import kinds_for, unfit
 from kcontroller_chaos.campaign.targets import no_target
 from kcontroller_chaos.campaign.toml_lines import Lines
 from kcontroller_chaos.campaign.topics import wrong_topic_name
-from kcontroller_chaos.campaign.waiting import waits_in_a_ring
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.invariants import invariants_of

@@ -10,12 +10,12 @@ from kcontroller_chaos.catalogue import Catalogue, actions, invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, merged
 from kcontroller_chaos.catalogue.placement import DAY_S, FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
-from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS, MOST_NODES
 from pytest_kcontroller.cluster.program import PLACES, READY, READY_S, SIGNALS, STOP_S
-from pytest_kcontroller.cluster.zookeeper import SIZES
+from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
+from pytest_kcontroller.infra.zookeeper import SIZES
 from pytest_kcontroller.model.cluster import MOST_LOG_DIRS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
-from pytest_kcontroller.runtime.foreign import LIMIT_S
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 
 OVERTIME_S = 600.0
 """The start, healing, convergence and the end of a cluster take seconds, minutes on a busy host."""

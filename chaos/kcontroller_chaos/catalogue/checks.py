@@ -16,8 +16,8 @@ from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
-from pytest_kcontroller.runtime.foreign import NoAnswerError
 from pytest_kcontroller.runtime.loading import loaded_in_time
+from pytest_kcontroller.runtime.plugin_guard import NoAnswerError
 
 _NAME = re.compile(r"[a-z][a-z0-9_]*")
 _RULE = re.compile(r"[a-z][a-z0-9-]*")

@@ -1,7 +1,7 @@
 """What the faults on links share: which links and directions, and a look at one that does not come from whoever broke it.
 
 The look is a request of ours over the link, to the node that listens at its end, or to the relay before it where the node
-is a program of the user's (cluster/system/peer_relay.py): ApiVersions, which changes nothing.
+is a program of the user's (cluster/nodes/program/peer_relay.py): ApiVersions, which changes nothing.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ from typing import Any, Final
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
-from pytest_kcontroller.cluster.observed import gather_all
-from pytest_kcontroller.cluster.timing import withheld_s
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import withheld_s
 from pytest_kcontroller.model.toxics import STREAMS, TIMEOUT, Stream, Toxic, same, streams_of
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient

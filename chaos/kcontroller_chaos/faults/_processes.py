@@ -10,8 +10,8 @@ from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import HEALING_S, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, WaitTimeoutError
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.runtime.timeouts import within
 

@@ -13,8 +13,8 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import EVERYTHING, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, ZooKeepers
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import scaled
 
 LEADER, FOLLOWER, ALL = "leader", "follower", "all"
 LOOK_S = 0.5

@@ -10,7 +10,7 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import BANDWIDTH, Stream, Toxic
 
 LOOK_S = 0.3

@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._inside import is_gone
+from kcontroller_chaos.faults._hold_points import is_gone
 from kcontroller_chaos.injection import PROCESS, Evidence, Injection, Placement, Wrong
 from pytest_kcontroller.cluster.capabilities import CLOCKS
 from pytest_kcontroller.errors import EnvironmentFailure

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._inside import is_gone
+from kcontroller_chaos.faults._hold_points import is_gone
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import CONTAINERS
 from pytest_kcontroller.errors import EnvironmentFailure

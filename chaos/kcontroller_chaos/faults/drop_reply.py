@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._inside import WORKLOAD, Inside, is_said, said
+from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside, is_said, said
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.model.history import AnswerLost

@@ -26,7 +26,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
 from pytest_kcontroller.cluster.capabilities import PEERS
-from pytest_kcontroller.cluster.timing import withheld_s
+from pytest_kcontroller.infra.timing import withheld_s
 
 ANSWER_US = 100_000
 LATE_ANSWER_US = 400_000

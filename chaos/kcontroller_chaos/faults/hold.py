@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._inside import release
+from kcontroller_chaos.faults._hold_points import release
 from kcontroller_chaos.feed import writer_is
 from kcontroller_chaos.injection import TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS

@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._inside import WORKLOAD, Inside
+from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
 from pytest_kcontroller.runtime.holds import REQUEST, REQUESTS
 
 

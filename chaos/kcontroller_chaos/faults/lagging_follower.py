@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._inside import WORKLOAD
+from kcontroller_chaos.faults._hold_points import WORKLOAD
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import POWERS
 from pytest_kcontroller.errors import EnvironmentFailure

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._inside import is_gone
+from kcontroller_chaos.faults._hold_points import is_gone
 from kcontroller_chaos.faults._processes import SIGKILLED, start_again
 from kcontroller_chaos.injection import PROCESS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import CONTAINERS

@@ -17,11 +17,11 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
+from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
-from pytest_kcontroller.cluster.observed import gather_all
-from pytest_kcontroller.cluster.timing import withheld_s
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import withheld_s
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import ZkState
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream, Transport

@@ -11,7 +11,7 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import LEAST_HEARD, Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import SLICER, Stream, Toxic
 
 LOOK_US = 300_000

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._inside import WORKLOAD, Inside
+from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
 from kcontroller_chaos.injection import Placement, Wrong
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 

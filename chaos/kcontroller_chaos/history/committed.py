@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Protocol
 
 from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
-from pytest_kcontroller.cluster.zookeeper.server import LogPlace
+from pytest_kcontroller.infra.zookeeper.server import LogPlace
 from pytest_kcontroller.zookeeper.txn import Txn
 
 SERVERS = "server-*"

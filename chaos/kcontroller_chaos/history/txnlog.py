@@ -14,8 +14,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
 
-from pytest_kcontroller.cluster.zookeeper.server import LogPlace
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.zookeeper.server import LogPlace
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 MAGIC = b"ZKLG"

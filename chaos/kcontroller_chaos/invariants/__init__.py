@@ -20,10 +20,10 @@ from typing import Any, ClassVar
 from kcontroller_chaos.checking import VERDICTS, Verdict
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
-from pytest_kcontroller.cluster.timing import stretched
 from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.infra.timing import stretched
 from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.foreign import NoAnswerError, answer_within
+from pytest_kcontroller.runtime.plugin_guard import NoAnswerError, answer_within
 
 __all__ = ["Invariant", "check_all", "for_run", "named"]
 

@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from typing import Any
 
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
-from kcontroller_chaos.znode_invariants.lasting import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
-from kcontroller_chaos.znode_invariants.owning import OneBeliever, OneOwner, OnlyOwnerWrites, OwnedAfterHealing
+from kcontroller_chaos.znode_invariants.ownership import OneBeliever, OneOwner, OnlyOwnerWrites, OwnedAfterHealing
+from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
 from pytest_kcontroller.errors import UsageError
 
 __all__ = [

@@ -24,12 +24,12 @@ from pytest_kcontroller.broker.clients import (
     incremental_alter_configs,
     metadata,
 )
-from pytest_kcontroller.broker.clients.refused import NoSessionError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.errors import NoSessionError
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey
-from pytest_kcontroller.wire.refusals import refusal
+from pytest_kcontroller.wire.rejections import refusal
 from pytest_kcontroller.wire.server import Handler
 from pytest_kcontroller.zookeeper.session import SessionExpiredError
 

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any
 
-from pytest_kcontroller.broker.clients.refused import RefusedError
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, KafkaSetting
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.wire.errors import ErrorCode

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.create_topics import MOST_PARTITIONS
-from pytest_kcontroller.broker.clients.refused import RefusedError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import change
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pytest_kcontroller.broker.clients.configs import check_topic_config, topic_entries
-from pytest_kcontroller.broker.clients.refused import RefusedError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import change, create
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState

@@ -7,8 +7,8 @@ Sources: kafka.server.KafkaApis.handleDeleteTopicsRequest, kafka.server.ZkAdminM
 
 from __future__ import annotations
 
-from pytest_kcontroller.broker.clients.refused import RefusedError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import create
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.model.text import shown

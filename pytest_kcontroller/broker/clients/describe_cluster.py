@@ -5,7 +5,7 @@ Source: kafka.server.KafkaApis.handleDescribeCluster (3.9).
 
 from __future__ import annotations
 
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse
 

@@ -15,8 +15,8 @@ from pytest_kcontroller.broker.clients.configs import (
     common_entries,
     topic_entries,
 )
-from pytest_kcontroller.broker.clients.refused import RefusedError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (

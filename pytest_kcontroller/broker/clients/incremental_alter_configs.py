@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from enum import IntEnum
 
 from pytest_kcontroller.broker.clients.configs import Resource, check_broker_config, check_topic_config
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.describe_configs import check_own
-from pytest_kcontroller.broker.clients.refused import RefusedError
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.wire.errors import ErrorCode

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pytest_kcontroller.broker.clients.side import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.topic_names import is_topic_name

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pytest_kcontroller.broker.clients.refused import RefusedError
+from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,

@@ -7,7 +7,8 @@ from pathlib import Path
 from typing import Any, Self
 
 from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_names
-from pytest_kcontroller.cluster.admin import TIMEOUT_MS
+from pytest_kcontroller.cluster.admin.session import TIMEOUT_MS
+from pytest_kcontroller.cluster.base import ClusterSettings, ObservedCluster
 from pytest_kcontroller.cluster.capabilities import (
     BROKERS,
     CLOCKS,
@@ -22,17 +23,16 @@ from pytest_kcontroller.cluster.capabilities import (
     NodeStatus,
 )
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, LinkState, NodeSession
-from pytest_kcontroller.cluster.misuse import (
+from pytest_kcontroller.cluster.sim.node import SimNode
+from pytest_kcontroller.cluster.usage_errors import (
     check_log_dir,
     failed_already,
     running_already,
     session_to_close,
     unknown_node,
 )
-from pytest_kcontroller.cluster.observed import ClusterSettings, ObservedCluster
-from pytest_kcontroller.cluster.sim.node import SimNode
-from pytest_kcontroller.cluster.timing import stretched
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
+from pytest_kcontroller.infra.timing import stretched
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.node.settings import NodeSettings

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.decide import trial
+from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.controller.decide.isolated import Isolated
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import INITIAL_LEADER_EPOCH, LeaderAndIsr, TopicPartition, make_state, next_epoch
@@ -21,7 +21,7 @@ from pytest_kcontroller.model.election import BrokerTable, ElectionReason, Leade
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer
 from pytest_kcontroller.model.text import shown
 from pytest_kcontroller.model.values import value
-from pytest_kcontroller.runtime.foreign import LIMIT_S, GivenUp, NoAnswerError, answer_within
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, GivenUp, NoAnswerError, answer_within
 
 Selectors = Mapping[ElectionReason, LeaderSelector]
 
@@ -85,7 +85,7 @@ class Elections:
     def try_out(self, selectors: Selectors) -> None:
         """Asks these, which are like the chosen ones, about a partition that is in no cluster: one that gives no answer is
         never asked again, since that would hold up a recovery."""
-        self._stuck = trial.without_answer(selectors, self._trusted, limit_s=self._limit_s)
+        self._stuck = preflight.without_answer(selectors, self._trusted, limit_s=self._limit_s)
 
     def elect(
         self,

@@ -8,7 +8,7 @@ from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections, first_leader
-from pytest_kcontroller.controller.machines.refusals import Refusals
+from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.states import Refused, States, StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, PartitionState, PartitionTransition, Why

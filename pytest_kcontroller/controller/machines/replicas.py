@@ -9,7 +9,7 @@ from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.context import Context, Replicas
 from pytest_kcontroller.controller.decide.broker_order import in_order
 from pytest_kcontroller.controller.decide.isr import recipients_of_removal, without
-from pytest_kcontroller.controller.machines.refusals import Refusals
+from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.transitions import REPLICA_FROM, ReplicaState, ReplicaTransition, Why
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition

@@ -8,12 +8,12 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from kcontroller_chaos.history.committed import read_all
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.end_session import close_session
-from pytest_kcontroller.fixtures.stub_brokers import Place
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.fixtures.brokers.stub_brokers import Place
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.real import RealClock, RunStart, SocketTransport

@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager
 from typing import Any, Protocol
 
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.stubs.broker import StubBroker

@@ -7,9 +7,9 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop

@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
-from pytest_kcontroller.cluster.topics import mark_deleted
+from pytest_kcontroller.cluster.admin.topics import mark_deleted
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.messages import DeleteTopicsRequest, DeleteTopicState

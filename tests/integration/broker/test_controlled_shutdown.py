@@ -15,10 +15,10 @@ import pytest
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import txn_event
 from kcontroller_chaos.invariants import named
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
 from pytest_kcontroller.cluster.tree import Tree
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World

@@ -14,9 +14,9 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import txn_event
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.broker.log_dir import CHECKPOINT
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerLogDirFailed, BrokerLogDirOffline
 from pytest_kcontroller.model.toxics import STREAMS

@@ -13,8 +13,8 @@ from typing import Any
 import psutil
 import pytest
 
-from kcontroller_chaos.judge.verdict import judge
-from pytest_kcontroller.cluster.timing import scaled
+from kcontroller_chaos.evaluation.verdict import judge
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller, while_it_runs
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"

@@ -17,7 +17,7 @@ import psutil
 import pytest
 
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import MOST_SEED
 from tests.tools.programs import run_kcontroller
 

@@ -16,12 +16,12 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.evaluation.verdict import HELD, VIOLATED
 from kcontroller_chaos.invariants import named
-from kcontroller_chaos.judge.verdict import HELD, VIOLATED
 from kcontroller_chaos.mutants import kcontroller_mutants
-from kcontroller_chaos.play.runner import Options, run_once
-from pytest_kcontroller.cluster.timing import scaled
+from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 MUTANTS = {mutant.name: mutant for mutant in kcontroller_mutants()}
@@ -58,7 +58,7 @@ def assert_found(out: Path, name: str, seed: int) -> None:
 APPLIES = """\
 from pathlib import Path
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.play.runner import Options, check
+from kcontroller_chaos.runner.run import Options, check
 check(load_campaign(Path({file!r})), Options(mutant={mutant!r}))
 """
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
 ZOMBIE = (Path(__file__).parents[3] / "chaos/campaigns/zombie.toml").read_text()

@@ -13,8 +13,8 @@ import pytest
 
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.invariants import check_all
-from pytest_kcontroller.cluster.docker.leftovers import leftover_containers
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.docker.leftovers import leftover_containers
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
@@ -37,8 +37,8 @@ def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[st
     pytester.makepyfile(
         """
         import os
-        from pytest_kcontroller.cluster.docker.containers import SESSION_LABEL, engine
-        from pytest_kcontroller.cluster.children.processes import session_id
+        from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, engine
+        from pytest_kcontroller.infra.supervision.processes import session_id
 
         def count():
             with engine() as client:

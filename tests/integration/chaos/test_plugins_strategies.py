@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.faults._links import LONGEST_PROBE_US, PROBE_US, silence_us
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 BUSY_S = 0.1

@@ -11,7 +11,7 @@ from types import ModuleType
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 pytest.importorskip("coverage")
 TOOL = Path(__file__).parents[2] / "tools" / "sim_proof.py"

@@ -20,8 +20,8 @@ from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.feed import Event
-from kcontroller_chaos.play.runner import Options, RunResult, run_once
-from pytest_kcontroller.cluster.timing import scaled
+from kcontroller_chaos.runner.run import Options, RunResult, run_once
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"

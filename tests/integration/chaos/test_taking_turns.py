@@ -11,7 +11,7 @@ import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import draw
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
 PATIENCE_S = 10

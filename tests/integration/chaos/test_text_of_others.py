@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.text import LONGEST
 
 pytestmark = pytest.mark.slow

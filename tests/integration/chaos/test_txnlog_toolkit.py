@@ -11,8 +11,8 @@ import pyspark
 import pytest
 
 from kcontroller_chaos.history.committed import read_all
-from pytest_kcontroller.cluster.java import find_java
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.jvm.java import find_java
+from pytest_kcontroller.infra.timing import scaled
 
 ROOT = Path(__file__).parents[3]
 LOG = ROOT / "tests/data/zookeeper_log"

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import while_it_runs
 
 SHIFT = Path(__file__).parents[2] / "data" / "wall_clock" / "shift.c"

@@ -6,8 +6,8 @@ import asyncio
 from pathlib import Path
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.judge.verdict import judge
-from kcontroller_chaos.play.runner import Options, run_once
+from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.runner.run import Options, run_once
 
 CAMPAIGN = """
 [campaign]

@@ -9,12 +9,12 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.judge.verdict import judge
+from kcontroller_chaos.evaluation.verdict import judge
 from pytest_kcontroller import Chaos, KCluster
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.infra.timing import scaled
 
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 
@@ -79,7 +79,7 @@ def test_a_write_does_not_wait_for_the_healing(kcluster: KCluster, monkeypatch: 
     """Who heals is who waits."""
     kcluster.create_topic("orders")
     kcluster.wait_until_converged()
-    monkeypatch.setattr("pytest_kcontroller.cluster.observed.ANSWER_S", 1.0)
+    monkeypatch.setattr("pytest_kcontroller.cluster.base.ANSWER_S", 1.0)
     with kcluster.chaos.fault("zookeeper_restart"):
         said = r"ZooKeeper has not answered for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
         with pytest.raises(EnvironmentFailure, match=said):
@@ -201,7 +201,7 @@ duration_s = 6
 def test_the_harness_may_lose_its_session_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """To a server that stands still for longer than that lives: no host was overloaded. As a rule it does:
     ZooKeeper may hear from the harness first when it goes on."""
-    monkeypatch.setattr("pytest_kcontroller.cluster.admin.TIMEOUT_MS", 2000)
+    monkeypatch.setattr("pytest_kcontroller.cluster.admin.session.TIMEOUT_MS", 2000)
     (tmp_path / "paused.toml").write_text(PAUSED)
     status = main(["campaign", "run", str(tmp_path / "paused.toml"), "--out", str(tmp_path / "runs")])
     (judged,) = tmp_path.glob("runs/paused/*/verdicts.json")

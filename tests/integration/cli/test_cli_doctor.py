@@ -20,8 +20,8 @@ import kcontroller_chaos
 import kcontroller_plugins
 import pytest_kcontroller
 from pytest_kcontroller.cli._probes import MISSING, PROBES, _safely
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import install_hint
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]

@@ -18,19 +18,19 @@ import pytest
 
 from pytest_kcontroller.cli import _leftovers, main
 from pytest_kcontroller.cli._leftovers import Item
-from pytest_kcontroller.cluster.children.directories import temporary_name
-from pytest_kcontroller.cluster.children.processes import VARIABLE, leftovers, session_id, session_of
-from pytest_kcontroller.cluster.docker.containers import HOST_LABEL, SESSION_LABEL, engine, host
-from pytest_kcontroller.cluster.docker.leftovers import (
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL, engine, host
+from pytest_kcontroller.infra.docker.leftovers import (
     leftover_containers,
     leftover_volumes,
     remove_container,
     remove_network,
     remove_volume,
 )
-from pytest_kcontroller.cluster.process.shared_proxies import prefix
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.proxy.shared import prefix
+from pytest_kcontroller.infra.supervision.directories import temporary_name
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, leftovers, session_id, session_of
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 from tests.tools.toxiproxy_servers import embedded
 
@@ -76,7 +76,7 @@ def dead() -> str:
     command = [
         sys.executable,
         "-c",
-        "from pytest_kcontroller.cluster.children.processes import session_id; print(session_id())",
+        "from pytest_kcontroller.infra.supervision.processes import session_id; print(session_id())",
     ]
     return subprocess.run(command, capture_output=True, text=True, check=True).stdout.strip()
 
@@ -247,8 +247,8 @@ def test_what_a_dead_session_has_in_the_engine_is_removed_and_what_a_living_one_
 
 LINKS = """
 import asyncio, pathlib, sys
-from pytest_kcontroller.cluster.process.links import Links
-from pytest_kcontroller.cluster.children.processes import session_id
+from pytest_kcontroller.cluster.real.links import Links
+from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.cluster import Address
 
 async def main():

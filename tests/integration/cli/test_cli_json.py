@@ -11,7 +11,7 @@ from typing import Any
 import jsonschema
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
 ROOT = Path(__file__).parents[3]
@@ -57,7 +57,7 @@ def test_a_campaign_says_what_became_of_each_run(played: tuple[Path, dict[str, A
 
 BROKEN = """
 import json
-from kcontroller_chaos.play import runner
+from kcontroller_chaos.runner import runner
 from pytest_kcontroller.hookspecs import hookimpl
 
 judge = runner.judge

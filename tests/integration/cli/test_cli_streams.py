@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main(sys.argv[1:]))"
 QUIET = """

@@ -18,7 +18,7 @@ import psutil
 import pytest
 
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 import pytest
 
 from pytest_kcontroller import KCluster
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.kafka_python import (
     AdminClient,
     ConfigResource,

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import os
-import resource
-from collections.abc import Awaitable, Callable, Iterable, Iterator
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -16,10 +13,10 @@ import pytest
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.history.rundir import RunDirectory
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS, Capability
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
 
 LIMIT_S = 60
@@ -64,18 +61,3 @@ def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
 def on_backend(request: pytest.FixtureRequest, tmp_path: Path) -> OnBackend:
     image = request.getfixturevalue("in_containers") if request.param.containers else None
     return OnBackend(request.param, tmp_path, image)
-
-
-@pytest.fixture
-def many_open_files() -> Iterator[None]:
-    """Whatever is opened now has a number that `select` does not take: pytest itself has so many files open."""
-    most = 1024
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if hard < 2 * most:
-        pytest.skip(f"this process may have no more than {hard} files open")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2 * most), hard))
-    with contextlib.ExitStack() as opened:
-        while opened.enter_context(Path(os.devnull).open("rb")).fileno() < most:
-            pass
-        yield
-    resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

@@ -17,10 +17,10 @@ from kcontroller_chaos.admin import (
     ElectUnclean,
     SetConfig,
 )
-from pytest_kcontroller.cluster.observed import MOST_ADDED, ClusterSettings
+from pytest_kcontroller.cluster.base import MOST_ADDED, ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
 from pytest_kcontroller.errors import UsageError, WaitTimeoutError
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import NO_LEADER, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World

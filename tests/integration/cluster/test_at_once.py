@@ -8,8 +8,8 @@ import pytest
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.conftest import LIMIT_S, OnBackend
 
 OURS = [backends.backend(name) for name in ("sim", "process", "docker")]

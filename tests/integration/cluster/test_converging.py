@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.backends.run import record_state
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
-from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import scaled, unscaled
+from pytest_kcontroller.infra.timing import scaled, unscaled
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import HistoryEvent, NodeMetadata, ZkTree
 from pytest_kcontroller.runtime.scheduler import Scheduler

@@ -10,8 +10,8 @@ import pytest
 
 from kcontroller_chaos.backends.process import new_run
 from kcontroller_chaos.history.transactions import ZOOKEEPER
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.zookeeper.embedded import EmbeddedZooKeeper
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
 
 
 @pytest.mark.slow

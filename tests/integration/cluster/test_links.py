@@ -13,13 +13,13 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.process.connections import established
-from pytest_kcontroller.cluster.process.links import ZOOKEEPER, Links
-from pytest_kcontroller.cluster.process.proxy_server import start_server
-from pytest_kcontroller.cluster.process.toxiproxy_client import ToxiproxyClient
-from pytest_kcontroller.cluster.proxied.proxies import Proxies
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.real.connections import established
+from pytest_kcontroller.cluster.real.links import ZOOKEEPER, Links
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
+from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
+from pytest_kcontroller.infra.proxy.server import start_server
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zk_proxy.proxies import Proxies
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import RESET_PEER, STREAMS, Toxic, slow_toxics
 from pytest_kcontroller.runtime.timeouts import within

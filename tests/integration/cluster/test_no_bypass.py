@@ -7,10 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
-from pytest_kcontroller.cluster.process.connections import established
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.connections import established
+from pytest_kcontroller.infra.timing import scaled
 
 
 @pytest.mark.slow

@@ -5,12 +5,12 @@ import os
 
 import pytest
 
-from pytest_kcontroller.cluster.children.processes import state_of
-from pytest_kcontroller.cluster.observed import ClusterSettings
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
-from pytest_kcontroller.cluster.zookeeper.run_server import RunServer
-from pytest_kcontroller.cluster.zookeeper.server import ZooKeeper
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.processes import state_of
+from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
+from pytest_kcontroller.infra.zookeeper.shared_server import RunServer
 
 
 def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkeypatch):

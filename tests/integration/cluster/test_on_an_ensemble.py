@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pytest_kcontroller import Chaos, KCluster
-from pytest_kcontroller.cluster.process.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.cluster import ProcessCluster
 
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 

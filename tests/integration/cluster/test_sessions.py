@@ -9,8 +9,8 @@ import pytest
 
 from pytest_kcontroller.cluster.capabilities import OPTIONAL, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster, NodeSession
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
+from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.conftest import on_those_with
 
 LIMIT_S = 20

@@ -11,11 +11,11 @@ from kcontroller_chaos.backends.sim import SimRun
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import draw
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.play.runner import play_schedule
+from kcontroller_chaos.runner.run import play_schedule
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, PEERS
-from pytest_kcontroller.cluster.observed import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.history import TriggerMissed
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World

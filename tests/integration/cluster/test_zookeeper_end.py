@@ -14,9 +14,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from pytest_kcontroller.cluster import admin
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.admin import session
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
@@ -103,13 +103,13 @@ def test_a_zookeeper_that_dies_in_a_test_is_that_tests_error_and_the_next_one_ha
 
 
 def test_a_server_that_gives_no_session_is_not_waited_for_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(admin, "OPEN_S", 0.2)
+    monkeypatch.setattr(session, "OPEN_S", 0.2)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         server = f"127.0.0.1:{silent.getsockname()[1]}"
         with pytest.raises(
             EnvironmentFailure, match=rf"{server}: ZooKeeper gave no session within .*\n.*was it stopped"
         ):
-            asyncio.run(admin.AdminSession.open(server))
+            asyncio.run(session.AdminSession.open(server))
 
 
 @pytest.mark.slow

@@ -18,10 +18,10 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
-from pytest_kcontroller.fixtures.kcluster import KCluster
+from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World

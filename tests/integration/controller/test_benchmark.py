@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 ROOT = Path(__file__).parents[3]
 BENCHMARK = ROOT / "benchmarks" / "controller.py"

@@ -9,8 +9,8 @@ import sys
 from pathlib import Path
 
 from pytest_kcontroller import KafkaReleases
-from pytest_kcontroller.cluster.kafka import RELEASE_VARIABLE
-from pytest_kcontroller.cluster.timing import VARIABLE, scaled
+from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
+from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
 HERE = Path(__file__).parents[3]
 TESTS = """
@@ -20,7 +20,7 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.nothing_done import seen_where_nothing_is_done

@@ -10,13 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.kafka.jars import KafkaPlaces, release_jars
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.timing import scaled
 
 ASK = """
 import asyncio
-from pytest_kcontroller.cluster.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
 print(asyncio.run(release_jars("3.9.1", KafkaPlaces.of())))
 """
 

@@ -12,9 +12,9 @@ import psutil
 import pytest
 
 from pytest_kcontroller import KafkaReleases, TestZooKeeper
-from pytest_kcontroller.cluster.kafka import broker
-from pytest_kcontroller.cluster.timing import VARIABLE, scaled
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
+from pytest_kcontroller.infra.kafka import broker
+from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
 pytestmark = pytest.mark.kcontroller(backends=["process"])
 

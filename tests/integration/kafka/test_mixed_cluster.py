@@ -12,7 +12,7 @@ import pytest
 from kazoo.exceptions import NoNodeError
 
 from pytest_kcontroller import KafkaRelease, KafkaReleases, KCluster, ReleaseBroker
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 
 OURS, THEIRS = (0, 1, 2), 3
 SESSION_MS = 3000

@@ -10,11 +10,11 @@ from typing import Any, TypeVar
 
 import pytest
 
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.admin.topics import mark_deleted
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
-from pytest_kcontroller.cluster.topics import mark_deleted
 from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import NO_LEADER, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from pytest_kcontroller.runtime.scheduler import Scheduler

@@ -13,13 +13,13 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.admin import AdminSession
-from pytest_kcontroller.cluster.process.node import NodeProcess
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.topics import write_topic
+from pytest_kcontroller.cluster.admin.session import AdminSession
+from pytest_kcontroller.cluster.admin.topics import write_topic
+from pytest_kcontroller.cluster.nodes.builtin import NodeProcess
 from pytest_kcontroller.cluster.tree import Tree, read_tree
-from pytest_kcontroller.cluster.zookeeper.embedded import EmbeddedZooKeeper
-from pytest_kcontroller.cluster.zookeeper.end_session import close_session
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
+from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.node.process import command

@@ -17,15 +17,15 @@ import pytest
 from pyspark.sql import SparkSession
 
 from kcontroller_chaos.history.upgrade import SCHEMA
-from kcontroller_reports.block import block_text
+from kcontroller_reports.overview import block_text
 from kcontroller_reports.report import Report, check_output, write_report
 from kcontroller_reports.scan import find_runs
 from kcontroller_reports.session import KEEPING_PAYS, spark_jars, spark_session
 from kcontroller_reports.summary import FaultKind, FaultTrouble, Invariant
-from pytest_kcontroller.cluster.class_data import ClassData
-from pytest_kcontroller.cluster.java import find_java, shares_classes, spark_requirement
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.jvm.class_data import ClassData
+from pytest_kcontroller.infra.jvm.java import find_java, shares_classes, spark_requirement
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools import stored_runs
 
 HOSTILE = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=alert(1)>"

@@ -15,8 +15,8 @@ import psutil
 import pytest
 
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.children.processes import VARIABLE
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.supervision.processes import VARIABLE
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import while_it_runs
 
 CAMPAIGN = """

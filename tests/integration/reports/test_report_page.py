@@ -16,11 +16,11 @@ from xml.etree import ElementTree
 import jsonschema
 import pytest
 
+from kcontroller_chaos.evaluation.timeline import timeline
+from kcontroller_chaos.evaluation.verdict import verdicts
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
-from kcontroller_chaos.judge.timeline import timeline
-from kcontroller_chaos.judge.verdict import verdicts
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.real import RunStart
 

@@ -11,9 +11,9 @@ import psutil
 import pytest
 from kazoo.client import KazooClient
 
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.server import ZooKeeper
-from pytest_kcontroller.cluster.zookeeper.source import start_zookeeper
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
+from pytest_kcontroller.infra.zookeeper.source import start_zookeeper
 from pytest_kcontroller.runtime.timeouts import within
 
 pytestmark = pytest.mark.slow

@@ -14,11 +14,11 @@ import pytest
 from kazoo.client import KazooClient
 
 from kcontroller_chaos.history.txnlog import TxnLogReader
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.end_session import close_session
-from pytest_kcontroller.cluster.zookeeper.relay import Relay
-from pytest_kcontroller.cluster.zookeeper.server import ZooKeeper
-from pytest_kcontroller.cluster.zookeeper.source import start_zookeeper
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.end_session import close_session
+from pytest_kcontroller.infra.zookeeper.relay import Relay
+from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
+from pytest_kcontroller.infra.zookeeper.source import start_zookeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.zookeeper.link import Connection

@@ -15,7 +15,6 @@ from kazoo.exceptions import NoAuthError
 
 from kcontroller_chaos.znode_invariants import exists_after_healing, one_owner, owned_after_healing
 from pytest_kcontroller import KSystems
-from pytest_kcontroller.cluster.children.processes import Leftover, leftovers, session_id
 from pytest_kcontroller.errors import (
     EnvironmentFailure,
     InvariantError,
@@ -24,7 +23,8 @@ from pytest_kcontroller.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from pytest_kcontroller.fixtures.noted import clusters_key
+from pytest_kcontroller.fixtures.stash import clusters_key
+from pytest_kcontroller.infra.supervision.processes import Leftover, leftovers, session_id
 
 ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
 COMMAND = [sys.executable, ELECT, "{zk}", "{id}", "{session_timeout_ms}"]

@@ -22,8 +22,8 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.cache import cache_directory
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.cache import cache_directory
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.required import not_here
 
 EXAMPLES = Path(__file__).parents[3] / "docs/examples/leaders"

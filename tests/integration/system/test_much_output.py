@@ -10,12 +10,12 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.play.runner import Options, run_once
+from kcontroller_chaos.runner.run import Options, run_once
 from kcontroller_chaos.znode_invariants import one_owner
 from pytest_kcontroller import KSystems
-from pytest_kcontroller.cluster.system import output
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.nodes.program import output
 from pytest_kcontroller.errors import InvariantError
+from pytest_kcontroller.infra.timing import scaled
 
 pytestmark = pytest.mark.slow
 

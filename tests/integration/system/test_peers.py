@@ -15,10 +15,10 @@ import pytest
 from kcontroller_chaos.catalogue import load_catalogue
 from pytest_kcontroller import KSystem, KSystems
 from pytest_kcontroller.cluster.capabilities import PEERS
-from pytest_kcontroller.cluster.system.peer_relay import NO_LINGER, WORD, PeerRelay
-from pytest_kcontroller.cluster.system.peers import LookTransport
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.cluster.nodes.program.peer_relay import NO_LINGER, WORD, PeerRelay
+from pytest_kcontroller.cluster.nodes.program.peers import LookTransport
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.client import RequestClient

@@ -6,10 +6,10 @@ import asyncio
 import sys
 from pathlib import Path
 
+from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
+from pytest_kcontroller.cluster.nodes.program.output import Output
 from pytest_kcontroller.cluster.program import program_of
-from pytest_kcontroller.cluster.system.node import ProgramNode
-from pytest_kcontroller.cluster.system.output import Output
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
 
 

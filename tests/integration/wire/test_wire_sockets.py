@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.timing import scaled
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 from pytest_kcontroller.runtime.real import SocketTransport
@@ -26,7 +26,7 @@ from pytest_kcontroller.wire.messages import (
     UpdateMetadataRequest,
     UpdateMetadataResponse,
 )
-from pytest_kcontroller.wire.refusals import nearest_version
+from pytest_kcontroller.wire.rejections import nearest_version
 from pytest_kcontroller.wire.server import Handler, Service, serve
 from tests.tools.wire_messages import OtherApiVersionsRequest, OtherApiVersionsResponse
 

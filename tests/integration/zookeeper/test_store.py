@@ -11,9 +11,9 @@ import pytest
 
 from kcontroller_chaos.mutants.kafka_6082 import MUTANT
 from pytest_kcontroller import seams
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.end_session import close_session
-from pytest_kcontroller.fixtures.zookeeper import TestZooKeeper
+from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector

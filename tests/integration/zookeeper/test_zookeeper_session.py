@@ -13,9 +13,9 @@ from typing import Any
 import pytest
 from kazoo.client import KazooClient
 
-from pytest_kcontroller.cluster.timing import scaled
-from pytest_kcontroller.cluster.zookeeper.end_session import close_session
-from pytest_kcontroller.fixtures.zookeeper import TestZooKeeper
+from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector, KazooSession

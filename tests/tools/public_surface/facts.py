@@ -23,12 +23,13 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.key import REQUIRED
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import TARGETS, TRIGGERS
+from kcontroller_chaos.evaluation import outcome
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.judge import outcome
 from pytest_kcontroller import cli, errors, hookspecs, pytest_plugin, seams
 from pytest_kcontroller.cli import _leftovers, _probes, doctor
-from pytest_kcontroller.fixtures import marker, options
+from pytest_kcontroller.fixtures import options
+from pytest_kcontroller.fixtures.cluster import marker
 
 ROOT = Path(__file__).parents[3]
 JSON_COMMANDS = {

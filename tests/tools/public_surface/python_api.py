@@ -42,18 +42,18 @@ MODULES = (
 )
 """Public with their `__all__`, or else with every name that they define. So are the direct submodules of `model`."""
 SINGLE = (
-    "pytest_kcontroller.cluster.observed:ClusterSettings",
-    "pytest_kcontroller.cluster.observed:ObservedCluster",
-    "pytest_kcontroller.cluster.toxiproxy.__main__",
-    "pytest_kcontroller.fixtures.kcluster:KCluster",
-    "pytest_kcontroller.fixtures.zookeeper:TestZooKeeper",
+    "pytest_kcontroller.cluster.base:ClusterSettings",
+    "pytest_kcontroller.cluster.base:ObservedCluster",
+    "pytest_kcontroller.infra.toxiproxy.__main__",
+    "pytest_kcontroller.fixtures.cluster.kcluster:KCluster",
+    "pytest_kcontroller.fixtures.zk.zookeeper:TestZooKeeper",
     "pytest_kcontroller.kcluster:KCluster",
     "pytest_kcontroller.node.__main__",
     "pytest_kcontroller.runtime.seams:Mutant",
     "pytest_kcontroller.zookeeper_fixture:TestZooKeeper",
 )
 """Only their existence is pinned."""
-RETURNED = ("pytest_kcontroller.fixtures.chaos:InjectedFault", "pytest_kcontroller.fixtures.net:Net")
+RETURNED = ("pytest_kcontroller.fixtures.cluster.chaos:InjectedFault", "pytest_kcontroller.fixtures.cluster.net:Net")
 """Classes that a test receives from a fixture's methods."""
 
 _POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)

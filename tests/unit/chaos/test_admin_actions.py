@@ -23,7 +23,7 @@ from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.actions import keys_of
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.fixtures.kcluster import KCluster
+from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\n'
 ENTRY = '[[workload]]\nkind = "admin"\naction = "{}"\nat_s = 1\n'

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.play.engine import apart
+from kcontroller_chaos.runner.engine import apart
 
 
 @pytest.mark.parametrize(

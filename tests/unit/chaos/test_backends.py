@@ -9,11 +9,11 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
-from kcontroller_chaos.play.runner import Options, check
+from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONAL
-from pytest_kcontroller.cluster.contained.room import chosen_here
-from pytest_kcontroller.cluster.process.proxy_choice import BINARY, CHOICE, URL, Choice, chosen
+from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.infra.proxy.server_choice import BINARY, CHOICE, URL, Choice, chosen
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\nseeds = "1"\n\n[cluster]\nnodes = 3\n\n'
 

@@ -12,7 +12,7 @@ import jsonschema
 import pytest
 
 from kcontroller_chaos.campaign.keys import faults_section
-from kcontroller_chaos.campaign.published import json_schema
+from kcontroller_chaos.campaign.reference import json_schema
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.key import parameters
 from kcontroller_chaos.catalogue.kind import Kind

@@ -11,17 +11,17 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos import invariants
-from kcontroller_chaos.campaign import published
+from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.evaluation.verdict import verdicts
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import named
-from kcontroller_chaos.judge.verdict import verdicts
-from kcontroller_chaos.play.runner import Options, check
+from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
 
 SMOKE = Path(__file__).parents[3] / "chaos/campaigns/smoke.toml"
 Write = Callable[[str], str]
@@ -163,7 +163,7 @@ def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
 ) -> None:
     campaign = loaded(FLOOD)
     check(campaign, Options(noop_fault="flood:slow", backend="sim"))
-    keys = published.json_schema(campaign.catalogue)["properties"]["faults"]["items"]["properties"]
+    keys = reference.json_schema(campaign.catalogue)["properties"]["faults"]["items"]["properties"]
     assert "flood" in keys["kind"]["enum"]
     assert keys["depth_m"] == {
         "description": "of flood: how deep (m)", "type": "number", "minimum": 0.1, "maximum": 10, "default": 1.5,

@@ -16,7 +16,7 @@ from kcontroller_chaos.campaign.generator import PROVOKED_S
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import POINTS
-from kcontroller_chaos.play.runner import Options, check
+from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 
 EXPLORE = Path(__file__).parents[3] / "chaos" / "campaigns" / "explore.toml"

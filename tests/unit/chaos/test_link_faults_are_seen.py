@@ -23,10 +23,10 @@ from kcontroller_chaos.faults._probes import PATIENCE_MS
 from kcontroller_chaos.faults._toxics import ToxicFault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection, Placement
-from kcontroller_chaos.play.player import LONGEST_S
+from kcontroller_chaos.runner.fault_runner import LONGEST_S
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
-from pytest_kcontroller.cluster.limits import LONGEST_SESSION_MS
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Stream, Transport

@@ -9,7 +9,7 @@ import pytest
 
 from kcontroller_chaos.backends import backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
-from kcontroller_chaos.judge.verdict import verdicts
+from kcontroller_chaos.evaluation.verdict import verdicts
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.history import FALLEN
 

@@ -16,7 +16,7 @@ from kcontroller_chaos.catalogue.placement import FAULT_KEYS
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.invariants import check_all
 from kcontroller_chaos.mutants import kcontroller_mutants
-from kcontroller_chaos.play.runner import Options, check
+from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.stored_runs import CURRENT

@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 
 from pytest_kcontroller import cli
-from pytest_kcontroller.cluster.timing import scaled
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.infra.timing import scaled
 
 SMOKE = str(Path(__file__).parents[3] / "chaos/campaigns/smoke.toml")
 

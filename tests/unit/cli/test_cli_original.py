@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.play.runner import Options
+from kcontroller_chaos.runner.run import Options
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cli._original import original_run
 from pytest_kcontroller.cli._results import run_line
-from pytest_kcontroller.cluster.contained import BASE_VARIABLE
-from pytest_kcontroller.cluster.contained.image import BASE, base
-from pytest_kcontroller.cluster.kafka import RELEASE_VARIABLE
-from pytest_kcontroller.cluster.kafka.cluster import chosen_release
+from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.image import BASE, base
+from pytest_kcontroller.cluster.nodes.kafka_cluster import chosen_release
+from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 
 QUIET = """
 [campaign]

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
-from kcontroller_chaos.play.runner import Options, RunResult
+from kcontroller_chaos.runner.run import Options, RunResult
 from pytest_kcontroller import cli
 from pytest_kcontroller.cli._colour import paint
 from pytest_kcontroller.cli._original import outcome

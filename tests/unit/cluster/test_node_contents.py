@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.contained.contents import REQUIREMENTS_VARIABLE, others, ours
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, others, ours
 from pytest_kcontroller.errors import UsageError
 
 

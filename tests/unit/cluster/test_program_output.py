@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.system import output
-from pytest_kcontroller.cluster.system.output import Output, Search
+from pytest_kcontroller.cluster.nodes.program import output
+from pytest_kcontroller.cluster.nodes.program.output import Output, Search
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.runtime.real import RunStart
 

@@ -10,7 +10,7 @@ import pytest
 
 import pytest_kcontroller
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
-from pytest_kcontroller.cluster.configuring import check_dynamic
+from pytest_kcontroller.cluster.admin.configs import check_dynamic
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, MOST, KafkaSetting, find_wrong
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
@@ -42,10 +42,14 @@ def test_a_setting_is_read_where_it_says(constant: str) -> None:
 
 def test_no_other_place_names_a_setting_in_its_code() -> None:
     """A literal elsewhere would be a second declaration; prose in docstrings and help texts may name them. What is written
-    for Apache Kafka's own brokers (cluster/kafka) is theirs to read."""
+    for Apache Kafka's own brokers (infra/kafka) is theirs to read."""
     names = {setting.name for setting in KAFKA_CONFIG}
     for file in sorted(PACKAGE.rglob("*.py")):
-        if file.name != "kafka_config.py" and not file.is_relative_to(PACKAGE / "cluster" / "kafka"):
+        if (
+            file.name != "kafka_config.py"
+            and not file.is_relative_to(PACKAGE / "infra" / "kafka")
+            and not file.match("cluster/nodes/kafka*")
+        ):
             tree = ast.parse(file.read_text(encoding="utf-8"))
             literals = {node.value for node in ast.walk(tree) if isinstance(node, ast.Constant)}
             assert not names & {value for value in literals if isinstance(value, str)}, file

@@ -14,15 +14,15 @@ from xml.etree import ElementTree
 import jsonschema
 import pytest
 
-from kcontroller_reports.block import block_text, dates, make_block
 from kcontroller_reports.failures import Consequence, Failure
+from kcontroller_reports.formatting import milliseconds, seconds, short
 from kcontroller_reports.junit import junit_xml
 from kcontroller_reports.markdown import LIMIT, append_summary, plain, report_md
+from kcontroller_reports.overview import block_text, dates, make_block
 from kcontroller_reports.page import page_html
 from kcontroller_reports.summary import Fault, FaultKind, FaultTrouble, Invariant, Recovery, Run, Summary
 from kcontroller_reports.summary_json import summary_json
 from kcontroller_reports.timelines import MOST_SPANS, Timeline, read_timeline
-from kcontroller_reports.words import milliseconds, seconds, short
 from pytest_kcontroller.model.text import printable
 
 HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")

@@ -9,11 +9,11 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.evaluation.decisive import SHOWN
+from kcontroller_chaos.evaluation.timeline import timeline
+from kcontroller_chaos.evaluation.verdict import judge, verdicts
 from kcontroller_chaos.history.read import History, in_order
 from kcontroller_chaos.history.rundir import RunDirectory
-from kcontroller_chaos.judge.decisive import SHOWN
-from kcontroller_chaos.judge.timeline import timeline
-from kcontroller_chaos.judge.verdict import judge, verdicts
 from kcontroller_chaos.znode_invariants import one_owner
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.leaders_plot import picture

@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.observed import ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
-from pytest_kcontroller.cluster.timing import unscaled
+from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.world import World

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.stubs.answers import SERVED, Rule, Rules, answer
 from pytest_kcontroller.stubs.requests import ReceivedRequest
+from pytest_kcontroller.stubs.responses import SERVED, Rule, Rules, answer
 from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.generate.schema import SCHEMAS

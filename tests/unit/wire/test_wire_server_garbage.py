@@ -16,7 +16,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.generate.schema import SCHEMAS
 from pytest_kcontroller.wire.headers import framed_request
 from pytest_kcontroller.wire.messages import APIS
-from pytest_kcontroller.wire.refusals import refusal
+from pytest_kcontroller.wire.rejections import refusal
 from pytest_kcontroller.wire.server import Service, serve
 from tests.tools.wire_messages import random_message, whole
 

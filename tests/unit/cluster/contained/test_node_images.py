@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from pytest_kcontroller.cluster.contained.image import KEPT, KEPT_FOR, last_used, unused
+from pytest_kcontroller.cluster.hosts.docker.image import KEPT, KEPT_FOR, last_used, unused
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
 MADE = "2026-11-30T12:00:00.5Z"

@@ -1,0 +1,1 @@
+"""Runs, hunts and shrinks campaigns."""

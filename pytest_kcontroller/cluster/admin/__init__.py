@@ -1,0 +1,1 @@
+"""Administrative operations that write znodes, as Kafka's ZooKeeper-based tools do."""

@@ -1,0 +1,1 @@
+"""Hosts: where the nodes of a real cluster run."""

@@ -1,0 +1,1 @@
+"""Node kinds: what a node of a real cluster runs."""

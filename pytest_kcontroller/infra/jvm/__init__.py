@@ -1,0 +1,1 @@
+"""Finds Java and speeds up JVM starts."""

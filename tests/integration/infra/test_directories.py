@@ -1,0 +1,134 @@
+"""A temporary directory goes with its owner, however that ends, and whether or not anything runs there."""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+import psutil
+import pytest
+
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.directories import new_directory, owner_of_temporary, session_directory
+from pytest_kcontroller.infra.supervision.processes import leftovers, session_id
+from pytest_kcontroller.infra.timing import scaled
+
+LIMIT_S = 15
+
+OWNER = """
+import os, pathlib, signal, sys
+from pytest_kcontroller.infra.supervision.directories import new_directory, session_directory
+
+def made(name):
+    directory = new_directory(pathlib.Path(sys.argv[1]))
+    (directory / "below").mkdir()
+    (directory / "below" / name).write_text("x")
+    return directory / "below" / name
+
+"""
+"""Makes directories below its first argument, and leaves them there."""
+
+ENDS = {
+    "by itself": "made('one'); made('two')",
+    "by SIGKILL": "made('one'); made('two'); os.kill(os.getpid(), signal.SIGKILL)",
+    "by os._exit": "made('one'); os._exit(0)",
+    "in a fork": "made('one'); os.fork() or made('two'); os.kill(os.getpid(), signal.SIGKILL)",
+    "after a fork that has made one": """
+one = made('one')
+if (child := os.fork()) == 0:
+    made('two')
+    os._exit(0)
+os.waitpid(child, 0)
+assert one.exists()
+os.kill(os.getpid(), signal.SIGKILL)
+""",
+}
+
+
+@pytest.mark.parametrize("ends", ENDS)
+def test_they_go_however_their_owner_ends(tmp_path: Path, ends: str) -> None:
+    with subprocess.Popen([sys.executable, "-c", OWNER + ENDS[ends], str(tmp_path)]) as owner:
+        status = owner.wait(scaled(LIMIT_S))
+    if ends == "by itself":  # then it waits for the guard
+        assert list(tmp_path.iterdir()) == []
+    assert status == (0 if ends in ("by itself", "by os._exit") else -signal.SIGKILL)
+    until("the directories are gone", lambda: not list(tmp_path.iterdir()))
+    until("the guard is gone", lambda: not [left for left in leftovers() if left.session.startswith(f"{owner.pid}-")])
+
+
+WITH_A_CHILD = """
+import asyncio
+from pytest_kcontroller.infra.supervision.processes import Supervised
+
+async def main():
+    its = new_directory(pathlib.Path(sys.argv[1])) / "its"
+    await Supervised.start("child", ["sleep", "600"], log=pathlib.Path(os.devnull), cleanup=[its])
+    print(its, flush=True)
+    await asyncio.Event().wait()
+
+asyncio.run(main())
+"""
+
+
+def test_one_goes_that_a_child_has_made_again_after_the_guard_was_done(tmp_path: Path) -> None:
+    """Who writes a file makes the directories above it. The guard has ended before, here: so it is first for certain."""
+    command = [sys.executable, "-c", OWNER + WITH_A_CHILD, str(tmp_path)]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
+        try:
+            assert owner.stdout is not None
+            its = Path(owner.stdout.readline().strip())
+            (guard,) = (one for one in psutil.Process(owner.pid).children() if one.cmdline()[-2:] == ["-1", "--"])
+            guard.kill()
+            its.mkdir(parents=True)
+        finally:
+            owner.kill()
+    until("the directory is gone", lambda: not list(tmp_path.iterdir()))
+
+
+def test_one_goes_with_its_block() -> None:
+    with session_directory() as directory:
+        (directory / "below").mkdir()
+        (directory / "below" / "file").write_text("x")
+        assert owner_of_temporary(directory.name) == session_id(), "or `kcontroller gc` would not see it"
+    assert not directory.exists()
+    with pytest.raises(ZeroDivisionError), session_directory() as directory:
+        _ = 1 / 0
+    assert not directory.exists()
+
+
+def test_one_guard_does_for_all_and_another_replaces_it(tmp_path: Path) -> None:
+    new_directory(tmp_path)
+    until("a guard runs", lambda: bool(guards()))
+    (guard,) = guards()
+    new_directory(tmp_path)
+    assert guards() == [guard]
+    guard.kill()
+    psutil.wait_procs([guard], timeout=scaled(LIMIT_S))
+    third = new_directory(tmp_path)
+    assert third.is_dir()
+    until("another runs", lambda: bool(guards()))
+    (second,) = guards()
+    assert second != guard
+
+
+def test_one_that_cannot_be_made_says_why(tmp_path: Path) -> None:
+    with pytest.raises(EnvironmentFailure, match=r"no temporary directory could be made: .*No such file") as failed:
+        new_directory(tmp_path / "not" / "there")
+    assert str(tmp_path / "not" / "there") in str(failed.value)
+
+
+def guards() -> list[psutil.Process]:
+    """Of this process."""
+    found = [left for left in leftovers() if left.session == session_id() and left.command.endswith(" -1 --")]
+    return [psutil.Process(left.pid) for left in found]
+
+
+def until(what: str, check: Callable[[], object]) -> None:
+    ends = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # the time of the test itself
+    while not check():
+        assert time.monotonic() < ends, f"not within {scaled(LIMIT_S):g} s: {what}"  # noqa: TID251
+        time.sleep(0.02)  # noqa: TID251

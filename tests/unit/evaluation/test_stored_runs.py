@@ -1,0 +1,220 @@
+"""Runs that earlier releases stored can be read, checked again, replayed and shrunk. Newer ones get a clear error."""
+
+from __future__ import annotations
+
+import json
+import shutil
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.history import read_history
+from kcontroller_chaos.history.rundir import RunDirectory, read_document
+from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
+from kcontroller_reports.scan import find_runs
+from kcontroller_reports.timelines import read_timeline
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.fixtures.cluster.khistory import KHistory
+from tests.tools.stored_runs import CURRENT, FORMAT, LEGACY, RUNS, format_of, key_paths, new_run
+
+VIOLATED = "dead-leave-isr-at-failover"
+TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
+
+
+@pytest.fixture(autouse=True)
+def scratch_directory(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+
+
+@pytest.fixture(params=RUNS, ids=lambda path: path.name)
+def run(request):
+    return copy_of(request.param)
+
+
+def copy_of(stored):
+    return Path(shutil.copytree(stored, "run"))
+
+
+def load(file):
+    return json.loads(file.read_text())
+
+
+def change(file, **values):
+    file.write_text(json.dumps(load(file) | values))
+
+
+def by_name(verdicts):
+    """Release 824345e reported an invariant with nothing to check as held."""
+    return {entry["name"]: entry["verdict"].replace("never exercised", "held") for entry in verdicts["invariants"]}
+
+
+def replayed():
+    (file,) = Path("runs").glob("stored/*/verdicts.json")
+    return load(file)
+
+
+def test_the_format_changes_only_with_the_schema_number(tmp_path):
+    advice = (
+        "the format of stored runs has changed: raise SCHEMA in history/upgrade.py, add the upgrade there, and run "
+        "`python -m tests.tools.stored_runs` (docs/formats.md, Schema versions)"
+    )
+    made = new_run(tmp_path)
+    assert format_of(made) == FORMAT.read_text().splitlines(), advice
+    for name in ("run.json", "verdicts.json", "timeline.json"):
+        assert load(made / name)["schema"] == SCHEMA
+
+
+def test_each_schema_has_a_stored_run():
+    assert {load(run / "run.json")["schema"] for run in RUNS} == set(range(1, SCHEMA + 1))
+
+
+def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(run):
+    original = load(run / "verdicts.json")
+    again = judge(run)
+    assert again["overall"] == original["overall"] == "violated"
+    assert by_name(again) == by_name(original)
+    assert [entry["recovery_us"] for entry in again["recovery"]][:1] == [original["recovery"][0]["recovery_us"]]
+    assert judge(run) == again, "verdicts.json now has the current schema, and the history still has the old one"
+
+
+def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, capsys):
+    assert main(["replay", str(run)]) == 1
+    said = capsys.readouterr()
+    assert f"the verdict came back 1 of 1 times: violated {VIOLATED}" in said.out
+    assert said.err == ""
+    assert by_name(replayed()) == by_name(load(run / "verdicts.json"))
+    assert [fault["kind"] for fault in replayed()["faults"]] == ["kill", "graceful_stop"]
+
+
+def test_shrinking_leaves_the_fault_that_causes_the_violation(run):
+    assert main(["shrink", str(run), "-o", "small.toml"]) == 0
+    small = Path("small.toml").read_text()
+    assert 'id = "crash"' in small and 'id = "stop"' not in small and "[[workload]]" not in small
+
+
+def test_the_readers_of_the_report_accept_it_and_nothing_is_rewritten(run):
+    before = {path: path.read_bytes() for path in run.rglob("*.json*")}
+    assert find_runs([run]).remarks == ()
+    assert [(fault.kind, fault.mode) for fault in read_timeline(run).faults] == [("kill", ""), ("graceful_stop", "")]
+    assert {path: path.read_bytes() for path in run.rglob("*.json*")} == before
+
+
+@pytest.mark.parametrize("name", ["run.json", "timeline.json"])
+def test_an_upgraded_document_has_the_current_keys(run, name):
+    assert set(key_paths(read_document(run / name))) == set(key_paths(load(CURRENT / name)))
+
+
+@pytest.mark.parametrize("run_json", [True, False], ids=["run", "directory of a fixture"])
+def test_legacy_events_are_read_in_the_current_shape(run_json):
+    run = copy_of(LEGACY)
+    if not run_json:
+        (run / "run.json").unlink()
+    history = read_history(run / "history")
+
+    lines = [json.loads(line) for path in (run / "history").iterdir() for line in path.read_text().splitlines()]
+    for kind in ("leader.elected", "leader.answered", "broker.become-leader", "broker.isr-changed"):
+        stored = sorted(
+            (line for line in lines if line["kind"] == kind), key=lambda e: (e["t_us"], e["writer"], e["seq"])
+        )
+        assert stored and list(history.rows(kind)) == stored
+        assert all("topics" in event for event in history.of(kind))
+    crash, stop = history.of("fault.asked")
+    assert (crash["fault_kind"], crash["mode"], crash["statuses"]) == ("kill", None, [-9])
+    assert (stop["fault_kind"], stop["mode"], stop["statuses"]) == ("graceful_stop", None, [0, -9])
+    assert crash["sessions"] == [crash["session"]]
+    assert crash["zxid"] == max(txn["zxid"] for txn in history.txns if txn["t_us"] < crash["t_us"])
+
+
+def test_legacy_verdicts_get_the_counts_that_checking_again_gives():
+    run = copy_of(LEGACY)
+    upgraded, again = read_document(run / "verdicts.json"), judge(run)
+    assert upgraded["operations"] == again["operations"] != []
+    for name in ("injected", "operations", "observed", "healed"):
+        assert upgraded["parts"][name] == again["parts"][name]
+    assert upgraded["parts"]["invariants"]["of"] == 15
+
+
+def test_a_legacy_run_without_verdicts_is_checked_with_the_invariants_of_its_release():
+    run = copy_of(LEGACY)
+    (run / "verdicts.json").unlink()
+    assert by_name(judge(run)) == by_name(load(LEGACY / "verdicts.json"))
+
+
+def test_a_legacy_run_is_replayed_without_thresholds():
+    run = copy_of(LEGACY)
+    change(run / "run.json", mutant=None, schedule=None)
+    (run / "schedule.jsonl").write_text("")
+    assert main(["replay", str(run)]) == 0
+
+
+@pytest.mark.parametrize(
+    ("stored", "now"), [("kill", "kill,graceful_stop"), ("kill:sigkill", "kill"), ("kill:sigterm", "graceful_stop")]
+)
+def test_a_legacy_noop_fault_names_the_same_faults(stored, now):
+    run = copy_of(LEGACY)
+    change(run / "run.json", noop_fault=stored)
+    assert RunDirectory.open(run).read_run()["noop_fault"] == now
+
+
+def test_a_known_failure_of_a_legacy_run_stays_known():
+    run = copy_of(LEGACY)
+    known = {"invariant": VIOLATED, "faults": ["kill"], "reason": "a: b", "until": "2999-01-01"}
+    change(run / "run.json", expected=[known])
+    change(run / "verdicts.json", expected=[f"{VIOLATED}: a: b, until 2999-01-01"])
+    for verdicts in (read_document(run / "verdicts.json"), judge(run)):
+        assert [entry["known"] for entry in verdicts["invariants"] if "known" in entry] == ["a: b, until 2999-01-01"]
+        assert verdicts["unexpected"] == "held"
+
+
+def test_a_recorded_invariant_that_is_not_available_is_an_error(capsys):
+    run = copy_of(CURRENT)
+    entries = load(run / "verdicts.json")["invariants"]
+    change(run / "verdicts.json", invariants=[*entries, {"name": "mine", "verdict": "violated"}])
+    with pytest.raises(UsageError, match="invariants that are not available: mine"):
+        judge(run)
+    assert main(["replay", str(run)]) == 2
+    assert "invariants that are not available: mine" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("name", ["run.json", "verdicts.json"])
+def test_a_newer_schema_is_rejected_and_nothing_is_written(name, capsys):
+    run = copy_of(CURRENT)
+    change(run / name, schema=SCHEMA + 1)
+    for command in ("replay", "shrink"):
+        assert main([command, str(run)]) == 2
+        assert capsys.readouterr().err == f"kcontroller: run/{name}: {TOO_NEW}\n  -> upgrade pytest-kcontroller\n"
+    with pytest.raises(NewerSchemaError, match=TOO_NEW):
+        judge(run)
+    assert load(run / name)["schema"] == SCHEMA + 1
+    assert list(Path().iterdir()) == [run]
+
+
+def test_the_history_and_the_timeline_of_a_newer_schema_are_not_read():
+    run = copy_of(CURRENT)
+    for name in ("run.json", "timeline.json"):
+        change(run / name, schema=SCHEMA + 1)
+    with pytest.raises(NewerSchemaError, match=TOO_NEW):
+        read_history(run / "history")
+    assert read_timeline(run) == f"timeline.json {TOO_NEW}: upgrade pytest-kcontroller"
+
+
+def test_a_schedule_that_an_editor_saved_is_read():
+    run = copy_of(LEGACY)
+    text = (run / "schedule.jsonl").read_text()
+    (run / "schedule.jsonl").write_bytes(f"{text}\n".replace("\n", "\r\n").encode("utf-16"))
+    assert judge(run)["parts"]["injected"]["of"] == 2
+    assert main(["replay", str(run)]) == 1
+
+
+@pytest.mark.parametrize("field", ["topic", "partition", "leader", "isr"])
+def test_a_per_partition_field_of_a_batch_points_to_rows(field):
+    history = read_history(CURRENT / "history")
+    khistory = KHistory(lambda: history)
+    for event in (khistory.of("leader.elected")[0], history.copy().of("leader.elected")[0]):
+        with pytest.raises(KeyError, match=r"rows\(\)"):
+            event[field]
+        with pytest.raises(KeyError, match=r"^'colour'$"):
+            event["colour"]
+    assert field in next(khistory.rows("leader.elected"))
