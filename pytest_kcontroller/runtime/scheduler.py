@@ -1,9 +1,9 @@
-"""Virtual time: one event loop per simulated process, on one clock with integer microseconds.
+"""Virtual time: one event loop per simulated process, all on one clock with integer microseconds.
 
-A process can be *killed*: its loop is dropped, so nothing of it runs again, no `finally` either. (In a single shared
-loop a kill would be a cancellation, and a "killed" node would close its session politely.) It can be *paused*: its
-handles are held, as SIGSTOP holds a process. Everything runs in one thread, in an order that depends on nothing but
-what the processes do: handles run by (due time, order of scheduling).
+Killing a process drops its loop, so none of its code runs again during the simulation, not even `finally` blocks. (On
+one shared loop a kill would be a cancellation, and a "killed" node would close its session cleanly.) Pausing a process
+holds its callbacks, like SIGSTOP. Everything runs in one thread, ordered by due time and then by order of scheduling,
+so a run is deterministic.
 """
 
 from __future__ import annotations
@@ -29,32 +29,39 @@ from pytest_kcontroller.zookeeper.session import ZkConnector
 T = TypeVar("T")
 
 HANDLES_PER_INSTANT = 1_000_000
-"""So many handles without the clock moving are a loop that spins."""
+"""More callbacks than this at one instant of simulated time count as a busy loop."""
 
 PRUNE_FROM = 256
-"""So many later handles are looked through for cancelled ones; after that, twice as many as remained."""
+"""The timer heap is first pruned of cancelled timers at this size, and then whenever it has doubled."""
 
 WALL_START_MS = 1_750_000_000_000
-"""What the simulated wall clock shows at the start: always the same, so that runs are alike."""
+"""The simulated wall clock at the start of every run."""
+
+MAX_UNWIND_STEPS = 1000
+"""How many awaits a killed task may attempt while it is unwound. A task that needs more is never freed."""
 
 _log = logging.getLogger(__name__)
 
 
 class StuckError(KControllerError):
-    """Somebody waits and nothing is scheduled that could ever wake them. `waiting`: one line per task."""
+    """The simulation cannot make progress. `waiting` has one line per unfinished task."""
 
     def __init__(self, what: str, now_us: int, waiting: tuple[str, ...]) -> None:
         self.now_us, self.waiting = now_us, waiting
-        lines = "".join(f"\n    {line}" for line in waiting) or "\n    (nobody)"
-        super().__init__(f"{what} at {now_us / 1e6:.6f} s of simulated time; who waits:{lines}")
+        lines = "".join(f"\n    {line}" for line in waiting) or "\n    (none)"
+        super().__init__(f"{what} at {now_us / 1e6:.6f} s of simulated time; waiting tasks:{lines}")
 
 
 class InterruptedRunError(KControllerError):
-    """Somebody else's thread has asked for the end of this run."""
+    """Another thread interrupted the simulation."""
+
+
+class _Unwind(BaseException):
+    """Thrown into killed tasks when the scheduler closes. Unlike CancelledError, no cleanup code waits it out."""
 
 
 class SimHandle(asyncio.Handle):
-    """asyncio's, made without asking the loop about a debug mode that it has not. There is one for each step of a run."""
+    """An asyncio handle without the debug-mode check, which is too slow for one handle per simulation step."""
 
     __slots__ = ()
 
@@ -67,7 +74,7 @@ class SimHandle(asyncio.Handle):
 
 
 class SimTimer(SimHandle, asyncio.TimerHandle):
-    """The same for a later time, `when` in seconds."""
+    """A SimHandle that is due at `when`, in seconds."""
 
     __slots__ = ()
 
@@ -84,24 +91,24 @@ class SimTimer(SimHandle, asyncio.TimerHandle):
 
 
 class SimLoop(asyncio.AbstractEventLoop):
-    """The event loop of one simulated process. Made by Scheduler.process."""
+    """The event loop of one simulated process. Create it with Scheduler.process."""
 
     def __init__(self, scheduler: Scheduler, name: str) -> None:
         self.scheduler, self.name = scheduler, name
         self.alive, self.paused = True, False
         self.errors: list[dict[str, Any]] = []
-        """What no code handled: contexts as of asyncio's call_exception_handler."""
+        """Unhandled errors, as contexts of asyncio's call_exception_handler."""
         self.when_killed: list[Callable[[], None]] = []
-        """Called in order at the kill: what the rest of the world does about it (connections end)."""
+        """Called in order when the process is killed, for example to close its connections."""
         self._held: list[asyncio.Handle] = []
         self._tasks: list[asyncio.Task[Any]] = []
-        self._made, self._prune_at = 0, 64
+        self._task_count, self._prune_at = 0, 64
         self._handler: Callable[[asyncio.AbstractEventLoop, dict[str, Any]], object] | None = None
 
     def __repr__(self) -> str:
         return f"<SimLoop {self.name} {'paused' if self.paused else 'alive' if self.alive else 'dead'}>"
 
-    # --- what asyncio asks of a loop ---
+    # The asyncio event loop interface
 
     def time(self) -> float:
         """Seconds of simulated time."""
@@ -133,7 +140,7 @@ class SimLoop(asyncio.AbstractEventLoop):
     def call_soon_threadsafe(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> NoReturn:
-        raise RuntimeError("threads have no place in simulated time")
+        raise RuntimeError("threads cannot be used in simulated time")
 
     def create_future(self) -> asyncio.Future[Any]:
         return asyncio.Future(loop=self)
@@ -145,18 +152,18 @@ class SimLoop(asyncio.AbstractEventLoop):
         name: str | None = None,
         context: Context | None = None,
     ) -> asyncio.Task[T]:
-        self._made += 1
-        task = asyncio.Task(coro, loop=self, name=name or f"{self.name}/task-{self._made}", context=context)
+        self._task_count += 1
+        task = asyncio.Task(coro, loop=self, name=name or f"{self.name}/task-{self._task_count}", context=context)
         self._tasks.append(task)
         if len(self._tasks) > self._prune_at:
             self._tasks = [task for task in self._tasks if not task.done()]
             self._prune_at = max(64, 2 * len(self._tasks))
         if not self.alive:
-            _never_finalise(task)
+            self.scheduler._keep(task)
         return task
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """asyncio tells loops so; a cancelled handle is skipped when its time comes."""
+        """A cancelled timer is skipped when it is due, so there is nothing to do."""
 
     def is_running(self) -> bool:
         return asyncio._get_running_loop() is self
@@ -168,13 +175,13 @@ class SimLoop(asyncio.AbstractEventLoop):
         return False
 
     def set_debug(self, enabled: bool) -> None:
-        """There is no debug mode: it measures wall time."""
+        """Ignored: asyncio's debug mode measures wall time."""
 
     def get_task_factory(self) -> None:
         return None
 
     async def shutdown_asyncgens(self) -> None:
-        """Nothing to do: no generator hooks are installed."""
+        """Does nothing: no generator hooks are installed."""
 
     def set_exception_handler(
         self, handler: Callable[[asyncio.AbstractEventLoop, dict[str, Any]], object] | None
@@ -196,40 +203,46 @@ class SimLoop(asyncio.AbstractEventLoop):
         else:
             self._handler(self, context)
 
-    # --- ours ---
+    # Simulation
 
     @property
     def tasks(self) -> tuple[asyncio.Task[Any], ...]:
-        """Tasks that have not ended, oldest first."""
+        """Unfinished tasks, oldest first."""
         return tuple(task for task in self._tasks if not task.done())
 
     def waiting(self) -> tuple[str, ...]:
-        """One line per unfinished task: process, task, where it waits, and for whom if that can be told."""
+        """One line per unfinished task: its process, its name, where it waits and, if known, for what."""
         state = " (paused)" if self.paused else ""
-        return tuple(f"{self.name}{state}, task {task.get_name()}: {_where(task)}{_whom(task)}" for task in self.tasks)
+        return tuple(
+            f"{self.name}{state}, task {task.get_name()}: {_where(task)}{_awaited(task)}" for task in self.tasks
+        )
 
     def _drop(self) -> None:
         self.alive = False
         self._held.clear()
         for task in self.tasks:
-            _never_finalise(task)
+            self.scheduler._keep(task)
 
 
 class Scheduler:
-    """Runs the loops of all processes. `with Scheduler() as world:` ends them all at the end of the block."""
+    """Runs the loops of all simulated processes. As a context manager, it closes itself on exit."""
 
     def __init__(self) -> None:
         self.now_us = 0
         self.processes: dict[str, SimLoop] = {}
-        """By name, in the order in which they were made; a process that was killed and made again is the new one."""
+        """By name, in order of creation. A restarted process replaces the killed one."""
         self.ran = 0
-        """How many handles have run: the work of a run, whatever machine it is on."""
+        """The number of callbacks run so far: a machine-independent measure of a run's work."""
         self._ready: deque[tuple[SimLoop, asyncio.Handle]] = deque()
-        """What is due now, in order of scheduling."""
-        self._later: list[tuple[int, int, SimLoop, asyncio.Handle]] = []
-        """A heap by (due time, order of scheduling)."""
+        """Callbacks that are due now, in order of scheduling."""
+        self._timers: list[tuple[int, int, SimLoop, asyncio.Handle]] = []
+        """Timers, as a heap by (due time, order of scheduling)."""
         self._scheduled, self._prune_at = 0, PRUNE_FROM
         self._running = self._interrupted = False
+        self._killed: deque[asyncio.Task[Any]] = deque()
+        """Unfinished tasks of killed processes, kept until `close`."""
+        self.unwinding = False
+        """True while `close` runs the cleanup code of killed tasks. Nothing that this code does belongs in a history."""
 
     def __enter__(self) -> Self:
         return self
@@ -240,47 +253,71 @@ class Scheduler:
         self.close()
 
     def close(self) -> None:
-        """Kills every process."""
+        """Kills every process and frees the tasks of all killed processes.
+
+        Python cannot free a suspended coroutine without running its `finally` blocks. They run here, when no loop
+        accepts callbacks any more, instead of in the garbage collector during some other simulation.
+        """
         for loop in self.processes.values():
-            loop._drop()
+            if loop.alive:
+                loop._drop()
         self._ready.clear()
-        self._later.clear()
+        self._timers.clear()
+        if not self._running:  # otherwise an abandoned thread is still inside a task
+            self._free_killed_tasks()
+
+    def _keep(self, task: asyncio.Task[Any]) -> None:
+        """Protects a killed task from finalisation until `close`, even at the exit of the interpreter."""
+        task._log_destroy_pending = False  # type: ignore[attr-defined]
+        ctypes.pythonapi.Py_IncRef(ctypes.py_object(task))
+        self._killed.append(task)
+
+    def _free_killed_tasks(self) -> None:
+        outer_loop = asyncio._get_running_loop()
+        self.unwinding = True
+        try:
+            while self._killed:  # cleanup code may create more tasks
+                task = self._killed.popleft()
+                asyncio._set_running_loop(task.get_loop())
+                if _unwind(task):
+                    ctypes.pythonapi.Py_DecRef(ctypes.py_object(task))
+        finally:
+            self.unwinding = False
+            asyncio._set_running_loop(outer_loop)
 
     def process(self, name: str) -> SimLoop:
-        """A new process. Raises ValueError while a living one has that name."""
+        """Creates a process. Raises ValueError if a live process has this name."""
         if name in self.processes and self.processes[name].alive:
-            raise ValueError(f"a process called {name!r} is alive already")
+            raise ValueError(f"a process named {name!r} is already running")
         loop = self.processes[name] = SimLoop(self, name)  # type: ignore[abstract]  # sockets etc. do not exist here
         return loop
 
     def kill(self, loop: SimLoop) -> None:
-        """Nothing of it runs again: no handle, no `finally`, no `except GeneratorExit`. Idempotent.
+        """Kills a process: none of its callbacks or `finally` blocks run during the simulation. Idempotent.
 
-        The price: its unfinished coroutines and what they refer to stay in memory for as long as this Python runs, because
-        freeing a suspended coroutine would run its `finally` blocks. Long series of runs use a Python process for some
-        hundred runs each. (A process that kills itself is dead once the step that it is in has ended.)
+        Its unfinished tasks stay in memory until `close`. A process that kills itself finishes its current step.
         """
         if loop.alive:
             loop._drop()
-            for react in loop.when_killed:
-                react()
+            for callback in loop.when_killed:
+                callback()
 
     def pause(self, loop: SimLoop) -> None:
-        """Holds its handles until resume. Idempotent."""
+        """Holds the process's callbacks until `resume`. Idempotent."""
         loop.paused = True
 
     def resume(self, loop: SimLoop) -> None:
-        """Timers that were due meanwhile run now, in their order. Idempotent."""
+        """Resumes a process. Timers that became due during the pause run now, in order. Idempotent."""
         loop.paused = False
         held, loop._held = loop._held, []
         for handle in held:
             self.schedule(loop, self.now_us, handle)
 
     def run(self, until_us: int | None = None) -> None:
-        """Runs everything that is due up to `until_us`, and the clock ends there; without it, until nothing is scheduled.
+        """Runs every callback due up to `until_us` and advances the clock to it; without a limit, runs until idle.
 
-        Raises StuckError if nothing is scheduled any more while a task waits (only without `until_us`: with it, the caller
-        may be the one who is waited for), and if the clock does not move on.
+        Raises StuckError on a busy loop. Without `until_us` it also does so if a task still waits when nothing is
+        scheduled; with it, the task may be waiting for the caller.
         """
         self._run(until_us, None)
         if until_us is not None:
@@ -289,18 +326,18 @@ class Scheduler:
             raise StuckError("nothing is scheduled", self.now_us, waiting)
 
     def run_until_complete(self, task: asyncio.Task[T]) -> T:
-        """Runs until `task` has ended and returns its result or raises its failure. Raises StuckError."""
+        """Runs until `task` is done, and returns its result or raises its exception. Raises StuckError."""
         self._run(None, task.done)
         if not task.done():
-            raise StuckError(f"{task.get_name()} cannot end: nothing is scheduled", self.now_us, self.waiting())
+            raise StuckError(f"{task.get_name()} cannot finish: nothing is scheduled", self.now_us, self.waiting())
         return task.result()
 
     def interrupt(self) -> None:
-        """For other threads: whoever runs it ends before the next step, with InterruptedRunError; nothing is lost."""
+        """Makes the current `run` raise InterruptedRunError before its next step. Thread-safe; the run can continue."""
         self._interrupted = self._running
 
     def waiting(self) -> tuple[str, ...]:
-        """One line per unfinished task of the living processes."""
+        """One line per unfinished task of the live processes."""
         return tuple(line for loop in self.processes.values() if loop.alive for line in loop.waiting())
 
     def schedule(self, loop: SimLoop, due_us: int, handle: asyncio.Handle) -> None:
@@ -311,25 +348,25 @@ class Scheduler:
             self._ready.append((loop, handle))
         else:
             self._scheduled += 1
-            heapq.heappush(self._later, (due_us, self._scheduled, loop, handle))
-            if len(self._later) > self._prune_at:
+            heapq.heappush(self._timers, (due_us, self._scheduled, loop, handle))
+            if len(self._timers) > self._prune_at:
                 self._prune()
 
     def _prune(self) -> None:
-        """Forgets what will not run: each request that is answered leaves the timer of its timeout behind."""
-        self._later = [entry for entry in self._later if entry[2].alive and not entry[3]._cancelled]
-        heapq.heapify(self._later)
-        self._prune_at = max(PRUNE_FROM, 2 * len(self._later))
+        """Drops cancelled timers. Every completed request leaves its timeout's timer in the heap."""
+        self._timers = [entry for entry in self._timers if entry[2].alive and not entry[3]._cancelled]
+        heapq.heapify(self._timers)
+        self._prune_at = max(PRUNE_FROM, 2 * len(self._timers))
 
-    def _run(self, until_us: int | None, enough: Callable[[], bool] | None) -> None:
-        """The hot path: names of this function instead of attributes, and asyncio is told of the loop when it changes."""
+    def _run(self, until_us: int | None, is_done: Callable[[], bool] | None) -> None:
+        """The hot path: uses locals instead of attributes, and sets asyncio's running loop only when it changes."""
         if self._running or asyncio._get_running_loop() is not None:
-            raise RuntimeError("a scheduler runs outside of event loops, not inside one, and once at a time")
+            raise RuntimeError("a scheduler cannot run inside an event loop or in two threads at once")
         ready, running, ran, ran_before = self._ready, None, 0, 0
-        spinning, set_running_loop = HANDLES_PER_INSTANT, asyncio._set_running_loop
+        max_steps, set_running_loop = HANDLES_PER_INSTANT, asyncio._set_running_loop
         self._running = True
         try:
-            while enough is None or not enough():
+            while is_done is None or not is_done():
                 if self._interrupted:
                     raise InterruptedRunError("the run was interrupted")
                 if not ready:
@@ -346,8 +383,8 @@ class Scheduler:
                     set_running_loop(loop)
                     running = loop
                 ran += 1
-                if ran - ran_before > spinning:
-                    what = f"{spinning} steps and the clock has not moved: somebody spins"
+                if ran - ran_before > max_steps:
+                    what = f"busy loop: {max_steps} steps without the clock advancing"
                     raise StuckError(what, self.now_us, self.waiting())
                 try:
                     handle._context.run(handle._callback, *handle._args)  # type: ignore[attr-defined]
@@ -362,27 +399,34 @@ class Scheduler:
             self.ran += ran
 
     def _move_clock(self, until_us: int | None) -> bool:
-        """To the next instant at which something is due; all of that is ready then. False if there is none in time."""
-        later = self._later
-        while later and (later[0][3]._cancelled or not later[0][2].alive):
-            heapq.heappop(later)
-        if not later or (until_us is not None and later[0][0] > until_us):
+        """Advances to the next due timers and makes them ready. Returns False if none is due by `until_us`."""
+        timers = self._timers
+        while timers and (timers[0][3]._cancelled or not timers[0][2].alive):
+            heapq.heappop(timers)
+        if not timers or (until_us is not None and timers[0][0] > until_us):
             return False
-        now_us = self.now_us = later[0][0]
-        while later and later[0][0] == now_us:
-            _, _, loop, handle = heapq.heappop(later)
+        now_us = self.now_us = timers[0][0]
+        while timers and timers[0][0] == now_us:
+            _, _, loop, handle = heapq.heappop(timers)
             self._ready.append((loop, handle))
         return True
 
 
-def _never_finalise(task: asyncio.Task[Any]) -> None:
-    """Makes `task`, and so its suspended coroutine, immortal: also the end of the interpreter does not finalise it."""
-    task._log_destroy_pending = False  # type: ignore[attr-defined]
-    ctypes.pythonapi.Py_IncRef(ctypes.py_object(task))
+def _unwind(task: asyncio.Task[Any]) -> bool:
+    """Throws into the task's coroutine until it exits. Returns False if it never does."""
+    coroutine: Any = task.get_coro()
+    for _ in range(MAX_UNWIND_STEPS):
+        try:
+            coroutine.throw(_Unwind())
+        except KeyboardInterrupt:
+            raise
+        except BaseException:  # noqa: BLE001 - the process is dead, so its errors no longer matter
+            return True
+    return False
 
 
 def _frames(task: asyncio.Task[Any]) -> list[FrameType]:
-    """Of the coroutines that `task` is in, the innermost last."""
+    """The frames of the task's await chain, innermost last."""
     frames: list[FrameType] = []
     step: Any = task.get_coro()
     while step is not None:
@@ -395,7 +439,7 @@ def _frames(task: asyncio.Task[Any]) -> list[FrameType]:
 
 
 def _where(task: asyncio.Task[Any]) -> str:
-    """The innermost coroutine of ours or the user's that `task` waits in: `consume (worker.py:12)`."""
+    """The innermost coroutine outside asyncio in which `task` waits, such as `consume (worker.py:12)`."""
     inner, own = "? ()", ""
     for frame in _frames(task):
         code = frame.f_code
@@ -405,23 +449,23 @@ def _where(task: asyncio.Task[Any]) -> str:
     return inner if own in (inner, "") else f"{own} in {inner.partition(' ')[0]}"
 
 
-def _whom(task: asyncio.Task[Any]) -> str:
-    """`, for task other`: whom `task` awaits, gathers, or ends with its nursery; `, for server:9092`: whom it reads from.
+def _awaited(task: asyncio.Task[Any]) -> str:
+    """What `task` waits for: other tasks (`, for task other`) or a peer that it reads from (`, for server:9092`).
 
-    Who holds a lock or would set an event is not known: asyncio does not write it down.
+    asyncio does not record who holds a lock or would set an event.
     """
     waiter = getattr(task, "_fut_waiter", None)
     others = [waiter, *getattr(waiter, "_children", ())]
     frames = _frames(task)
     if frames and frames[-1].f_code is settled.__code__:
         others.append(frames[-1].f_locals["task"])
-    whom = [f"task {other.get_name()}" for other in others if isinstance(other, asyncio.Task) and not other.done()]
+    awaited = [f"task {other.get_name()}" for other in others if isinstance(other, asyncio.Task) and not other.done()]
     if frames and (peer := getattr(frames[-1].f_locals.get("self"), "peer", None)) is not None:
-        whom.append(str(peer))
-    return f", for {', '.join(whom)}" if whom else ""
+        awaited.append(str(peer))
+    return f", for {', '.join(awaited)}" if awaited else ""
 
 
-# --- a runtime on it --------------------------------------------------------------------------------------------------
+# The runtime of a simulated process
 
 
 class SimClock:
@@ -444,7 +488,7 @@ class SimClock:
 
 
 class SimRuntime:
-    """See ports.Runtime. What is not given does not exist in this world, and NotOnThisBackend is raised for it."""
+    """See ports.Runtime. Accessing a port that was not passed in raises NotOnThisBackend."""
 
     def __init__(
         self,
@@ -456,7 +500,7 @@ class SimRuntime:
         transport: Transport | None = None,
         disk: Disk | None = None,
     ) -> None:
-        """`events` is the history that all processes of a world share."""
+        """`events` is the history that all processes of the simulation share."""
         self.clock = SimClock(loop.scheduler)
         self.rng = NamedRng(seed).child(loop.name)
         self.holds = Holds(self.record)
@@ -464,7 +508,7 @@ class SimRuntime:
         self._loop, self._events, self._seq = loop, events, 0
 
     def record(self, event: HistoryEvent, /) -> None:
-        """Not what a process does that has been killed."""
+        """Appends an event to the history, unless the process has been killed."""
         if not self._loop.alive:
             return
         self._events.append(line_of(event, self._loop.name, self._seq, self._loop.scheduler.now_us))

@@ -84,6 +84,8 @@ class SimRun(Run):
         )
 
     def record(self, event: HistoryEvent, /) -> None:
+        if self._world.scheduler.unwinding:
+            return
         self._world.events.append(line_of(event, ENGINE, self._seq, self.clock.now_us()))
         self._seq += 1
 

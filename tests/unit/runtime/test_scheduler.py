@@ -1,4 +1,4 @@
-"""Two small `async def main(runtime)` on the one-loop-per-process scheduler, and on the real runtime's clock."""
+"""The virtual-time scheduler, tested with small `async def main(runtime)` programs that also run on the real clock."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import json
 import os
 import subprocess
 import sys
+import weakref
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Protocol
@@ -21,7 +22,7 @@ from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock, Rng
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, SimRuntime, StuckError
+from pytest_kcontroller.runtime.scheduler import MAX_UNWIND_STEPS, Scheduler, SimLoop, SimRuntime, StuckError
 from pytest_kcontroller.runtime.timeouts import within
 
 SECOND = 1_000_000
@@ -55,7 +56,7 @@ async def worker(runtime: Small, jobs: asyncio.Queue[int], number: int) -> None:
 
 
 async def busy_main(runtime: Small, rounds: int = 5, workers: int = 3) -> None:
-    """A clock, a queue, a nursery, and a `finally` that tells."""
+    """Uses a clock, a queue and a nursery, and records its `finally` block."""
     jobs: asyncio.Queue[int] = asyncio.Queue()
     try:
         async with Nursery() as tasks:
@@ -64,7 +65,7 @@ async def busy_main(runtime: Small, rounds: int = 5, workers: int = 3) -> None:
             for job in range(rounds):
                 jobs.put_nowait(job)
                 await runtime.clock.sleep_us(10_000)
-            await jobs.join()  # on a busy machine the last one takes longer
+            await jobs.join()  # On a busy machine the last job takes longer.
     finally:
         runtime.record(did("finally"))
 
@@ -85,7 +86,7 @@ def kinds(events: list[dict[str, object]], writer: str) -> list[object]:
     return [event.get("action", event["kind"]) for event in events if event["writer"] == writer]
 
 
-def test_a_run_ends_by_itself_with_its_finally() -> None:
+def test_process_that_returns_runs_its_finally_block() -> None:
     events: list[dict[str, object]] = []
     with Scheduler() as world:
         started(world, "busy", busy_main, events)
@@ -96,18 +97,18 @@ def test_a_run_ends_by_itself_with_its_finally() -> None:
     assert [event["t_us"] for event in events if event["action"] == "tick"] == [10_000, 20_000, 30_000, 40_000, 50_000]
 
 
-def test_kill_runs_no_finally_and_the_other_goes_on(capfd: pytest.CaptureFixture[str]) -> None:
+def test_kill_runs_no_finally_block_and_other_processes_continue(capfd: pytest.CaptureFixture[str]) -> None:
     events: list[dict[str, object]] = []
-    said: list[str] = []
+    calls: list[str] = []
 
     async def stubborn(runtime: Small) -> None:
         try:
             await busy_main(runtime, rounds=100)
         except BaseException as ended:
-            said.append(repr(ended))
+            calls.append(repr(ended))
             raise
         finally:
-            said.append("finally")
+            calls.append("finally")
 
     with Scheduler() as world:
         victim = started(world, "busy", stubborn, events)
@@ -117,17 +118,65 @@ def test_kill_runs_no_finally_and_the_other_goes_on(capfd: pytest.CaptureFixture
         world.kill(victim)
         world.run()
         assert victim.is_closed()
-    del world, victim
-    gc.collect()
-    assert said == []
+        del victim
+        gc.collect()
+        assert calls == []
+    assert calls[-1] == "finally"
     assert kinds(events, "busy") == before
     assert len(before) == 3
     assert kinds(events, "ticking") == ["tick"] * 5
     assert capfd.readouterr() == ("", "")
 
 
-def test_kill_stays_silent_until_the_end_of_the_interpreter() -> None:
-    """Also the end of Python finalises nothing: no `finally`, no 'Task was destroyed', no 'never awaited'."""
+def test_close_frees_killed_tasks_even_if_their_cleanup_awaits(capfd):
+    class Payload:
+        pass
+
+    @contextlib.asynccontextmanager
+    async def slow_cleanup():
+        try:
+            yield
+        finally:
+            await asyncio.create_task(asyncio.sleep(1))
+
+    async def main(payload):
+        async with slow_cleanup(), Nursery() as tasks:
+            tasks.start(asyncio.sleep(60), name="child")
+            await asyncio.Event().wait()
+
+    payloads = [Payload(), Payload()]
+    references = [weakref.ref(payload) for payload in payloads]
+    with Scheduler() as world:
+        world.process("killed").create_task(main(payloads.pop()))
+        world.process("running").create_task(main(payloads.pop()))
+        world.run(until_us=SECOND)
+        world.kill(world.processes["killed"])
+    del world
+    gc.collect()
+    assert [reference() for reference in references] == [None, None]
+    assert capfd.readouterr() == ("", "")
+
+
+def test_close_gives_up_on_a_task_that_swallows_every_exception():
+    caught = []
+
+    async def main():
+        while True:
+            try:
+                await asyncio.sleep(1)
+            except BaseException as error:  # noqa: BLE001
+                caught.append(type(error))
+
+    with Scheduler() as world:
+        world.process("a").create_task(main())
+        world.run(until_us=5)
+    del world
+    gc.collect()
+    assert len(caught) == MAX_UNWIND_STEPS
+
+
+def test_unclosed_scheduler_is_silent_at_interpreter_exit() -> None:
+    """No `finally` block runs, and there is no 'Task was destroyed' or 'never awaited' warning."""
     program = """
 import asyncio
 from pytest_kcontroller.runtime.scheduler import Scheduler
@@ -145,18 +194,18 @@ world.run(until_us=5)
 later = loop.create_task(main())
 world.kill(loop)
 dead = loop.create_task(main())
-loop.create_future().set_exception(ValueError("nobody asks"))
+loop.create_future().set_exception(ValueError("never retrieved"))
 del world, loop, task, later, dead
 """
     ran = subprocess.run([sys.executable, "-X", "dev", "-c", program], capture_output=True, text=True, check=True)
     assert (ran.stdout, ran.stderr) == ("", "")
 
 
-def test_a_killed_name_can_be_started_again() -> None:
+def test_killed_process_name_can_be_reused() -> None:
     events: list[dict[str, object]] = []
     with Scheduler() as world:
         first = started(world, "node", ticking_main, events)
-        with pytest.raises(ValueError, match="alive"):
+        with pytest.raises(ValueError, match="already running"):
             world.process("node")
         world.run(until_us=15_000)
         world.kill(first)
@@ -166,7 +215,7 @@ def test_a_killed_name_can_be_started_again() -> None:
     assert len(kinds(events, "node")) == 6
 
 
-def test_pause_holds_what_is_due_and_resume_runs_it_in_order() -> None:
+def test_pause_holds_due_callbacks_and_resume_runs_them_in_order() -> None:
     events: list[dict[str, object]] = []
     with Scheduler() as world:
         busy = started(world, "busy", busy_main, events)
@@ -191,12 +240,12 @@ def test_pause_holds_what_is_due_and_resume_runs_it_in_order() -> None:
     assert kinds(events, "busy")[-1] == "finally"
 
 
-def test_stuck_names_who_waits_for_what() -> None:
-    async def waits_for_nobody(queue: asyncio.Queue[int]) -> None:
+def test_stuck_error_shows_where_each_task_waits() -> None:
+    async def waits_forever(queue: asyncio.Queue[int]) -> None:
         await queue.get()
 
     async def main() -> None:
-        await waits_for_nobody(asyncio.Queue())
+        await waits_forever(asyncio.Queue())
 
     with Scheduler() as world:
         task = world.process("node-1").create_task(main(), name="main")
@@ -204,13 +253,13 @@ def test_stuck_names_who_waits_for_what() -> None:
             world.run()
         (line,) = stuck.value.waiting
         assert "node-1, task main" in line
-        assert "waits_for_nobody (test_scheduler.py:" in line
+        assert "waits_forever (test_scheduler.py:" in line
         assert "Queue.get" in line
-        with pytest.raises(StuckError, match="main cannot end"):
+        with pytest.raises(StuckError, match="main cannot finish"):
             world.run_until_complete(task)
 
 
-def test_stuck_names_whom_a_task_waits_for() -> None:
+def test_stuck_error_names_awaited_tasks() -> None:
     async def main() -> None:
         await asyncio.gather(awaits(), leaves(), asyncio.Event().wait())
 
@@ -231,17 +280,19 @@ def test_stuck_names_whom_a_task_waits_for() -> None:
         world.process("node-1").create_task(main(), name="main")
         with pytest.raises(StuckError) as stuck:
             world.run()
-    whom = [line.partition(", task ")[2].partition(":")[0] + line.rpartition("),")[2] for line in stuck.value.waiting]
-    assert whom[:3] == [
+    awaited = [
+        line.partition(", task ")[2].partition(":")[0] + line.rpartition("),")[2] for line in stuck.value.waiting
+    ]
+    assert awaited[:3] == [
         "main for task node-1/task-2, task node-1/task-3, task node-1/task-4",
         "node-1/task-2 for task never",
         "node-1/task-3 for task stubborn",
     ]
-    assert len(whom) == 6
-    assert all(" for " not in line for line in whom[3:])
+    assert len(awaited) == 6
+    assert all(" for " not in line for line in awaited[3:])
 
 
-def test_a_paused_process_is_named_so_when_all_are_stuck() -> None:
+def test_stuck_error_marks_paused_processes() -> None:
     with Scheduler() as world:
         loop = world.process("node-1")
         loop.create_task(asyncio.sleep(1), name="nap")
@@ -250,7 +301,7 @@ def test_a_paused_process_is_named_so_when_all_are_stuck() -> None:
             world.run()
 
 
-def test_a_spinning_process_is_stuck_and_not_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_busy_loop_raises_stuck_error(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pytest_kcontroller.runtime.scheduler.HANDLES_PER_INSTANT", 1000)
 
     async def spin() -> None:
@@ -259,11 +310,11 @@ def test_a_spinning_process_is_stuck_and_not_for_ever(monkeypatch: pytest.Monkey
 
     with Scheduler() as world:
         world.process("a").create_task(spin(), name="spin")
-        with pytest.raises(StuckError, match="somebody spins"):
+        with pytest.raises(StuckError, match="busy loop"):
             world.run()
 
 
-def test_asyncio_itself_works_on_it() -> None:
+def test_asyncio_primitives_work_in_virtual_time() -> None:
     async def main() -> list[object]:
         seen: list[object] = []
         loop = asyncio.get_running_loop()
@@ -290,7 +341,7 @@ def test_asyncio_itself_works_on_it() -> None:
         ]
 
 
-def test_a_callback_that_fails_is_kept_with_its_process() -> None:
+def test_callback_error_is_recorded_on_its_process() -> None:
     with Scheduler() as world:
         loop = world.process("a")
         contexts: list[dict[str, Any]] = []
@@ -304,7 +355,7 @@ def test_a_callback_that_fails_is_kept_with_its_process() -> None:
         assert len(loop.errors) == 1
 
 
-def test_a_timer_that_nobody_waits_for_any_more_moves_no_clock_and_is_forgotten() -> None:
+def test_cancelled_timers_are_pruned_and_do_not_advance_the_clock() -> None:
     async def main() -> None:
         for _ in range(5000):
             async with within(3600):
@@ -313,13 +364,13 @@ def test_a_timer_that_nobody_waits_for_any_more_moves_no_clock_and_is_forgotten(
     with Scheduler() as world:
         world.process("a").create_task(main())
         world.run(until_us=4 * SECOND)
-        assert len(world._later) < 1000
+        assert len(world._timers) < 1000
         world.run()
         assert world.now_us == 5 * SECOND
         assert world.ran > 10_000
 
 
-def test_a_timer_of_a_killed_process_moves_no_clock() -> None:
+def test_timer_of_killed_process_does_not_advance_the_clock() -> None:
     with Scheduler() as world:
         loop = world.process("a")
         loop.call_later(7200, print)
@@ -328,7 +379,7 @@ def test_a_timer_of_a_killed_process_moves_no_clock() -> None:
         assert world.now_us == 0
 
 
-def test_a_process_that_is_busy_for_long_does_not_spin(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_running_process_is_not_a_busy_loop(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pytest_kcontroller.runtime.scheduler.HANDLES_PER_INSTANT", 1000)
     events: list[dict[str, object]] = []
     with Scheduler() as world:
@@ -337,7 +388,7 @@ def test_a_process_that_is_busy_for_long_does_not_spin(monkeypatch: pytest.Monke
     assert len(events) == 5000
 
 
-def test_the_same_instant_keeps_the_order_of_scheduling() -> None:
+def test_callbacks_at_one_instant_run_in_order_of_scheduling() -> None:
     """Also between timers that were set long before and what is called soon at that instant."""
     order: list[str] = []
     with Scheduler() as world:
@@ -362,17 +413,17 @@ def test_the_same_instant_keeps_the_order_of_scheduling() -> None:
     ]
 
 
-def test_it_does_not_run_inside_a_loop() -> None:
+def test_scheduler_rejects_running_inside_an_event_loop() -> None:
     async def inside() -> None:
         Scheduler().run()
 
     with Scheduler() as world:
         world.process("a").call_soon(lambda: None)
-        with pytest.raises(RuntimeError, match="not inside one"):
+        with pytest.raises(RuntimeError, match="inside an event loop"):
             asyncio.run(inside())
 
 
-def test_a_held_task_waits_while_the_rest_goes_on() -> None:
+def test_hold_point_blocks_only_the_task_that_reaches_it() -> None:
     async def main(runtime: Small) -> None:
         async with Nursery() as tasks:
             tasks.start(ticking_main(runtime), name="ticking")
@@ -392,7 +443,7 @@ def test_a_held_task_waits_while_the_rest_goes_on() -> None:
         assert kinds(events, "node")[-2:] == ["hold.released", "wrote"]
 
 
-# --- determinism ------------------------------------------------------------------------------------------------------
+# Determinism
 
 
 def crowded_history() -> str:
@@ -422,12 +473,12 @@ def test_the_same_run_twice_is_the_same_history() -> None:
 @pytest.mark.parametrize("seed,malloc", [("0", "default"), ("1", "default"), ("0", "malloc"), ("1", "malloc")])
 def test_the_history_is_the_same_in_other_processes(seed: str, malloc: str) -> None:
     program = f"import runpy; print(runpy.run_path({str(Path(__file__))!r})['crowded_history']())"
-    surroundings = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONMALLOC": malloc}
-    ran = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=surroundings)
+    environment = {**os.environ, "PYTHONHASHSEED": seed, "PYTHONMALLOC": malloc}
+    ran = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=environment)
     assert ran.stdout.strip() == crowded_history()
 
 
-# --- the same mains for real ------------------------------------------------------------------------------------------
+# The same programs on the real clock
 
 
 class RealSmall:
