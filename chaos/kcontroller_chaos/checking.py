@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import Any
 
 from kcontroller_chaos.history.read import Event, History
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import SessionGranted, TestAction, ZkState
 from pytest_kcontroller.model.text import json_or_none, whole_number
@@ -25,6 +26,8 @@ from pytest_kcontroller.zookeeper.znodes import (
     decode_topic,
     parse_state_path,
 )
+
+add_former_names(__name__)
 
 SAFETY, LIVENESS = "safety", "liveness"
 NEVER_EXERCISED = "never exercised"
@@ -46,7 +49,7 @@ class Outcome(StrEnum):
 
 VERDICTS = ("held", "violated", "unknown", NEVER_EXERCISED)
 WRITES = ("create", "create2", "set")
-ENDING = ("kill", "stop")
+TERMINATING_ACTIONS = ("kill", "stop")
 """What a test does to a node that ends its process."""
 
 
@@ -185,11 +188,11 @@ def ended_by_test(history: History, node: int) -> list[int]:
     return [
         int(action["t_us"])
         for action in history.of(TestAction)
-        if action["action"] in ENDING and action["arguments"] == str(node)
+        if action["action"] in TERMINATING_ACTIONS and action["arguments"] == str(node)
     ]
 
 
-def controller_named(data: Any) -> int | None:
+def controller_id(data: Any) -> int | None:
     """The node that /controller names; None: it is something else. 0.8 to 1.0 read a bare number too."""
     value = json_or_none(data)
     named = value.get("brokerid") if isinstance(value, dict) else value
@@ -223,7 +226,7 @@ def is_topic(path: str) -> bool:
     return path.startswith(f"{TOPICS}/") and path.count("/") == 3
 
 
-def is_answered(path: str) -> bool:
+def is_request_znode(path: str) -> bool:
     """What asks a controller for something, and is deleted by it when that has been done."""
     return path in (PREFERRED_ELECTION, REASSIGN_PARTITIONS) or path.startswith(
         (f"{ISR_CHANGE_NOTIFICATION}/", f"{LOG_DIR_EVENT_NOTIFICATION}/", f"{DELETE_TOPICS}/")

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, TextIO
 
 from kcontroller_chaos.catalogue.loading import MUTANTS
-from kcontroller_chaos.evaluation.outcome import aggregate, exit_status
+from kcontroller_chaos.evaluation.outcome import exit_code, worst_exit_code
 from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, VIOLATED
 from kcontroller_chaos.runner.run import run_once
 from kcontroller_chaos.search.in_memory import fingerprint
@@ -171,7 +171,7 @@ async def _hunt(plan: Hunt, screen: Progress) -> int:
     screen.say(f"more seeds: {_hunt_on(plan)}")
     if failed:
         raise failed[0]
-    return aggregate([*_statuses_of_counted(plan), *(exit_status(record["unexpected"]) for record in plan.strange)])
+    return worst_exit_code([*_statuses_of_counted(plan), *(exit_code(record["unexpected"]) for record in plan.strange)])
 
 
 def _statuses_of_counted(plan: Hunt) -> list[int]:

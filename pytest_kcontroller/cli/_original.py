@@ -17,11 +17,11 @@ from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.evaluation.outcome import counted_as
-from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED, as_recorded
+from kcontroller_chaos.evaluation.outcome import reported_verdict
+from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, HELD, UNKNOWN, VIOLATED, select_recorded
 from kcontroller_chaos.history.read import read_history
-from kcontroller_chaos.history.rundir import RunDirectory, looked, read_document
-from kcontroller_chaos.history.schedule_file import INSTEAD
+from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document
+from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
 from kcontroller_chaos.runner.run import Options
 from pytest_kcontroller.cli._results import Planned
@@ -52,7 +52,7 @@ def original_run(path: Path, out: Path) -> tuple[Planned, Options, Original | No
     UsageError if it lacks anything else."""
     directory = RunDirectory.open(path)
     facts = directory.read_run()
-    if not looked(directory.campaign):
+    if not probe_path(directory.campaign):
         hint = "play its campaign file: kcontroller replay FILE --seed N"
         raise UsageError("this run has no campaign.toml", where=str(path), hint=hint)
     for name, kind in _NEEDED.items():
@@ -95,7 +95,7 @@ def original_run(path: Path, out: Path) -> tuple[Planned, Options, Original | No
 def _judged_as_then(campaign: Campaign, directory: RunDirectory, thresholds: Any) -> Campaign:
     """The campaign with the invariants and thresholds that the run recorded. Raises UsageError."""
     offered = campaign.catalogue.invariants
-    names = {one.name for one in as_recorded(directory, campaign.invariants)}
+    names = {one.name for one in select_recorded(directory, campaign.invariants)}
     catalogue = replace(campaign.catalogue, invariants=tuple(one for one in offered if one.name in names))
     values = asdict(campaign.thresholds) | thresholds if isinstance(thresholds, dict) else {}
     if values.keys() != asdict(campaign.thresholds).keys() or any(type(value) is not int for value in values.values()):
@@ -151,7 +151,7 @@ def _may_be(name: str, value: Any) -> bool:
 
 
 def _judged(file: Path) -> Original | None:
-    if not looked(file):
+    if not probe_path(file):
         return None
     try:
         verdicts = read_document(file)
@@ -183,7 +183,7 @@ def _tell_changed(file: Path, played: Mapping[str, Any], now: int) -> None:
         return
     then = played.get("actions")
     if not now and then:
-        raise UsageError(f"is empty, and the run had {then} actions", where=str(file), hint=INSTEAD)
+        raise UsageError(f"is empty, and the run had {then} actions", where=str(file), hint=SCHEDULE_HINT)
     count = f"it has {now} actions, the run had {then}" if now != then else "its actions are others"
     print(f"{file}: is not the schedule that was played: {count}", file=sys.stderr)
     print("  -> what is replayed is this file; the verdict need not come back", file=sys.stderr)
@@ -193,7 +193,7 @@ def outcome(verdicts: Mapping[str, Any]) -> tuple[str, ...]:
     """The verdict (outcome.counted_as), and the invariants that are violated."""
     violated = [entry["name"] for entry in verdicts.get("invariants", ()) if entry["verdict"] == "violated"]
     overall = str(verdicts["overall"])
-    return (counted_as(overall, str(verdicts.get("unexpected", overall))), *violated)
+    return (reported_verdict(overall, str(verdicts.get("unexpected", overall))), *violated)
 
 
 def decisions(verdicts: Mapping[str, Any]) -> list[str]:

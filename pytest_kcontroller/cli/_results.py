@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import NEVER_EXERCISED
-from kcontroller_chaos.evaluation.outcome import counted_as
+from kcontroller_chaos.evaluation.outcome import reported_verdict
 from pytest_kcontroller.model.text import in_words, printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import typed
 
@@ -127,12 +127,12 @@ def _is_the_error(detail: str, result: RunResult) -> bool:
 
 def _of_operations(result: RunResult, verbose: bool) -> Iterator[str]:
     """Those of the file that did not succeed; if all are meant, those that were drawn too."""
-    from kcontroller_chaos.evaluation.coverage import not_done
+    from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
 
     if result.details["parts"].get("operations", {}).get("verdict") == "unknown":
         return  # its detail has said it
     told = [one for one in result.details.get("operations", ()) if verbose or not one["id"].startswith(DRAWN)]
-    yield from (f"operations: {text}" for text in not_done(told))
+    yield from (f"operations: {text}" for text in describe_unsuccessful(told))
 
 
 def _of_exercise(details: Mapping[str, Any]) -> Iterator[str]:
@@ -188,7 +188,7 @@ class Cause:
 
 def counts(results: Sequence[RunResult]) -> str:
     """`20 runs: 17 held, 3 violated`. What is wrong besides a known violation counts, as for the status."""
-    verdicts = [counted_as(r.verdict, r.unexpected) for r in results]
+    verdicts = [reported_verdict(r.verdict, r.unexpected) for r in results]
     listed = [f"{verdicts.count(verdict)} {verdict}" for verdict in dict.fromkeys(sorted(verdicts))]
     known = sum(1 for result in results if result.expected)
     return f"{len(results)} runs: {', '.join(listed)}{f' ({known} expected)' if known else ''}"

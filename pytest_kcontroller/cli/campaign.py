@@ -78,14 +78,14 @@ def run(args: argparse.Namespace) -> int:
     """Validates every file before anything starts; then one run after the other, a line each."""
     if args.verb == "plan":
         return _plan.run(args)
-    from kcontroller_chaos.evaluation.outcome import aggregate
+    from kcontroller_chaos.evaluation.outcome import worst_exit_code
     from pytest_kcontroller.cli._output import documented
     from pytest_kcontroller.cli._playing import play
 
     playing = _playing(args)
     with documented(lambda status: _print_json(args, playing, status)):
         results = play(playing)
-    status = aggregate(result.status for result in results)
+    status = worst_exit_code(result.status for result in results)
     if len(playing.planned) > 1:
         _say_failing(playing)
     _print_json(args, playing, status)

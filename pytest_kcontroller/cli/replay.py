@@ -56,8 +56,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.evaluation.outcome import aggregate
-    from kcontroller_chaos.history.rundir import looked
+    from kcontroller_chaos.evaluation.outcome import worst_exit_code
+    from kcontroller_chaos.history.rundir import probe_path
     from kcontroller_chaos.runner.run import check
     from pytest_kcontroller.cli._original import original_run
     from pytest_kcontroller.cli._output import documented
@@ -66,7 +66,7 @@ def run(args: argparse.Namespace) -> int:
 
     _choices.check_least(args, times=1)
     _choices.check_seed(args.seed, "--seed")
-    if looked(args.what, Path.is_dir):
+    if probe_path(args.what, Path.is_dir):
         for name, its in OF_A_FILE.items():
             if getattr(args, name) not in (None, []):
                 what, hint = f"a run has its {its}", "leave it out, or name a campaign file"
@@ -87,7 +87,7 @@ def run(args: argparse.Namespace) -> int:
     with documented(lambda status: _print_json(args, playing, original, status)):
         results = play(playing)
     _say_compared(original, results)
-    status = aggregate(result.status for result in results)
+    status = worst_exit_code(result.status for result in results)
     _print_json(args, playing, original, status)
     return status
 

@@ -21,10 +21,17 @@ MODULES = {
 NAMES = {
     "pytest_kcontroller.errors:EnvironmentError_": "pytest_kcontroller.errors:EnvironmentFailure",
     "kcontroller_chaos.injection:FaultWork": "kcontroller_chaos.injection:Playable",
+    "kcontroller_chaos.checking:is_answered": "kcontroller_chaos.checking:is_request_znode",
+    "kcontroller_chaos.checking:controller_named": "kcontroller_chaos.checking:controller_id",
+    "kcontroller_chaos.checking:ENDING": "kcontroller_chaos.checking:TERMINATING_ACTIONS",
 }
 """Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
 
-ATTRIBUTES: dict[str, str] = {}
+ATTRIBUTES: dict[str, str] = {
+    "Invariant.judge": "evaluate",
+    "ZnodeInvariant.wrong": "parameter_error",
+    "ZnodeInvariant.patience_s": "min_wait_s",
+}
 """Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 
 JSON_KEYS = {"doctor": {"said": "found"}}

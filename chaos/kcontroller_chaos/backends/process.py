@@ -9,9 +9,9 @@ from typing import Any, Self
 
 from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, too_long
 from kcontroller_chaos.feed import Feed, Tail
-from kcontroller_chaos.history.read import History, read_history, zk_import
+from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
-from kcontroller_chaos.history.tailing import FollowedLog, LogSource
+from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
@@ -70,7 +70,7 @@ class ProcessRun(RealRun):
         (directory / "history").mkdir(parents=True, exist_ok=True)
         self._zookeeper_log, self._grounds = zookeeper_log, grounds
         self._recorder = Recorder(directory / "history" / f"{ENGINE}.jsonl", ENGINE, clock)
-        self._log = FollowedLog(start, clock, self.record)
+        self._log = TxnLogFollower(start, clock, self.record)
         self._following: list[asyncio.Task[None]] = []
         self._cluster: ProcessCluster | None = None
 
@@ -154,12 +154,12 @@ class ProcessRun(RealRun):
         self._recorder(event)
 
     def feed(self) -> Feed:
-        return Feed(Tail(self.directory / "history", skip=(ZOOKEEPER,)), LogSource(self._log))
+        return Feed(Tail(self.directory / "history", skip=(ZOOKEEPER,)), TxnEventSource(self._log))
 
     def history(self) -> History:
         self.cluster.export_log(self.directory / ZOOKEEPER)
         self.cluster.export_logs()
-        zk_import(self.directory, self.start)
+        import_txn_log(self.directory, self.start)
         return read_history(self.directory / "history")
 
     async def stop(self) -> None:
@@ -175,7 +175,7 @@ class ProcessRun(RealRun):
                 task.cancel()
             await asyncio.gather(*self._following, return_exceptions=True)
             self._following = []
-            self._log.settle()
+            self._log.record_step()
 
     def close(self) -> None:
         self._recorder.close()

@@ -13,7 +13,7 @@ from typing import Any
 from kcontroller_chaos.backends.run import ENGINE, Run, perform, too_long
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.feed import Event, Feed
-from kcontroller_chaos.history.read import History, in_order
+from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.transactions import ZOOKEEPER, txn_event
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -98,7 +98,9 @@ class SimRun(Run):
         return [*self._world.events, *SeenTxns(self._world.zookeeper.txns).poll()]
 
     def history(self) -> History:
-        return in_order(json.loads(encoded(event)) for event in self.events)  # as lines are read: a tuple is a list
+        return build_history(
+            json.loads(encoded(event)) for event in self.events
+        )  # as lines are read: a tuple is a list
 
     async def stop(self) -> None:
         if self._cluster is not None:

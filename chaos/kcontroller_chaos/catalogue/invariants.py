@@ -32,7 +32,7 @@ def invariants_of(kind: str, given: Mapping[str, Any]) -> tuple[ZnodeInvariant, 
         if key.default is REQUIRED and name not in given:
             raise WrongKeyError(kind, name, f"the key `{name}` is missing", key.help)
     made = tuple(one(**given) for one in KINDS[kind])
-    if (wrong := made[0].wrong()) is not None:
+    if (wrong := made[0].parameter_error()) is not None:
         raise WrongKeyError(kind, *wrong)
     return made
 

@@ -1,7 +1,7 @@
 """What can be named in a campaign: the faults and invariants that plugins offer, ours and a user's.
 
 They are checked when they are loaded: a wrong one is a UsageError that names the plugin, before anything starts. What only
-shows in a run is kept in check by the player (play/player.py) and by `Invariant.judge`.
+shows in a run is kept in check by the player (play/player.py) and by `Invariant.evaluate`.
 """
 
 from __future__ import annotations

@@ -83,7 +83,7 @@ def operations_missing(found: Sequence[Entry], plan: Plan) -> str:
     if not plan.operations or done >= plan.operations_ok:
         return ""
     count = f"{done} of {len(plan.operations)} operations succeeded{_needed(done, plan.operations_ok)}"
-    return "; ".join((count, *not_done(found)))
+    return "; ".join((count, *describe_unsuccessful(found)))
 
 
 def invariants_missing(entries: Sequence[Entry], asked: Sequence[Collection[str]], plan: Plan) -> str:
@@ -96,7 +96,7 @@ def invariants_missing(entries: Sequence[Entry], asked: Sequence[Collection[str]
     return f"{count} of {len(asked)} `[[invariants]]` of the file found anything to check{needed}"
 
 
-def untested(value: Mapping[str, Any]) -> str:
+def untested_reason(value: Mapping[str, Any]) -> str:
     """Why a verdicts.json is unknown besides what is known, if that is only because too little came about; else empty."""
     unjudged = any(entry["verdict"] == "unknown" for entry in value["invariants"]) or not value["ended"]
     if value["unexpected"] != "unknown" or unjudged:
@@ -104,7 +104,7 @@ def untested(value: Mapping[str, Any]) -> str:
     return "; ".join(part["detail"] for part in value["parts"].values() if part["verdict"] == "unknown")
 
 
-def not_done(found: Sequence[Entry]) -> list[str]:
+def describe_unsuccessful(found: Sequence[Entry]) -> list[str]:
     """What became of the operations that did not succeed: `2 refused: 2 x there are too few brokers`."""
     return [
         _reasons(said, [entry["why"] or "no reason was given" for entry in ended])

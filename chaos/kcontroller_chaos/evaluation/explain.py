@@ -10,7 +10,7 @@ from typing import Any
 
 from kcontroller_chaos.checking import NEVER_EXERCISED
 from kcontroller_chaos.evaluation.recovery import went_wrong
-from kcontroller_chaos.history.clocks import WallTimes
+from kcontroller_chaos.history.clocks import WallClockConverter
 from pytest_kcontroller.model.text import in_words, printable, printable_lines
 
 FACTS = ("known", "expected", "seen", "where", "witness")
@@ -22,13 +22,13 @@ _TIME = re.compile(r"(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)[,.](\d{3})")
 _READY = '{"ready": true'
 
 
-def facts(entry: Mapping[str, Any]) -> str:
+def format_invariant(entry: Mapping[str, Any]) -> str:
     """An invariant of verdicts.json: its verdict, and a line each for why it is known, expected, seen, where and witness."""
     lines = [f"  {key}: {printable(in_words(entry[key]))}" for key in FACTS if entry.get(key)]
     return "\n".join([f"{entry['verdict']}: {entry['name']}", *lines])
 
 
-def reason(verdicts: Mapping[str, Any]) -> str:
+def failure_reason(verdicts: Mapping[str, Any]) -> str:
     """Why this run did not hold, in one line; empty: it held."""
     wanted = verdicts.get("unexpected", verdicts["overall"])
     if wanted == "held":
@@ -43,7 +43,7 @@ def reason(verdicts: Mapping[str, Any]) -> str:
     return f"{wanted}: {printable(details[0])}" if details else str(wanted)
 
 
-def events(window: Mapping[str, Any]) -> str:
+def format_window(window: Mapping[str, Any]) -> str:
     """A window of timeline.json: run times in seconds; `>` is the event that proves it."""
     lines = [
         f"{'>' if event['witness'] else ' '} {event['t_us'] / 1e6:9.3f} s  {event['writer']:<10} {_short(event['text'])}"
@@ -55,14 +55,14 @@ def events(window: Mapping[str, Any]) -> str:
     return "\n".join(lines) or "  nothing was recorded then"
 
 
-def failures(verdicts: Mapping[str, Any], windows: Iterable[Mapping[str, Any]]) -> str:
+def format_failures(verdicts: Mapping[str, Any], windows: Iterable[Mapping[str, Any]]) -> str:
     """Every invariant that did not hold, those first that are not known, and every fault that went wrong, each with what
     happened around it."""
     around = {(window["about"], window["name"]): window for window in windows}
     blocks = []
     for entry in sorted(verdicts.get("invariants", ()), key=lambda entry: bool(entry.get("known"))):
         if entry["verdict"] not in ("held", NEVER_EXERCISED):
-            blocks.append(facts(entry) + _around(around.get(("invariant", entry["name"]))))
+            blocks.append(format_invariant(entry) + _around(around.get(("invariant", entry["name"]))))
     for fault in verdicts.get("faults", ()):
         if went_wrong(fault):
             name = f"{fault['id']} ({fault['kind']}{':' + fault['mode'] if fault['mode'] else ''})"
@@ -71,10 +71,10 @@ def failures(verdicts: Mapping[str, Any], windows: Iterable[Mapping[str, Any]]) 
 
 
 def _around(window: Mapping[str, Any] | None) -> str:
-    return f"\n  what happened around it:\n{events(window)}" if window is not None else ""
+    return f"\n  what happened around it:\n{format_window(window)}" if window is not None else ""
 
 
-def logs(directory: Path, times: WallTimes, from_us: int, to_us: int) -> list[tuple[str, str]]:
+def log_excerpts(directory: Path, times: WallClockConverter, from_us: int, to_us: int) -> list[tuple[str, str]]:
     """Title and lines of each log of a time: (run times) from, to. A log without times gives its last lines."""
     sections = []
     for path in sorted(directory.glob("*.log")):
@@ -92,7 +92,7 @@ def logs(directory: Path, times: WallTimes, from_us: int, to_us: int) -> list[tu
     return sections
 
 
-def _between(lines: Sequence[str], times: WallTimes, from_us: int, to_us: int) -> Iterator[str]:
+def _between(lines: Sequence[str], times: WallClockConverter, from_us: int, to_us: int) -> Iterator[str]:
     """A line without a time (a stack trace) belongs to the line before it."""
     inside = False
     for line in lines:

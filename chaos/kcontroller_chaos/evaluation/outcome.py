@@ -24,12 +24,12 @@ _WORST_FIRST = (
 )
 
 
-def exit_status(verdict: str) -> ExitCode:
+def exit_code(verdict: str) -> ExitCode:
     """The exit code for one run's verdict."""
     return _EXIT_CODES.get(verdict, ExitCode.INTERNAL)
 
 
-def aggregate(statuses: Iterable[int]) -> ExitCode:
+def worst_exit_code(statuses: Iterable[int]) -> ExitCode:
     """The worst of several runs' exit codes; NOTHING_RAN if there are none."""
     occurred = sorted(set(statuses))
     return next(
@@ -37,7 +37,7 @@ def aggregate(statuses: Iterable[int]) -> ExitCode:
     )
 
 
-def counted_as(overall: str, unexpected: str) -> str:
+def reported_verdict(overall: str, unexpected: str) -> str:
     """A run's verdict where runs are counted, and told in a word: that of its exit status, but a violation that is known,
     and nothing besides, is one all the same."""
     return overall if unexpected in ("held", "violated") else unexpected

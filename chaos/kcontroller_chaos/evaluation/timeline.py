@@ -10,8 +10,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from kcontroller_chaos.checking import WRITES, accepted, controller_named, is_topic, node_of, nodes_of_sessions
-from kcontroller_chaos.evaluation.decisive import windows
+from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic, node_of, nodes_of_sessions
+from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.znode_invariants.leadership_claims import beliefs
@@ -49,7 +49,7 @@ def timeline(history: History, verdicts: Mapping[str, Any]) -> Entry:
         "leaders": _leaders(history),
         "sessions": [*_sessions_by_zookeeper(history, nodes), *_sessions_by_client(history)],
         "faults": [_fault(fault) for fault in verdicts["faults"]],
-        "windows": windows(history, verdicts, nodes),
+        "windows": failure_windows(history, verdicts, nodes),
     }
 
 
@@ -75,7 +75,7 @@ def _controllers_by_zookeeper(history: History) -> list[Entry]:
             continue
         end(int(txn["t_us"]))
         if written[CONTROLLER]["type"] in WRITES:
-            node = controller_named(written[CONTROLLER].get("data"))
+            node = controller_id(written[CONTROLLER].get("data"))
             epoch = whole_number(written[CONTROLLER_EPOCH].get("data")) if CONTROLLER_EPOCH in written else None
             holding = {"view": ZOOKEEPER, "node": node, "epoch": epoch, "session": txn["session"]}
             holding |= {"from_us": txn["t_us"], "to_us": None}

@@ -17,15 +17,15 @@ from kcontroller_chaos.evaluation.coverage import (
     operations,
     operations_missing,
 )
-from kcontroller_chaos.evaluation.decisive import began
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.notes import never_exercised, notes
 from kcontroller_chaos.evaluation.outcome import judged, worst_of
 from kcontroller_chaos.evaluation.recovery import SKIPPED, elections, faults, recovery
 from kcontroller_chaos.evaluation.timeline import timeline
-from kcontroller_chaos.history.read import History, read_history, zk_import
+from kcontroller_chaos.evaluation.windows import began
+from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
-from kcontroller_chaos.history.schedule_file import INSTEAD, read_actions
+from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run
@@ -38,10 +38,10 @@ APPLIED = "applied_us"
 Entry = dict[str, Any]
 
 
-def judge(run: Path, invariants: Sequence[Invariant] | None = None) -> Entry:
+def evaluate_run(run: Path, invariants: Sequence[Invariant] | None = None) -> Entry:
     """Imports ZooKeeper's log, checks every invariant, writes verdicts.json and timeline.json; returns the verdicts.
 
-    `invariants` None: those that the run recorded, see `as_recorded`.
+    `invariants` None: those that the run recorded, see `select_recorded`.
 
     Raises UsageError: no run directory, a run of a newer schema, or an invalid line in its history or schedule.
     """
@@ -49,22 +49,22 @@ def judge(run: Path, invariants: Sequence[Invariant] | None = None) -> Entry:
     log_error = None
     try:
         if not _wrote_history(directory):
-            zk_import(run, directory.start)
+            import_txn_log(run, directory.start)
     except (KControllerError, OSError, KeyError, ValueError) as unreadable:
         log_error = str(unreadable)
     history = read_history(directory.history, log_error=log_error)
     run_json = directory.read_run()
     if invariants is None:
         offered = load_catalogue(run_json.get("plugins", ())).invariants
-        invariants = as_recorded(directory, (*offered, *from_facts(run_json.get("invariants", ()))))
+        invariants = select_recorded(directory, (*offered, *from_facts(run_json.get("invariants", ()))))
     invariants = for_run(invariants, program=bool(run_json.get("system")))
-    value = verdicts(history, Plan.of(_schedule(directory.schedule), run_json), invariants, run=run_json)
+    value = evaluate_history(history, Plan.of(_schedule(directory.schedule), run_json), invariants, run=run_json)
     write_json(run / "verdicts.json", value)
     write_json(run / "timeline.json", timeline(history, value))
     return value
 
 
-def as_recorded(directory: RunDirectory, available: Sequence[Invariant]) -> tuple[Invariant, ...]:
+def select_recorded(directory: RunDirectory, available: Sequence[Invariant]) -> tuple[Invariant, ...]:
     """The invariants that the run was checked with; all of `available` if it was never checked.
 
     An invariant that was added later may need events that the run did not record. Raises UsageError if one is missing: a
@@ -88,11 +88,11 @@ def _schedule(path: Path) -> list[Entry]:
     actions = list(read_actions(path)) if path.exists() else []
     for where, action in actions:
         if wrong := [name for name in ("id", "what") if not isinstance(action.get(name), str)]:
-            raise UsageError(f"`{wrong[0]}` must be a string", where=where, hint=INSTEAD)
+            raise UsageError(f"`{wrong[0]}` must be a string", where=where, hint=SCHEDULE_HINT)
     return [action for _, action in actions]
 
 
-def verdicts(
+def evaluate_history(
     history: History,
     plan: Plan | None = None,
     invariants: Sequence[Invariant] | None = None,

@@ -30,7 +30,7 @@ class _Span:
     until_zxid: float = math.inf
 
 
-class WallTimes:
+class WallClockConverter:
     """What the wall clock said, as run times."""
 
     def __init__(self, start: RunStart, steps: Iterable[Mapping[str, Any]] = ()) -> None:
@@ -74,7 +74,7 @@ class WallTimes:
         ]
 
 
-def steps_in(history: Path) -> list[Mapping[str, Any]]:
+def read_clock_steps(history: Path) -> list[Mapping[str, Any]]:
     """The steps that the harness has noted in a run's history so far. `read_history` reports invalid lines."""
     path = history / "engine.jsonl"
     events = read_lines(path).events if path.exists() and ClockStepped.kind.encode() in path.read_bytes() else []

@@ -10,7 +10,7 @@ from operator import itemgetter
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.history.clocks import WallTimes, steps_in
+from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps
 from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
@@ -104,18 +104,18 @@ def read_history(directory: Path, *, log_error: str | None = None) -> History:
         cut += [found.cut] if found.cut else []
     if legacy:
         complete_events(sorted(events, key=_ORDER), directory)
-    return in_order(events, tuple(cut), log_error)
+    return build_history(events, tuple(cut), log_error)
 
 
-def in_order(events: Iterable[Event], cut: tuple[str, ...] = (), log_error: str | None = None) -> History:
+def build_history(events: Iterable[Event], cut: tuple[str, ...] = (), log_error: str | None = None) -> History:
     """The history of these events, as their lines would be read."""
     ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
     return History(tuple(ordered), cut, log_error)
 
 
-def zk_import(run: Path, start: RunStart) -> int:
+def import_txn_log(run: Path, start: RunStart) -> int:
     """Writes history/zookeeper.jsonl from zookeeper/log.*; returns the number of transactions. Raises CorruptLogError."""
-    txns, times = read_all(run / "zookeeper"), WallTimes(start, steps_in(run / "history"))
+    txns, times = read_all(run / "zookeeper"), WallClockConverter(start, read_clock_steps(run / "history"))
     lines = [txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)) for seq, txn in enumerate(txns)]
     text = "".join(encoded(line) for line in lines)
     (run / "history").mkdir(exist_ok=True)

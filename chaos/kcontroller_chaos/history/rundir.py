@@ -35,7 +35,7 @@ class RunDirectory:
         """Makes `out/<campaign>/<run-id>/` with the campaign file, whose content is `text`, and a run.json whose
         verdict is `unknown`. `times` is what the times of its history count from (default: `start`). `facts` as in
         docs/formats.md."""
-        began = utc(start.wall_ns)
+        began = utc_timestamp(start.wall_ns)
         stem = f"{began[:19].replace('-', '').replace(':', '')}-seed-{seed}"
         base = out / campaign["name"]
         try:
@@ -81,7 +81,7 @@ class RunDirectory:
         return run
 
     def read_run(self) -> dict[str, Any]:
-        if not looked(self.path / "run.json"):
+        if not probe_path(self.path / "run.json"):
             raise UsageError("no run directory: it has no run.json", where=str(self.path))
         return read_document(self.path / "run.json")
 
@@ -104,7 +104,7 @@ class RunDirectory:
     def end(self, wall_ns: int, verdict: str, **facts: Any) -> None:
         """Replaces run.json in one step. `wall_ns` is the start and what the run took since: a clock that is set
         meanwhile makes no run shorter."""
-        self.write_run({**self.read_run(), **facts, "ended": utc(wall_ns), "verdict": verdict})
+        self.write_run({**self.read_run(), **facts, "ended": utc_timestamp(wall_ns), "verdict": verdict})
 
     @property
     def start(self) -> RunStart:
@@ -128,7 +128,7 @@ class RunDirectory:
         return self.path / "schedule.jsonl"
 
 
-def looked(path: Path, what: Callable[[Path], bool] = Path.exists) -> bool:
+def probe_path(path: Path, what: Callable[[Path], bool] = Path.exists) -> bool:
     """Whether it is `what`. Raises UsageError: its folder may not be entered, or a name is too long for any."""
     try:
         return what(path)
@@ -175,5 +175,5 @@ def _unused(base: Path, stem: str) -> Path:
             return path
 
 
-def utc(wall_ns: int) -> str:
+def utc_timestamp(wall_ns: int) -> str:
     return datetime.fromtimestamp(wall_ns / 1e9, UTC).isoformat(timespec="milliseconds").replace("+00:00", "Z")

@@ -10,17 +10,17 @@ from kcontroller_chaos.history.upgrade import upgrade_action
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import MIB, parse_json, read_text
 
-INSTEAD = "restore it, or play the campaign file: kcontroller replay FILE --seed N"
+SCHEDULE_HINT = "restore it, or play the campaign file: kcontroller replay FILE --seed N"
 MAX_BYTES = 64 * MIB
 """A generated schedule can be much larger than its campaign file."""
 
 
 def read_actions(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
     """FILE:LINE and the entry, in the current format, of each line that is not blank. Raises UsageError."""
-    for number, line in enumerate(read_text(path, max_bytes=MAX_BYTES, hint=INSTEAD).split("\n"), start=1):
+    for number, line in enumerate(read_text(path, max_bytes=MAX_BYTES, hint=SCHEDULE_HINT).split("\n"), start=1):
         if not line.strip():
             continue
         where, entry = f"{path}:{number}", parse_json(line, path, first_line=number)
         if not isinstance(entry, dict):
-            raise UsageError("is not a JSON object", where=where, hint=f"each line is an action; {INSTEAD}")
+            raise UsageError("is not a JSON object", where=where, hint=f"each line is an action; {SCHEDULE_HINT}")
         yield where, upgrade_action(entry)

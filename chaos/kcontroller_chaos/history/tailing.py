@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
-from kcontroller_chaos.history.clocks import WallTimes
+from kcontroller_chaos.history.clocks import WallClockConverter
 from kcontroller_chaos.history.committed import LogReader, reader_of
 from kcontroller_chaos.history.transactions import txn_event
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -53,13 +53,13 @@ class _Step:
 _NO_STEP: _Step | None = None
 
 
-class FollowedLog:
+class TxnLogFollower:
     """`events` are its transactions so far, as events. Steps of the wall clock are recorded."""
 
     def __init__(self, start: RunStart, clock: Clocks, record: Record) -> None:
         self._clock, self._record = clock, record
         self._reader: LogReader | None = None
-        self._times = WallTimes(start)
+        self._times = WallClockConverter(start)
         self._ahead_us, self._newest = 0, 0
         self._last, self._step = _Look(), _NO_STEP
         self.events: list[dict[str, Any]] = []
@@ -88,25 +88,25 @@ class FollowedLog:
             t_us = self._times.of_txn(txn.zxid, txn.time_ms, seen_us=now_us)
             self.events.append(txn_event(txn, len(self.events), t_us))
         if self._step is not None and now_us >= self._step.seen_us + SETTLE_US:
-            self.settle()
+            self.record_step()
 
     def _compare(self, now_us: int) -> None:
         ahead_us = self._clock.wall_ahead_us()
         if ahead_us is None:
             return
         if abs(step_us := ahead_us - self._ahead_us) > STEP_US:
-            self.settle()
+            self.record_step()
             self._ahead_us, self._step = ahead_us, _Step(step_us, self._last, now_us)
             self._times.begin(step_us, since_us=self._last.at_us, after_zxid=self._last.zxid)
         self._last = _Look(now_us, self._newest)
 
-    def settle(self) -> None:
+    def record_step(self) -> None:
         """Notes the step that was seen last, if there is one that is not noted yet."""
         if (step := self._step) is None:
             return
         self._step = _NO_STEP
         until_us, until_zxid = self._clock.now_us(), self._newest
-        self._times.settle(until_us=until_us, until_zxid=until_zxid)
+        self._times.record_step(until_us=until_us, until_zxid=until_zxid)
         self._record(
             ClockStepped(
                 step_us=step.step_us,
@@ -118,10 +118,10 @@ class FollowedLog:
         )
 
 
-class LogSource:
+class TxnEventSource:
     """What of a followed log is new since the last look of this one: an EventSource."""
 
-    def __init__(self, log: FollowedLog) -> None:
+    def __init__(self, log: TxnLogFollower) -> None:
         self._log, self._seen = log, 0
 
     def poll(self) -> list[dict[str, Any]]:

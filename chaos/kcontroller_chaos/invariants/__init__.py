@@ -20,6 +20,7 @@ from typing import Any, ClassVar
 from kcontroller_chaos.checking import VERDICTS, Verdict
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.infra.timing import stretched
 from pytest_kcontroller.model.text import shown
@@ -35,6 +36,7 @@ MOST = 2**63 - 1
 _ZXID = re.compile(r"0x[0-9a-f]{1,16}")
 
 
+@with_former_names
 class Invariant(ABC):
     """One rule over the history of a run. The docstring of a class below, or of its module, says it in words."""
 
@@ -59,7 +61,7 @@ class Invariant(ABC):
         text = vars(type(self)).get("__doc__") or sys.modules[type(self).__module__].__doc__ or ""
         return " ".join(inspect.cleandoc(text).partition("\n\n")[0].split())
 
-    def judge(self, history: History) -> dict[str, Any]:
+    def evaluate(self, history: History) -> dict[str, Any]:
         """Its entry of verdicts.json. An invariant may come from a plugin: one that fails, or whose answer is none, is
         `unknown`, with a sentence that names it, and hides nothing of the others."""
         try:
@@ -111,7 +113,7 @@ def named(name: str) -> Invariant:
 def check_all(history: History, invariants: Sequence[Invariant] | None = None) -> list[dict[str, Any]]:
     """Every invariant's entry of verdicts.json, by name; None: ours."""
     chosen = [made() for made in kcontroller_invariants()] if invariants is None else invariants
-    return [one.judge(history) for one in sorted(chosen, key=lambda one: one.name)]
+    return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]
 
 
 def _problem(verdict: Any) -> str | None:

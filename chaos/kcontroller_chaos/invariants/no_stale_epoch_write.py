@@ -3,7 +3,7 @@ check of the epoch: what stops it behind that, a znode that is gone already, is 
 
 from __future__ import annotations
 
-from kcontroller_chaos.checking import SAFETY, Verdict, Write, is_answered, is_state, is_topic, terms, writes
+from kcontroller_chaos.checking import SAFETY, Verdict, Write, is_request_znode, is_state, is_topic, terms, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, TOPIC_CONFIGS
@@ -39,7 +39,7 @@ class NoStaleEpochWrite(Invariant):
 
 
 def _is_controllers(write: Write) -> bool:
-    if write.type == "delete" and (is_answered(write.path) or write.path.startswith(f"{CONFIG}/{TOPIC_CONFIGS}/")):
+    if write.type == "delete" and (is_request_znode(write.path) or write.path.startswith(f"{CONFIG}/{TOPIC_CONFIGS}/")):
         return True
     return is_state(write.path) or is_topic(write.path) or write.path == REASSIGN_PARTITIONS
 

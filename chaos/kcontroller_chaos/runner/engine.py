@@ -17,7 +17,7 @@ from kcontroller_chaos.campaign.specs import TopicSpec
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
-from kcontroller_chaos.history.read import in_order
+from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import (
     EVERYTHING,
@@ -401,7 +401,7 @@ class Engine:
     def _record_overload(self) -> None:
         """Sessions that ZooKeeper gave up although no fault was on them, and whose process had not ended before either."""
         excused = [hex(session) for session in self.excused]
-        nodes, first_end_us = nodes_of_sessions(in_order(self.feed.events)), dict[int | None, int]()
+        nodes, first_end_us = nodes_of_sessions(build_history(self.feed.events)), dict[int | None, int]()
         for event in self.feed.events:
             if event["kind"] == ProcessExited.kind:
                 first_end_us.setdefault(event["node"], event["t_us"])
@@ -434,11 +434,11 @@ class Engine:
         """Until all that is awaited has come about, or its time is over."""
         if not self.awaited:
             return
-        patience_s = max(CONVERGE_S, *(one.patience_s for one in self.awaited))
+        patience_s = max(CONVERGE_S, *(one.min_wait_s for one in self.awaited))
         last_us = self.clock.now_us() + round(scaled(patience_s) * 1e6)
         while self.clock.now_us() < last_us:
             self.feed.poll()
-            history = in_order(self.feed.events)
+            history = build_history(self.feed.events)
             if not any(one.pending(history) for one in self.awaited):
                 return
             await self.clock.sleep_us(SETTLE_US)

@@ -19,8 +19,8 @@ from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.compat.names import current_noop
-from kcontroller_chaos.evaluation.outcome import exit_status
-from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, judge
+from kcontroller_chaos.evaluation.outcome import exit_code
+from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, evaluate_run
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
@@ -85,7 +85,7 @@ class RunResult:
     @property
     def status(self) -> int:
         """As an exit status: a known failure counts as held."""
-        return exit_status(self.unexpected)
+        return exit_code(self.unexpected)
 
 
 def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSettings:
@@ -178,7 +178,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
 
     def judged() -> dict[str, Any]:
         """What was proven stands, however the run ended."""
-        details = judge(directory.path, invariants)
+        details = evaluate_run(directory.path, invariants)
         directory.end(start.wall_ns + clock.now_us() * 1000, details["overall"])
         return details
 

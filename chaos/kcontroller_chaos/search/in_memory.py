@@ -17,10 +17,10 @@ from kcontroller_chaos.backends.sim import Simulation, Work, kafkas_of, mutant_o
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
-from kcontroller_chaos.evaluation.coverage import Plan, untested
-from kcontroller_chaos.evaluation.verdict import VIOLATED, verdicts
-from kcontroller_chaos.history.read import in_order
-from kcontroller_chaos.history.rundir import utc
+from kcontroller_chaos.evaluation.coverage import Plan, untested_reason
+from kcontroller_chaos.evaluation.verdict import VIOLATED, evaluate_history
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.history.rundir import utc_timestamp
 from kcontroller_chaos.runner.run import Options, check, play_schedule
 from pytest_kcontroller.infra.timing import stretched
 from pytest_kcontroller.model.history import MutantCounts
@@ -81,9 +81,9 @@ class Hunter:
             work = Work(end_us=max((event["t_us"] for event in events), default=0), callbacks=0)
         # Checkers read lines: what a line makes of a value (a tuple is a list, a key is text) must be so here too.
         read = json.loads(json.dumps(events))
-        run = self._facts | {"started": utc(RunStart.now().wall_ns), "schedule": schedule.facts}
+        run = self._facts | {"started": utc_timestamp(RunStart.now().wall_ns), "schedule": schedule.facts}
         plan = Plan.of([action.entry for action in schedule.actions], run)
-        found = verdicts(in_order(read), plan, self._campaign.invariants, run=run)
+        found = evaluate_history(build_history(read), plan, self._campaign.invariants, run=run)
         counted: dict[str, int] = next(
             (event["counts"] for event in reversed(read) if event["kind"] == MutantCounts.kind), {}
         )
@@ -91,7 +91,7 @@ class Hunter:
             seed=seed,
             verdict=found["overall"],
             unexpected=found["unexpected"],
-            untested=untested(found),
+            untested=untested_reason(found),
             violated=tuple(entry["name"] for entry in found["invariants"] if entry["verdict"] == VIOLATED),
             end_us=work.end_us,
             callbacks=work.callbacks,

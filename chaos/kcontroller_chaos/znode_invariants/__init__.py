@@ -86,7 +86,7 @@ def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, 
 
 def _made(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:
     made = tuple(one(**parameters) for one in KINDS[kind])
-    if (wrong := made[0].wrong()) is not None:
+    if (wrong := made[0].parameter_error()) is not None:
         raise UsageError(wrong[1], where=f"`{kind}({wrong[0]}=...)`", hint=wrong[2])
     return made
 

@@ -9,6 +9,7 @@ from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.znodes import why_no_path
+from pytest_kcontroller.compat.imports import with_former_names
 
 
 def parameter(default: Any, help: str, *, unit: str = "", least: float | None = None) -> Any:
@@ -17,6 +18,7 @@ def parameter(default: Any, help: str, *, unit: str = "", least: float | None = 
     return field(metadata=metadata) if default is ... else field(default=default, metadata=metadata)
 
 
+@with_former_names
 @dataclass(kw_only=True, eq=False)
 class ZnodeInvariant(Invariant):
     """One invariant over znodes of any system. Its fields are its parameters; those called `path`, or `..._path`, are paths
@@ -43,11 +45,11 @@ class ZnodeInvariant(Invariant):
         return False
 
     @property
-    def patience_s(self) -> float:
+    def min_wait_s(self) -> float:
         """So long at least it is waited for, in times of the run."""
         return 0.0
 
-    def wrong(self) -> tuple[str, str, str] | None:
+    def parameter_error(self) -> tuple[str, str, str] | None:
         """What cannot be: the parameter, a sentence, a hint."""
         for name in self._paths:
             if found := why_no_path(getattr(self, name)):

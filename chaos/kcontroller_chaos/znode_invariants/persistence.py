@@ -126,7 +126,7 @@ class EphemeralBackWithin(ZnodeInvariant):
         return any(back is None and not down for _, back, _, down in self._absences(history))
 
     @property
-    def patience_s(self) -> float:
+    def min_wait_s(self) -> float:
         return self.within_s
 
     def _absences(self, history: History) -> Iterator[tuple[Life, int | None, int, bool]]:

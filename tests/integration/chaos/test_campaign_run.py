@@ -13,7 +13,7 @@ from typing import Any
 import psutil
 import pytest
 
-from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller, while_it_runs
 
@@ -129,7 +129,7 @@ def test_a_signal_leaves_a_readable_run_and_nothing_else(number: signal.Signals,
     assert not alive
     judged = (only_run(tmp_path) / "verdicts.json").exists()
     assert judged == (number != signal.SIGKILL)
-    witness = judge(only_run(tmp_path))
+    witness = evaluate_run(only_run(tmp_path))
     assert witness["overall"] == "unknown"
     by_name = {entry["name"]: entry["verdict"] for entry in witness["invariants"]}
     assert by_name["epochs-grow"] == "held", "ZooKeeper's log is there, also after SIGKILL"

@@ -6,7 +6,7 @@ import asyncio
 from pathlib import Path
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.runner.run import Options, run_once
 
 CAMPAIGN = """
@@ -75,4 +75,4 @@ def test_a_file_is_judged_by_its_own_invariants(tmp_path: Path) -> None:
         "exists-after-healing(/brokers/ids/*)": "held",
     }
     assert result.details["notes"] == [], "that our nodes print nothing is no news"
-    assert judge(result.path) == result.details
+    assert evaluate_run(result.path) == result.details

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller import Chaos, KCluster
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
@@ -221,7 +221,7 @@ def test_the_campaign_on_an_ensemble_holds(tmp_path: Path, capsys: pytest.Captur
     assert [fault["id"] for fault in value["faults"] if fault["observed_us"]] == ["leader", "controller", "majority"]
     assert len([*(run / "zookeeper").glob("server-*/log.*")]) >= 3
     (run / "history" / "zookeeper.jsonl").unlink()
-    assert judge(run)["transactions"] == value["transactions"] > 0
+    assert evaluate_run(run)["transactions"] == value["transactions"] > 0
 
 
 @pytest.mark.slow

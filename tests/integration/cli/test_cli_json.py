@@ -60,12 +60,12 @@ import json
 from kcontroller_chaos.runner import runner
 from pytest_kcontroller.hookspecs import hookimpl
 
-judge = runner.judge
+judge = runner.evaluate_run
 
 def broken(run, *rest):
     return 1 / (json.loads((run / "run.json").read_text())["seed"] - 2) and judge(run, *rest)
 
-runner.judge = broken
+runner.evaluate_run = broken
 
 @hookimpl
 def kcontroller_mutants():

@@ -17,7 +17,7 @@ import jsonschema
 import pytest
 
 from kcontroller_chaos.evaluation.timeline import timeline
-from kcontroller_chaos.evaluation.verdict import verdicts
+from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
 from pytest_kcontroller.infra.timing import scaled
@@ -72,7 +72,7 @@ def hostile_run(out: Path) -> Path:
     node(800_000, "controller.resigned", epoch=1, reason=NAME)
     node(800_001, MARKUP, **{MARKUP: NAME})
     told = read_history(history)  # as `judge` does it, without a log of a real ZooKeeper
-    verdict = verdicts(told)
+    verdict = evaluate_history(told)
     assert verdict["overall"] == "violated"
     write_json(run.path / "verdicts.json", verdict)
     write_json(run.path / "timeline.json", timeline(told, verdict))

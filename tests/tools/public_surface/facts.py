@@ -106,8 +106,8 @@ def _command(parser: argparse.ArgumentParser, name: str) -> Iterator[str]:
 
 def _exit_codes() -> Iterator[str]:
     for verdict in ("held", "violated", "unknown", "environment"):
-        yield f"exit {verdict} {outcome.exit_status(verdict)}"
-    yield f"exit no-runs {outcome.aggregate([])}"
+        yield f"exit {verdict} {outcome.exit_code(verdict)}"
+    yield f"exit no-runs {outcome.worst_exit_code([])}"
     for failure in (KeyboardInterrupt(), BrokenPipeError(), ValueError()):
         yield f"exit {type(failure).__name__} {cli.exit_status_of(failure)}"
     for name, value in vars(errors).items():

@@ -15,7 +15,7 @@ from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.evaluation.verdict import verdicts
+from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.runner.run import Options, check
@@ -310,7 +310,9 @@ EVENT = {"writer": "engine", "seq": 0, "t_us": 0, "kind": "run.ended"}
 )
 def test_an_invariant_that_fails_is_unknown_and_hides_nothing(write: Write, answer: str, seen: str) -> None:
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", answer))])
-    found = {entry["name"]: entry for entry in verdicts(History((EVENT,)), None, known.invariants)["invariants"]}
+    found = {
+        entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]
+    }
     assert found["dry"]["verdict"] == "unknown"
     assert seen in found["dry"]["seen"]
     assert len(found) == len(known.invariants) > 10
@@ -321,7 +323,9 @@ def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
 ) -> None:
     monkeypatch.setattr(invariants, "CHECK_S", 0.1)
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", "while True: pass"))])
-    found = {entry["name"]: entry for entry in verdicts(History((EVENT,)), None, known.invariants)["invariants"]}
+    found = {
+        entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]
+    }
     assert found["dry"]["verdict"] == "unknown"
     assert f"Dry.check: it gave no answer within {scaled(0.1):g} s, and stood at " in found["dry"]["seen"]
     assert len(found) == len(known.invariants) > 10
@@ -331,5 +335,5 @@ def test_an_invariant_that_changes_events_changes_no_verdict_of_another(write: W
     meddling = "history.events[0]['isr'].clear(); return Verdict.of(1)"
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", meddling))])
     history = History(({**EVENT, "isr": [1]},))
-    assert known.invariant("dry").judge(history)["verdict"] == "held"
+    assert known.invariant("dry").evaluate(history)["verdict"] == "held"
     assert history.events[0]["isr"] == [1]

@@ -9,7 +9,7 @@ import pytest
 
 from kcontroller_chaos.backends import backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
-from kcontroller_chaos.evaluation.verdict import verdicts
+from kcontroller_chaos.evaluation.verdict import evaluate_history
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.history import FALLEN
 
@@ -229,7 +229,7 @@ def test_what_is_in_an_image_runs_in_containers_and_nothing_else_does(tmp_path: 
 
 
 def test_rules_about_brokers_do_not_judge_a_program() -> None:
-    from kcontroller_chaos.history.read import in_order
+    from kcontroller_chaos.history.read import build_history
     from kcontroller_chaos.invariants import for_run, kcontroller_invariants
 
     judged = for_run([made() for made in kcontroller_invariants()], program=True)
@@ -239,25 +239,31 @@ def test_rules_about_brokers_do_not_judge_a_program() -> None:
     exited = {"writer": "engine", "seq": 3, "t_us": 4, "kind": "process.exited", "node": 0, "status": -9}
     again = {**exited, "seq": 4, "t_us": 5, "status": 1}
     ended = {"writer": "engine", "seq": 2, "t_us": 9, "kind": "run.ended"}
-    (entry,) = verdicts(in_order([ready, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([ready, ended]), invariants=judged)["invariants"]
     assert (entry["verdict"], entry["checks"]) == ("held", 1)
-    (entry,) = verdicts(in_order([{**ready, "why": "it has no session"}, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([{**ready, "why": "it has no session"}, ended]), invariants=judged)[
+        "invariants"
+    ]
     assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 runs, and is not ready again: it has no session")
-    (entry,) = verdicts(in_order([killed, exited, ready, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([killed, exited, ready, ended]), invariants=judged)["invariants"]
     assert entry["verdict"] == "held", "the test has ended it"
     stop = {"kind": "fault.asked", "fault": "s", "fault_kind": "graceful_stop", "node": 0, "ends_process": True}
     asked = {"writer": "engine", "seq": 6, "t_us": 2, **stop, "nodes": [0], "statuses": []}
     healed = {**asked, "seq": 7, "t_us": 6, "kind": "fault.healed"}
     fallen = {**ready, "why": FALLEN}
-    (entry,) = verdicts(in_order([asked, exited, again, healed, fallen, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([asked, exited, again, healed, fallen, ended]), invariants=judged)[
+        "invariants"
+    ]
     assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 was started again, and has ended by itself")
-    (entry,) = verdicts(in_order([asked, exited, fallen, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([asked, exited, fallen, ended]), invariants=judged)["invariants"]
     assert entry["verdict"] == "held", "the fault goes on"
     skipped = {**healed, "kind": "fault.skipped"}
-    (entry,) = verdicts(in_order([asked, exited, skipped, fallen, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([asked, exited, skipped, fallen, ended]), invariants=judged)["invariants"]
     assert entry["verdict"] == "violated", "it was skipped"
     respawned = {"writer": "engine", "seq": 5, "t_us": 6, "kind": "node.respawned", "node": 0}
-    (entry,) = verdicts(in_order([killed, exited, again, respawned, ready, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([killed, exited, again, respawned, ready, ended]), invariants=judged)[
+        "invariants"
+    ]
     assert entry["verdict"] == "held", "it was started again, as it is to be"
-    (entry,) = verdicts(in_order([killed, exited, again, ready, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([killed, exited, again, ready, ended]), invariants=judged)["invariants"]
     assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 ended with status 1")

@@ -11,9 +11,9 @@ import pytest
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.evaluation.coverage import Plan
-from kcontroller_chaos.evaluation.outcome import aggregate
+from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.evaluation.timeline import timeline
-from kcontroller_chaos.evaluation.verdict import judge, verdicts
+from kcontroller_chaos.evaluation.verdict import evaluate_history, evaluate_run
 from kcontroller_chaos.history import txnlog
 from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.read import History, read_history
@@ -136,19 +136,19 @@ def test_a_system_that_did_not_start_is_not_judged():
     """Status 6, whatever it did until then; and the cause is one line."""
     failed = engine("run.failed", error="node 0 did not start: no port\n  -> start it by hand") | {"seq": 90}
     stale = state(6, "0xa", 1)
-    value = verdicts(History((*GOOD, stale, failed)), Plan(faults=("gc",)))
+    value = evaluate_history(History((*GOOD, stale, failed)), Plan(faults=("gc",)))
     assert value["overall"] == "environment"
     assert {entry["verdict"] for entry in value["invariants"]} == {"never exercised"}
     told = [part["detail"] for name, part in value["parts"].items() if name != "invariants" and part["detail"]]
     assert told == ["the cluster failed: node 0 did not start: no port"]
     started = engine("run.started") | {"t_us": -1}
-    assert verdicts(History((started, *GOOD, stale, failed)))["overall"] == "violated"
+    assert evaluate_history(History((started, *GOOD, stale, failed)))["overall"] == "violated"
 
 
 def test_a_fault_that_was_not_applied_is_told_once():
     fields = {"fault": "gc", "fault_kind": "pause", "mode": None, "target": "owner-of:/x", "node": None}
     asked, not_applied = engine("fault.asked", **fields), engine("fault.not-applied", **fields, why="nobody owns it")
-    value = verdicts(History((*GOOD, asked, not_applied)), Plan(faults=("gc",)))
+    value = evaluate_history(History((*GOOD, asked, not_applied)), Plan(faults=("gc",)))
     assert value["overall"] == "environment"
     told = [part["detail"] for part in value["parts"].values() if "gc" in part["detail"]]
     assert told == ["gc (pause); not-applied: nobody owns it"]
@@ -156,11 +156,11 @@ def test_a_fault_that_was_not_applied_is_told_once():
 
 def test_the_overall_verdict():
     asked = engine("fault.asked", fault="f", fault_kind="kill", node=1)
-    assert verdicts(History(GOOD))["overall"] == "held"
-    assert verdicts(History((*GOOD, asked)))["overall"] == "environment"
-    assert verdicts(History(GOOD), Plan(faults=("never",)))["overall"] == "environment"
-    assert verdicts(History((*GOOD, asked, state(6, "0xa", 1))))["overall"] == "violated"
-    assert verdicts(History(GOOD[:3]))["overall"] == "unknown"
+    assert evaluate_history(History(GOOD))["overall"] == "held"
+    assert evaluate_history(History((*GOOD, asked)))["overall"] == "environment"
+    assert evaluate_history(History(GOOD), Plan(faults=("never",)))["overall"] == "environment"
+    assert evaluate_history(History((*GOOD, asked, state(6, "0xa", 1))))["overall"] == "violated"
+    assert evaluate_history(History(GOOD[:3]))["overall"] == "unknown"
 
 
 def test_a_fault_that_somebody_else_took_back_is_the_environment():
@@ -168,12 +168,14 @@ def test_a_fault_that_somebody_else_took_back_is_the_environment():
     kinds = ("fault.asked", "fault.applied", "fault.observed", "fault.not-lasting", "fault.healed")
     of_it = {"fault": "f", "fault_kind": "partition", "node": 0}
     events = [engine(kind, **of_it, **more) for kind, more in zip(kinds, steps, strict=True)]
-    assert verdicts(History((*GOOD, *events[:3], events[4])))["overall"] == "held"
-    value = verdicts(History((*GOOD, *events)))
+    assert evaluate_history(History((*GOOD, *events[:3], events[4])))["overall"] == "held"
+    value = evaluate_history(History((*GOOD, *events)))
     assert value["overall"] == "environment"
     assert [entry["fault"] for entry in value["recovery"]] == ["f"]
     assert (
-        verdicts(History((*GOOD, *events)), run={"system": {"command": ["x"]}, "started": "2026-11-29"})["recovery"]
+        evaluate_history(History((*GOOD, *events)), run={"system": {"command": ["x"]}, "started": "2026-11-29"})[
+            "recovery"
+        ]
         == []
     )
     assert value["parts"]["observed"]["detail"] == "not-lasting: the link 0 -> 1 passes everything"
@@ -182,7 +184,7 @@ def test_a_fault_that_somebody_else_took_back_is_the_environment():
 
 def test_an_expiry_that_no_fault_explains_is_the_host():
     overload = engine("host.overload", session="0xb", zxid=9)
-    value = verdicts(History((*GOOD, overload)))
+    value = evaluate_history(History((*GOOD, overload)))
     assert value["overall"] == "environment"
     assert "overloaded" in value["parts"]["observed"]["detail"]
 
@@ -197,22 +199,22 @@ def test_a_killed_run_is_judged_unknown(tmp_path):
     assert run.path != again.path
     shutil.copy(LOG / "log.1", run.zookeeper)
     (run.history / "node-0.jsonl").write_text('{"writer":"node-0","seq":0,"t_us":1,"kind":"run.started"}\n{"wri')
-    assert judge(run.path)["overall"] == "unknown"
-    assert len(judge(run.path)["elections"]) == 2
+    assert evaluate_run(run.path)["overall"] == "unknown"
+    assert len(evaluate_run(run.path)["elections"]) == 2
     assert read_history(run.history).cut == (f"{run.history / 'node-0.jsonl'}:2",)
     (run.history / "node-0.jsonl").write_text("{half\n")
     with pytest.raises(UsageError, match=r"node-0.jsonl:1"):
-        judge(run.path)
+        evaluate_run(run.path)
 
 
 @pytest.mark.parametrize(("statuses", "status"), [((0, 4, 6), 6), ((6, 1, 0), 1), ((), 5), ((0, 5), 5), ((0,), 0)])
 def test_the_status_of_many_runs(statuses, status):
-    assert aggregate(statuses) == status
+    assert worst_exit_code(statuses) == status
 
 
 @pytest.mark.parametrize("text", ["no JSON", "[]", "{}", '{"leader_epoch": null}'])
 def test_a_state_that_somebody_has_overwritten_is_judged_too(text: str) -> None:
-    value = verdicts(History((*GOOD, write(6, "0xa", ops={STATE: text}))))
+    value = evaluate_history(History((*GOOD, write(6, "0xa", ops={STATE: text}))))
     assert value["overall"] in ("unknown", "violated")
 
 
@@ -224,6 +226,6 @@ def test_a_program_may_have_znodes_of_kafka_s_names_in_a_format_of_its_own(contr
     written = {"/controller": controller, "/controller_epoch": epoch}
     ops = [{"type": "create", "path": path, "data": data} for path, data in written.items()]
     history = History((*GOOD, {**write(6, "0xd", ops={}), "ops": ops}))
-    value = verdicts(history, run={"system": {"command": ["x"]}, "started": "2026-11-29"})
+    value = evaluate_history(history, run={"system": {"command": ["x"]}, "started": "2026-11-29"})
     assert [one["epoch"] for one in value["elections"]] == [1, 2]
     assert timeline(history, value)["controllers"]

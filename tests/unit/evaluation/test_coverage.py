@@ -10,8 +10,8 @@ import pytest
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
-from kcontroller_chaos.evaluation.coverage import Plan, untested
-from kcontroller_chaos.evaluation.verdict import verdicts
+from kcontroller_chaos.evaluation.coverage import Plan, untested_reason
+from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant, named
 from kcontroller_chaos.znode_invariants import ZnodeInvariant, one_owner, value_never_decreases
@@ -45,7 +45,7 @@ def operation(name: str, end: str, error: str = "") -> tuple[dict[str, Any], ...
 
 
 def judged(plan: Plan, *events: dict[str, Any]) -> dict[str, Any]:
-    return verdicts(History((*GOOD, *events)), plan)
+    return evaluate_history(History((*GOOD, *events)), plan)
 
 
 def test_a_run_all_of_whose_faults_were_skipped_has_tested_nothing() -> None:
@@ -82,7 +82,7 @@ def test_what_is_expected_of_a_fault_is_not_missed_where_that_lay_in_wait_in_vai
     known = {"invariant": "epochs-grow", "faults": ["kill"], "reason": "ISSUE-1", "until": "2027-01-01"}
     run = {"started": "2026-01-01", "expected": [known]}
     for events, came in ((missed("a"), 0), (applied("a"), 1)):
-        value = verdicts(History((*GOOD, *events)), Plan(faults=("a",)), run=run)
+        value = evaluate_history(History((*GOOD, *events)), Plan(faults=("a",)), run=run)
         assert len(value["did_not_come"]) == came
 
 
@@ -144,9 +144,9 @@ class Idle(Invariant):
 
 def test_an_invariant_without_a_subject_is_never_exercised_and_alone_proves_nothing() -> None:
     history = History((*GOOD, *applied("a")))
-    assert Idle().judge(history)["verdict"] == "never exercised"
-    assert verdicts(history, Plan(faults=("a",)), [Idle()])["overall"] == "unknown"
-    assert verdicts(History(applied("a")), Plan(faults=("a",)))["overall"] == "unknown"
+    assert Idle().evaluate(history)["verdict"] == "never exercised"
+    assert evaluate_history(history, Plan(faults=("a",)), [Idle()])["overall"] == "unknown"
+    assert evaluate_history(History(applied("a")), Plan(faults=("a",)))["overall"] == "unknown"
 
 
 def asking(
@@ -158,7 +158,7 @@ def asking(
         run["expected"] = [{"invariant": "nodes-stay-up", "faults": [], "reason": "ISSUE-1", "until": "2027-01-01"}]
     plan = Plan(faults=("a",), invariants_exercised=least)
     ended = [{**engine("process.exited", node=2, status=status), "t_us": 1}] if status else []
-    return verdicts(History((*GOOD, *applied("a"), *ended)), plan, [named("nodes-stay-up"), *own], run=run)
+    return evaluate_history(History((*GOOD, *applied("a"), *ended)), plan, [named("nodes-stay-up"), *own], run=run)
 
 
 NOPE = "never exercised: one-believer(/nope) (no program said who leads, in lines that are JSON objects); one-owner(/nope) ("
@@ -170,7 +170,7 @@ def test_a_run_in_which_nothing_was_exercised_that_its_file_asks_for_is_unknown(
     detail = value["parts"]["invariants"]["detail"]
     assert detail.startswith(f"0 of 1 `[[invariants]]` of the file found anything to check; {NOPE}")
     assert value["notes"] == []
-    assert untested(value) == detail
+    assert untested_reason(value) == detail
     assert asking(*one_owner("/nope"), system=False)["overall"] == "unknown"
     assert asking(*one_owner("/nope"), least=0)["overall"] == "held"
     assert asking()["overall"] == "held"
@@ -182,9 +182,9 @@ def test_a_known_violation_does_not_hide_that_nothing_was_exercised() -> None:
     held = value_never_decreases("/controller_epoch")
     value = asking(*held, *one_owner("/nope"), least=2, status=1, known=True)
     assert (value["overall"], value["unexpected"], value["expected"]) == ("violated", "unknown", [])
-    assert untested(value).startswith("1 of 2 `[[invariants]]` of the file found anything to check")
+    assert untested_reason(value).startswith("1 of 2 `[[invariants]]` of the file found anything to check")
     assert asking(*held, *one_owner("/nope"), status=1, known=True)["unexpected"] == "held"
-    assert untested(asking(*one_owner("/nope"), status=1, known=True)).startswith("0 of 1 `[[invariants]]`")
+    assert untested_reason(asking(*one_owner("/nope"), status=1, known=True)).startswith("0 of 1 `[[invariants]]`")
 
 
 def test_one_that_was_exercised_is_enough_unless_the_file_asks_for_more() -> None:
@@ -193,12 +193,17 @@ def test_one_that_was_exercised_is_enough_unless_the_file_asks_for_more() -> Non
     assert (value["overall"], value["notes"][0].startswith(NOPE)) == ("held", True)
     more = asking(*both, least=2)
     assert more["overall"] == "unknown"
-    assert "1 of 2 `[[invariants]]` of the file found anything to check (`[thresholds]` asks for 2); " in untested(more)
+    assert (
+        "1 of 2 `[[invariants]]` of the file found anything to check (`[thresholds]` asks for 2); "
+        in untested_reason(more)
+    )
 
 
 def test_a_log_without_transactions_is_no_witness() -> None:
     events = [event for event in GOOD if event["kind"] != "zk.txn"]
-    value = verdicts(History((*events, *applied("a"))), Plan(faults=("a",)), [named("one-controller-after-healing")])
+    value = evaluate_history(
+        History((*events, *applied("a"))), Plan(faults=("a",)), [named("one-controller-after-healing")]
+    )
     assert (value["overall"], value["parts"]["invariants"]["detail"]) == (
         "unknown",
         "ZooKeeper's log has no transaction",

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.evaluation.decisive import began, windows
 from kcontroller_chaos.evaluation.timeline import nodes_of_sessions
-from kcontroller_chaos.history.read import History, in_order, read_history
+from kcontroller_chaos.evaluation.windows import began, failure_windows
+from kcontroller_chaos.history.read import History, build_history, read_history
 from kcontroller_chaos.invariants import named
 from pytest_kcontroller.model.history.event import HistoryEvent, kinds, parsed
 
@@ -20,8 +20,8 @@ and in it a broker that was relieved of drawn-3-3 joins its ISR again."""
 
 
 def window_of(history: History, name: str) -> dict[str, Any]:
-    entry = {"name": name, **named(name).judge(history)}
-    (window,) = windows(history, {"invariants": [entry], "faults": []}, nodes_of_sessions(history))
+    entry = {"name": name, **named(name).evaluate(history)}
+    (window,) = failure_windows(history, {"invariants": [entry], "faults": []}, nodes_of_sessions(history))
     return window
 
 
@@ -62,7 +62,7 @@ def test_what_is_so_at_the_end_is_shown_where_it_began() -> None:
     again = {**lost, "controller_epoch": 2}  # another controller found it so
     end = {"writer": "engine", "seq": 0, "t_us": 60_000_000, "kind": "zk.tree"}
     written = [(1_000_000, led), (9_000_000, lost), (30_000_000, again)]
-    history = in_order([*(txn(t_us, zxid, **{state: value}) for zxid, (t_us, value) in enumerate(written)), end])
+    history = build_history([*(txn(t_us, zxid, **{state: value}) for zxid, (t_us, value) in enumerate(written)), end])
     witness = {"topic": "t", "partition": 0, "leader": -1}
     entry = {"name": "all-led-after-healing", "verdict": "violated", "witness": witness}
 
@@ -70,13 +70,13 @@ def test_what_is_so_at_the_end_is_shown_where_it_began() -> None:
     assert began(history, {**entry, "witness": {"what": "t-0", "told": None}}) == 30_000_000
     assert began(history, {**entry, "witness": {"node": 1, "what": "brokers"}}) == 60_000_000
     assert began(history, {**entry, "verdict": "held"}) is None
-    (window,) = windows(history, {"invariants": [entry], "faults": []}, {})
+    (window,) = failure_windows(history, {"invariants": [entry], "faults": []}, {})
     assert [event["t_us"] for event in window["events"]] == [9_000_000]
 
 
 def test_a_skipped_fault_has_no_window() -> None:
     fault = {"id": "drawn-1", "why": "skipped: nothing to hit", "status": "skipped", "node": None}
-    assert windows(History(()), {"invariants": [], "faults": [fault]}, {}) == []
+    assert failure_windows(History(()), {"invariants": [], "faults": [fault]}, {}) == []
 
 
 ODD: list[Any] = [None, True, -1, "text", [], {}, [[1]], {"t": None}, {"t": [1]}, {"t": {"partition": 0}}]

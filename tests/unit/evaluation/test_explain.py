@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.evaluation.explain import failures, logs, reason
+from kcontroller_chaos.evaluation.explain import failure_reason, format_failures, log_excerpts
 from kcontroller_chaos.evaluation.timeline import timeline
-from kcontroller_chaos.evaluation.verdict import verdicts
-from kcontroller_chaos.history.clocks import WallTimes
+from kcontroller_chaos.evaluation.verdict import evaluate_history
+from kcontroller_chaos.history.clocks import WallClockConverter
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.histories import GOOD, engine
@@ -20,7 +20,7 @@ ODD = "raw \x1b[31m \u202e\nand more"
 
 def test_what_a_fault_raised_is_one_printable_line() -> None:
     fault = {"id": "f", "kind": "odd", "mode": None, "node": 0, "status": "not-applied", "why": f"not-applied: {ODD}"}
-    assert failures({"faults": [fault]}, []) == "fault f (odd): not-applied: raw \\x1b[31m \\u202e\\x0aand more"
+    assert format_failures({"faults": [fault]}, []) == "fault f (odd): not-applied: raw \\x1b[31m \\u202e\\x0aand more"
 
 
 def test_a_fault_that_nobody_observed_is_told_with_its_window_although_it_was_healed() -> None:
@@ -29,21 +29,21 @@ def test_a_fault_that_nobody_observed_is_told_with_its_window_although_it_was_he
     why = {"why": "no evidence within 5 s"}
     events = [engine(f"fault.{step}", **of_it, **(why if step == "not-observed" else {})) for step in steps]
     history = History((*GOOD, *events))
-    value = verdicts(history)
+    value = evaluate_history(history)
     assert value["faults"][0]["status"] == "healed"
-    text = failures(value, timeline(history, value)["windows"])
+    text = format_failures(value, timeline(history, value)["windows"])
     assert text.startswith("fault f (kill): not-observed: no evidence within 5 s\n  what happened around it:\n")
     assert "\n> " in text
 
 
 def test_a_fault_that_was_skipped_is_no_failure() -> None:
     fault = {"id": "f", "kind": "hold", "mode": None, "node": 0, "status": "skipped", "why": "skipped: nothing to hit"}
-    assert failures({"faults": [fault]}, []) == ""
+    assert format_failures({"faults": [fault]}, []) == ""
 
 
 def test_the_lines_of_a_log_stay_lines_and_become_printable(tmp_path: Path) -> None:
     (tmp_path / "node-0.log").write_text(f"Traceback\n{ODD}\n", encoding="utf-8")
-    ((title, text),) = logs(tmp_path, WallTimes(RunStart.now()), 0, 1)
+    ((title, text),) = log_excerpts(tmp_path, WallClockConverter(RunStart.now()), 0, 1)
     assert title == "node-0.log: 3 lines of that time"
     assert text == "Traceback\nraw \\x1b[31m \\u202e\nand more"
 
@@ -53,9 +53,9 @@ def test_the_lines_of_a_log_are_found_by_the_run_s_own_time_whatever_the_clock_d
     lines = [f"2001-09-09 01:46:{second},000 {text}" for second, text in ((40, "early"), (44, "old"), (42, "new"))]
     (tmp_path / "node-0.log").write_text("\n".join(lines), encoding="utf-8")
     step = {"step_us": -3_000_000, "since_us": 4_000_000, "until_us": 4_050_000, "after_zxid": 1, "until_zxid": 2}
-    times = WallTimes(start, [step])
-    assert [text for _, text in logs(tmp_path, times, 3_900_000, 4_100_000)] == [lines[1]]
-    assert [text for _, text in logs(tmp_path, times, 4_900_000, 5_100_000)] == [lines[2]]
+    times = WallClockConverter(start, [step])
+    assert [text for _, text in log_excerpts(tmp_path, times, 3_900_000, 4_100_000)] == [lines[1]]
+    assert [text for _, text in log_excerpts(tmp_path, times, 4_900_000, 5_100_000)] == [lines[2]]
 
 
 @pytest.mark.parametrize(
@@ -109,4 +109,4 @@ def test_the_lines_of_a_log_are_found_by_the_run_s_own_time_whatever_the_clock_d
     ],
 )
 def test_the_reason_of_a_run_is_one_line(verdicts: dict[str, Any], said: str) -> None:
-    assert reason(verdicts) == said
+    assert failure_reason(verdicts) == said

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.validation import event_problem
 from kcontroller_reports.scan import find_runs
@@ -58,7 +58,7 @@ def damage(run, kind, edit):
 def test_checking_and_reporting_name_file_line_and_field(tmp_path, stored, kind, edit, what):
     run = Path(shutil.copytree(stored, tmp_path / "run"))
     expected = f"{damage(run, kind, edit)}: invalid {kind} event: {what}"
-    for read in (lambda: read_history(run / "history"), lambda: judge(run)):
+    for read in (lambda: read_history(run / "history"), lambda: evaluate_run(run)):
         with pytest.raises(UsageError) as raised:
             read()
         assert str(raised.value).splitlines()[0] == expected

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from kcontroller_chaos.history.read import History, in_order
+from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.zookeeper.znodes import TOPICS
 from tests.tools.histories import (
@@ -162,7 +162,7 @@ def test_what_a_node_said_at_an_earlier_look_is_not_of_the_end():
     """Node 0 was the controller when a test looked first, and has been ended since."""
     gone = {"node": 0, "active": True, "session": "0xa"}
     early = (engine("node.status", **gone), {**metadata(leader=0), "node": 0}, {**TREE, "brokers": [0, 1, 2]})
-    found = check_all(in_order([*({**event, "t_us": 50} for event in early), *GOOD]))
+    found = check_all(build_history([*({**event, "t_us": 50} for event in early), *GOOD]))
     assert {entry["name"]: entry["seen"] for entry in found if entry["verdict"] != "held"} == {}
 
 

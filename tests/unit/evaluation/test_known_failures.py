@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.evaluation.explain import failures
+from kcontroller_chaos.evaluation.explain import format_failures
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from pytest_kcontroller.errors import UsageError
 
@@ -105,6 +105,6 @@ def test_what_was_expected_and_did_not_come_is_said() -> None:
 def test_what_is_new_is_told_before_what_is_known() -> None:
     common = {"kind": "safety", "verdict": "violated", "seen": "x", "where": "y", "expected": "z", "witness": None}
     entries = [{"name": "old", **common, "known": "ISSUE-1, until 2027-03-01"}, {"name": "new", **common, "known": ""}]
-    text = failures({"invariants": entries}, [])
+    text = format_failures({"invariants": entries}, [])
     assert text.index("violated: new") < text.index("violated: old")
     assert "known: ISSUE-1" in text.partition("old")[2]

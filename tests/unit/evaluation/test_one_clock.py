@@ -11,9 +11,9 @@ from typing import Any
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from kcontroller_chaos.history.clocks import steps_in
-from kcontroller_chaos.history.read import read_history, zk_import
-from kcontroller_chaos.history.tailing import LOOK_US, SETTLE_US, STEP_US, FollowedLog
+from kcontroller_chaos.history.clocks import read_clock_steps
+from kcontroller_chaos.history.read import import_txn_log, read_history
+from kcontroller_chaos.history.tailing import LOOK_US, SETTLE_US, STEP_US, TxnLogFollower
 from pytest_kcontroller.model.history import HistoryEvent, encoded, line_of
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.zookeeper_log import LogWriter
@@ -79,7 +79,7 @@ def test_times_keep_the_order_of_zxids_and_are_near_the_truth(steps, stamps, lat
     with tempfile.TemporaryDirectory() as directory:
         run = Path(directory)
         writer = LogWriter(run / "zookeeper")
-        log = FollowedLog(START, machine, machine.record)
+        log = TxnLogFollower(START, machine, machine.record)
         log.open([run / "zookeeper"])
         coming = list(enumerate(stamps, start=1))
         while coming or machine.now < (SECONDS + 1) * 1_000_000:
@@ -91,9 +91,9 @@ def test_times_keep_the_order_of_zxids_and_are_near_the_truth(steps, stamps, lat
         log.settle()
         (run / "history").mkdir()
         (run / "history" / "engine.jsonl").write_text("".join(map(encoded, machine.recorded)), encoding="utf-8")
-        zk_import(run, START)
+        import_txn_log(run, START)
         imported = read_history(run / "history").txns
-        noted = steps_in(run / "history")
+        noted = read_clock_steps(run / "history")
     assert [event["zxid"] for event in imported] == list(range(1, len(stamps) + 1))
     for found in (imported, log.events):
         times = [event["t_us"] for event in found]
@@ -112,4 +112,4 @@ def test_a_line_that_its_writer_has_not_finished_is_no_step(tmp_path):
     told = {"kind": "test.action", "arguments": "clock.stepped"}
     text = f"{json.dumps(line)}\n{json.dumps(told)}\n{json.dumps(line)[:-9]}"
     (tmp_path / "engine.jsonl").write_text(text)
-    assert steps_in(tmp_path) == [line]
+    assert read_clock_steps(tmp_path) == [line]

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.evaluation.verdict import judge
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, read_document
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
@@ -72,11 +72,11 @@ def test_each_schema_has_a_stored_run():
 
 def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(run):
     original = load(run / "verdicts.json")
-    again = judge(run)
+    again = evaluate_run(run)
     assert again["overall"] == original["overall"] == "violated"
     assert by_name(again) == by_name(original)
     assert [entry["recovery_us"] for entry in again["recovery"]][:1] == [original["recovery"][0]["recovery_us"]]
-    assert judge(run) == again, "verdicts.json now has the current schema, and the history still has the old one"
+    assert evaluate_run(run) == again, "verdicts.json now has the current schema, and the history still has the old one"
 
 
 def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, capsys):
@@ -129,7 +129,7 @@ def test_legacy_events_are_read_in_the_current_shape(run_json):
 
 def test_legacy_verdicts_get_the_counts_that_checking_again_gives():
     run = copy_of(LEGACY)
-    upgraded, again = read_document(run / "verdicts.json"), judge(run)
+    upgraded, again = read_document(run / "verdicts.json"), evaluate_run(run)
     assert upgraded["operations"] == again["operations"] != []
     for name in ("injected", "operations", "observed", "healed"):
         assert upgraded["parts"][name] == again["parts"][name]
@@ -139,7 +139,7 @@ def test_legacy_verdicts_get_the_counts_that_checking_again_gives():
 def test_a_legacy_run_without_verdicts_is_checked_with_the_invariants_of_its_release():
     run = copy_of(LEGACY)
     (run / "verdicts.json").unlink()
-    assert by_name(judge(run)) == by_name(load(LEGACY / "verdicts.json"))
+    assert by_name(evaluate_run(run)) == by_name(load(LEGACY / "verdicts.json"))
 
 
 def test_a_legacy_run_is_replayed_without_thresholds():
@@ -163,7 +163,7 @@ def test_a_known_failure_of_a_legacy_run_stays_known():
     known = {"invariant": VIOLATED, "faults": ["kill"], "reason": "a: b", "until": "2999-01-01"}
     change(run / "run.json", expected=[known])
     change(run / "verdicts.json", expected=[f"{VIOLATED}: a: b, until 2999-01-01"])
-    for verdicts in (read_document(run / "verdicts.json"), judge(run)):
+    for verdicts in (read_document(run / "verdicts.json"), evaluate_run(run)):
         assert [entry["known"] for entry in verdicts["invariants"] if "known" in entry] == ["a: b, until 2999-01-01"]
         assert verdicts["unexpected"] == "held"
 
@@ -173,7 +173,7 @@ def test_a_recorded_invariant_that_is_not_available_is_an_error(capsys):
     entries = load(run / "verdicts.json")["invariants"]
     change(run / "verdicts.json", invariants=[*entries, {"name": "mine", "verdict": "violated"}])
     with pytest.raises(UsageError, match="invariants that are not available: mine"):
-        judge(run)
+        evaluate_run(run)
     assert main(["replay", str(run)]) == 2
     assert "invariants that are not available: mine" in capsys.readouterr().err
 
@@ -186,7 +186,7 @@ def test_a_newer_schema_is_rejected_and_nothing_is_written(name, capsys):
         assert main([command, str(run)]) == 2
         assert capsys.readouterr().err == f"kcontroller: run/{name}: {TOO_NEW}\n  -> upgrade pytest-kcontroller\n"
     with pytest.raises(NewerSchemaError, match=TOO_NEW):
-        judge(run)
+        evaluate_run(run)
     assert load(run / name)["schema"] == SCHEMA + 1
     assert list(Path().iterdir()) == [run]
 
@@ -204,7 +204,7 @@ def test_a_schedule_that_an_editor_saved_is_read():
     run = copy_of(LEGACY)
     text = (run / "schedule.jsonl").read_text()
     (run / "schedule.jsonl").write_bytes(f"{text}\n".replace("\n", "\r\n").encode("utf-16"))
-    assert judge(run)["parts"]["injected"]["of"] == 2
+    assert evaluate_run(run)["parts"]["injected"]["of"] == 2
     assert main(["replay", str(run)]) == 1
 
 

@@ -11,9 +11,9 @@ import pytest
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import facts_of, from_facts
-from kcontroller_chaos.evaluation.decisive import windows
-from kcontroller_chaos.evaluation.verdict import verdicts
-from kcontroller_chaos.history.read import in_order
+from kcontroller_chaos.evaluation.verdict import evaluate_history
+from kcontroller_chaos.evaluation.windows import failure_windows
+from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import _data
 from kcontroller_chaos.znode_invariants import (
     ZnodeInvariant,
@@ -106,7 +106,7 @@ LATCHED = [made(1, "0xa", f"{ELECTION}/_c_6-latch-0000000001"), made(1.1, "0xb",
 
 
 def judged(invariant: ZnodeInvariant, *events: Event) -> dict[str, Any]:
-    return invariant.judge(in_order((*events, *(() if events == () else (END,)))))
+    return invariant.evaluate(build_history((*events, *(() if events == () else (END,)))))
 
 
 OWNER, BELIEVER = one_owner(LEADER)
@@ -323,7 +323,7 @@ def test_a_note_names_what_a_file_asks_for_and_was_never_exercised(system: dict[
     asked = [*one_owner("/misspelt"), *value_never_decreases("/my/epoch")]
     written = [made(1, "0xa", "/my/epoch", "1"), put(2, "0xa", "/my/epoch", "2")]
     run = {"started": "2026-01-01", "system": system, "invariants": facts_of(asked)}
-    value = verdicts(in_order([*HANDED_OVER, *written, END]), None, [*asked, BELIEVER], run=run)
+    value = evaluate_history(build_history([*HANDED_OVER, *written, END]), None, [*asked, BELIEVER], run=run)
     (note,) = value["notes"]
     assert note.startswith("never exercised: ")
     assert f"{idle}(/misspelt) (" in note
@@ -348,7 +348,7 @@ def test_numbers_in_bytes_are_compared_as_curator_writes_them() -> None:
 
 @pytest.mark.parametrize("invariant", [OWNED, THERE])
 def test_the_end_is_unknown_if_the_run_did_not_get_there(invariant: ZnodeInvariant) -> None:
-    assert invariant.judge(in_order([made(1, "0xa", LEADER)]))["verdict"] == "unknown"
+    assert invariant.evaluate(build_history([made(1, "0xa", LEADER)]))["verdict"] == "unknown"
 
 
 PENDING = [
@@ -365,7 +365,7 @@ PENDING = [
 
 @pytest.mark.parametrize(("invariant", "events", "pending"), PENDING)
 def test_a_run_waits_for_what_must_come_about(invariant: ZnodeInvariant, events: list[Event], pending: bool) -> None:
-    assert invariant.pending(in_order(events)) is pending
+    assert invariant.pending(build_history(events)) is pending
 
 
 def test_what_happens_after_the_end_is_nobodys_affair() -> None:
@@ -416,14 +416,14 @@ def test_two_without_epochs_of_whom_it_is_not_sure_that_they_believed_at_once_ar
 
 
 def test_the_witness_has_zookeepers_word_and_the_programs() -> None:
-    history = in_order([*NODES, *HANDED_OVER, said(0, 1, leads=LEADER), said(1, 5.6, leads=LEADER), END])
-    value = verdicts(history, None, [OWNER, BELIEVER])
+    history = build_history([*NODES, *HANDED_OVER, said(0, 1, leads=LEADER), said(1, 5.6, leads=LEADER), END])
+    value = evaluate_history(history, None, [OWNER, BELIEVER])
     believer, owner = value["invariants"]
     assert (owner["verdict"], believer["verdict"]) == ("held", "violated")
     witness = believer["witness"]
     assert witness["owner"] == "0xb"
     assert witness["lost"] == {"session": "0xa", "zxid": hex(5000), "how": "expired"}
-    (window,) = windows(history, value, {"0xa": 0, "0xb": 1})
+    (window,) = failure_windows(history, value, {"0xa": 0, "0xb": 1})
     proof = [event["text"] for event in window["events"] if event["witness"]]
     assert any(f"create {LEADER}" in text for text in proof), proof
     assert any("node 1 says: leads /my/leader" in text for text in proof), proof

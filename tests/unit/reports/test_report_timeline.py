@@ -9,10 +9,10 @@ from itertools import count
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.evaluation.decisive import SHOWN
 from kcontroller_chaos.evaluation.timeline import timeline
-from kcontroller_chaos.evaluation.verdict import judge, verdicts
-from kcontroller_chaos.history.read import History, in_order
+from kcontroller_chaos.evaluation.verdict import evaluate_history, evaluate_run
+from kcontroller_chaos.evaluation.windows import SHOWN
+from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.znode_invariants import one_owner
 from pytest_kcontroller.runtime.real import RunStart
@@ -51,7 +51,7 @@ def fault(step: str, t_us: int, name: str = "f", kind: str = "kill", **fields: A
 
 def drawn(*events: dict[str, Any]) -> dict[str, Any]:
     history = History(tuple(sorted(events, key=lambda e: (e["t_us"], e["writer"], e["seq"]))))
-    return timeline(history, verdicts(history))
+    return timeline(history, evaluate_history(history))
 
 
 ZOMBIE = (
@@ -148,13 +148,13 @@ def test_a_fault_that_was_not_observed_has_a_window_and_says_why() -> None:
 def test_killed_cut_and_empty_runs_have_a_timeline(tmp_path: Path) -> None:
     campaign = {"name": "x", "file": "x.toml", "sha256": ""}
     empty = RunDirectory.create(tmp_path, campaign, 1, RunStart(10**18, 0), backend="process").path
-    judge(empty)
+    evaluate_run(empty)
     assert json.loads((empty / "timeline.json").read_text())["last_us"] == 0
     killed = RunDirectory.create(tmp_path, campaign, 2, RunStart(10**18, 0), backend="process").path
     shutil.copy(LOG / "log.1", killed / "zookeeper")
     line = json.dumps(event(1, "zk.state", "node-0", state="connected", session="0x1"))
     (killed / "history/node-0.jsonl").write_text(f'{line}\n{{"wri')
-    judge(killed)
+    evaluate_run(killed)
     made = json.loads((killed / "timeline.json").read_text())
     assert (made["ended_us"], len(made["leaders"]), made["windows"]) == (None, 2, [])
     assert [c["view"] for c in made["controllers"]] == ["zookeeper", "zookeeper"]
@@ -162,7 +162,9 @@ def test_killed_cut_and_empty_runs_have_a_timeline(tmp_path: Path) -> None:
 
 def recoveries(*events: dict[str, Any]) -> dict[str, tuple[str, int | None]]:
     history = History(tuple(sorted(events, key=lambda e: (e["t_us"], e["writer"], e["seq"]))))
-    return {entry["fault"]: (entry["recovered"], entry["recovery_us"]) for entry in verdicts(history)["recovery"]}
+    return {
+        entry["fault"]: (entry["recovered"], entry["recovery_us"]) for entry in evaluate_history(history)["recovery"]
+    }
 
 
 STATE = {"leader": 2, "leader_epoch": 0, "isr": [2]}
@@ -259,10 +261,10 @@ def test_a_recovery_without_an_end_is_told_from_nothing_to_recover() -> None:
 
 def test_a_cluster_that_failed_is_environment_with_its_reason_and_a_proven_violation_stands() -> None:
     failed = event(950, "run.failed", error="ZooKeeper did not start")
-    said = verdicts(History((failed,)))
+    said = evaluate_history(History((failed,)))
     assert said["overall"] == "environment"
     assert said["parts"]["injected"]["detail"] == "the cluster failed: ZooKeeper did not start"
-    assert verdicts(History((*ZOMBIE, state(70, "0xa", 1, 1, 3), failed)))["overall"] == "violated"
+    assert evaluate_history(History((*ZOMBIE, state(70, "0xa", 1, 1, 3), failed)))["overall"] == "violated"
 
 
 def owning(t_us: int, session: str) -> dict[str, Any]:
@@ -274,7 +276,7 @@ def said(t_us: int, node: int, **what: Any) -> dict[str, Any]:
     return event(t_us, "program.said", f"node-{node}", node=node, said=what, since_us=t_us, at_us=None)
 
 
-TWO_BELIEVE = in_order(
+TWO_BELIEVE = build_history(
     [
         txn(1, "0xa", "create-session"), event(1, "session.granted", node=1, session="0xa", timeout_ms=9),
         txn(2, "0xb", "create-session"), event(2, "session.granted", node=2, session="0xb", timeout_ms=9),
@@ -288,7 +290,7 @@ TWO_BELIEVE = in_order(
 
 def test_owners_are_told_by_zookeeper_and_by_the_program() -> None:
     """Of what a `one_owner` is about."""
-    made = timeline(TWO_BELIEVE, verdicts(TWO_BELIEVE, None, one_owner("/my/leader")))
+    made = timeline(TWO_BELIEVE, evaluate_history(TWO_BELIEVE, None, one_owner("/my/leader")))
     spans = [(o["view"], o["node"], o["epoch"], o["from_us"], o["to_us"]) for o in made["owners"]]
     assert spans == [
         ("zookeeper", 1, None, 5, 20), ("zookeeper", 2, None, 21, None),
@@ -299,7 +301,7 @@ def test_owners_are_told_by_zookeeper_and_by_the_program() -> None:
 
 
 def test_the_picture_has_a_row_for_each_who_owns_or_believes_to(tmp_path: Path) -> None:
-    value = timeline(TWO_BELIEVE, verdicts(TWO_BELIEVE, None, one_owner("/my/leader")))
+    value = timeline(TWO_BELIEVE, evaluate_history(TWO_BELIEVE, None, one_owner("/my/leader")))
     (tmp_path / "timeline.json").write_text(json.dumps(value), encoding="utf-8")
     svg = ElementTree.fromstring(picture(tmp_path))
     texts = ["".join(one.itertext()) for one in svg.iter("{http://www.w3.org/2000/svg}text")]

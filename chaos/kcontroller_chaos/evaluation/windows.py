@@ -33,7 +33,7 @@ _STAMP = ("writer", "seq", "t_us", "kind")
 _NODES_NAMED = 4
 
 
-def windows(history: History, verdicts: Mapping[str, Any], nodes: Mapping[str, int]) -> list[dict[str, Any]]:
+def failure_windows(history: History, verdicts: Mapping[str, Any], nodes: Mapping[str, int]) -> list[dict[str, Any]]:
     """One window per violated invariant, then one per fault that was not applied, observed, lasting or healed.
 
     `partition` and `nodes` are what the witness is about: whoever draws the window begins with them.
@@ -61,7 +61,7 @@ def began(history: History, entry: Mapping[str, Any]) -> int | None:
     return place(history, entry.get("witness") or {})[1] if entry["verdict"] == "violated" else None
 
 
-def last_moments(history: History, nodes: Mapping[str, int]) -> dict[str, Any]:
+def final_window(history: History, nodes: Mapping[str, int]) -> dict[str, Any]:
     """The window at the end of a history: what a test that failed just now did and saw."""
     last_us = max((int(event["t_us"]) for event in history.events), default=0)
     return _window(history, Focus(nodes), [], last_us, [])
