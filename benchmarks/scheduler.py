@@ -29,7 +29,7 @@ from pytest_kcontroller.runtime.ports import Stream, Transport
 from pytest_kcontroller.runtime.real import SocketTransport
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler
-from pytest_kcontroller.sim.link import LEAST_US, MOST_US
+from pytest_kcontroller.sim.link import MAX_DELAY_US, MIN_DELAY_US
 from pytest_kcontroller.sim.network import SimNetwork
 
 MESSAGE = b"x" * 64
@@ -65,7 +65,7 @@ async def timers(rounds: int) -> None:
     async def side(hears: asyncio.Queue[int], says: asyncio.Queue[int]) -> None:
         for _ in range(rounds):
             number = await hears.get()
-            await asyncio.sleep(drawn.randint(LEAST_US, MOST_US) / 1e6)
+            await asyncio.sleep(drawn.randint(MIN_DELAY_US, MAX_DELAY_US) / 1e6)
             says.put_nowait(number + 1)
 
     back.put_nowait(0)
@@ -108,7 +108,9 @@ def ours(program: str, rounds: int) -> Work:
 
 def peer(program: str, rounds: int) -> Work:
     """detangle in asyncio's own order (it explores others), with our delays and without its limit of steps."""
-    latency = detangle.NetConfig(latency=(LEAST_US / 1e6, MOST_US / 1e6), latency_steps=MOST_US - LEAST_US + 1)
+    latency = detangle.NetConfig(
+        latency=(MIN_DELAY_US / 1e6, MAX_DELAY_US / 1e6), latency_steps=MAX_DELAY_US - MIN_DELAY_US + 1
+    )
     config = detangle.SimConfig(reorder=False, max_steps=10**9, net=latency)
     loop = detangle.SimLoop(config, detangle.RandomWalk(SEED))
     loop.run_until_complete(timers(rounds) if program == "timers" else both_ends(rounds))

@@ -23,7 +23,7 @@ from __future__ import annotations
 from enum import IntEnum
 from pathlib import Path
 
-from pytest_kcontroller.compat.imports import add_former_names
+from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 
 add_former_names(__name__)
 
@@ -81,6 +81,7 @@ class EnvironmentFailure(KControllerError):
         super().__init__(_sentence(what, where, hint))
 
 
+@with_former_names
 class StartError(EnvironmentFailure):
     """A process did not become ready.
 
@@ -101,7 +102,7 @@ class StartError(EnvironmentFailure):
         more_log: Path | None = None,
     ) -> None:
         self.name, self.phase, self.seconds, self.log, self.command = name, phase, seconds, log, command
-        self.way_out = hint
+        self.remedy = hint
         by_hand = f"start it by hand: {command}" if command else ""
         advice = "; ".join(filter(None, (hint, by_hand)))
         rest = [] if more_log is None else _last_lines(more_log, most=10)

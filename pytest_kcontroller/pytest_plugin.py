@@ -268,13 +268,13 @@ def pytest_report_header(config: pytest.Config) -> str | None:
 
 def _again(item: pytest.Item, kept: object) -> tuple[str, str]:
     """The section with the line that runs it again, and where its histories are."""
-    from pytest_kcontroller.plugin.manager import typed
+    from pytest_kcontroller.plugin.manager import shell_command
 
     settings = read_settings(item.config)
     file, _, names = item.nodeid.partition("::")
     seen_from_here = os.path.relpath(item.config.rootpath / file, item.config.invocation_params.dir)
     variables = backend(settings.backend).chosen
-    again = typed(["pytest", f"{seen_from_here}::{names}", *given(item.config)], (), variables)
+    again = shell_command(["pytest", f"{seen_from_here}::{names}", *given(item.config)], (), variables)
     return "to run it again", f"{again}\nhistories and logs: {NOT_KEPT if settings.keep == 'never' else kept}"
 
 

@@ -12,7 +12,7 @@ from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import SessionGranted, TestAction, ZkState
-from pytest_kcontroller.model.text import json_or_none, whole_number
+from pytest_kcontroller.model.text import int_or_none, json_or_none
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 from pytest_kcontroller.zookeeper.znodes import (
     CONTROLLER_EPOCH,
@@ -155,7 +155,7 @@ def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
         for op in accepted(txn):
             if op["path"] != CONTROLLER_EPOCH or op["type"] not in WRITES:
                 continue
-            if (written := whole_number(op["data"])) is not None:
+            if (written := int_or_none(op["data"])) is not None:
                 epoch = written
                 if epoch > 0:
                     elected[session] = epoch

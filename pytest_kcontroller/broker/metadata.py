@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping
 from functools import lru_cache
 
 from pytest_kcontroller.model.cluster import LEADER_DURING_DELETE, UNKNOWN_EPOCH, Address, Broker, TopicPartition
-from pytest_kcontroller.model.turns import MOST
+from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.wire.messages import (
     UpdateMetadataBroker,
     UpdateMetadataPartitionState,
@@ -90,7 +90,10 @@ class MetadataCache:
             if topic.topic_name in self._earlier:
                 self._forget(topic.topic_name)
             self._update(topic)
-        if request.topic_states and sum(len(topic.partition_states) for topic in request.topic_states) != MOST:
+        if (
+            request.topic_states
+            and sum(len(topic.partition_states) for topic in request.topic_states) != MAX_REQUEST_PARTITIONS
+        ):
             for name in list(self._earlier):
                 self._forget(name)
 

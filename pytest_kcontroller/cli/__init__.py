@@ -23,9 +23,9 @@ from pytest_kcontroller.cli._json import only_json
 from pytest_kcontroller.cli._signals import terminated_as_interrupted
 from pytest_kcontroller.cli._streams import leave, open_closed
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
-from pytest_kcontroller.model.text import printable_lines, shown
+from pytest_kcontroller.model.text import printable_lines, safe_repr
 from pytest_kcontroller.runtime.platforms import require_posix
-from pytest_kcontroller.runtime.process_exit import ending
+from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 INTERNAL_ERROR = 3
 INTERRUPTED = 130
@@ -65,7 +65,7 @@ def main(argv: Sequence[str] | None = None) -> int:
     except BaseException as failed:  # noqa: BLE001 - the last place where one can be turned into a sentence
         tell(failed)
         status = exit_status_of(failed)
-    return ending(status) if argv is None else status
+    return exit_despite_threads(status) if argv is None else status
 
 
 def tell(failed: BaseException) -> None:
@@ -120,7 +120,7 @@ def _internal(bug: BaseException) -> None:
     if os.environ.get("KCONTROLLER_DEBUG") == "1":
         traceback.print_exception(bug)
     _say(
-        f"internal error: {type(bug).__name__}: {shown(bug, str)}\n"
+        f"internal error: {type(bug).__name__}: {safe_repr(bug, str)}\n"
         "  -> please report it as a bug, with the output of the same command under KCONTROLLER_DEBUG=1"
     )
 

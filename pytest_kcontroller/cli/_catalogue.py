@@ -12,7 +12,7 @@ from typing import Any
 from pytest_kcontroller.cli import explain
 from pytest_kcontroller.cli._json import print_json
 from pytest_kcontroller.cli._text import WIDTH, labelled
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 
 NO_DOCSTRING = "(its class has no docstring that says what it does)"
 
@@ -118,7 +118,7 @@ def _option(name: str, default: object) -> Option:
     try:
         text = value_text(default)
     except TypeError:
-        return Option(name, shown(default), "")
+        return Option(name, safe_repr(default), "")
     return Option(name, text, text)
 
 

@@ -8,7 +8,7 @@ import math
 from pathlib import Path
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -58,8 +58,8 @@ def check_least(args: argparse.Namespace, **least: float) -> None:
 
 def check_seed(seed: int | None, where: str) -> None:
     """Raises UsageError for what is no seed. None: it was not given."""
-    if seed is not None and not 0 <= seed <= MOST_SEED:
-        raise UsageError(f"{seed} is no seed", where=where, hint=f"0 to {MOST_SEED}")
+    if seed is not None and not 0 <= seed <= MAX_SEED:
+        raise UsageError(f"{seed} is no seed", where=where, hint=f"0 to {MAX_SEED}")
 
 
 def selectors(args: argparse.Namespace) -> dict[str, str]:

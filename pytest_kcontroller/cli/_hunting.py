@@ -24,10 +24,10 @@ from pytest_kcontroller.cli._signals import run_until_terminated
 from pytest_kcontroller.cli._workers import encoded, endless, play_batches, raise_failure
 from pytest_kcontroller.errors import ExitCode, KControllerError
 from pytest_kcontroller.model.text import printable_lines, without_numbers
-from pytest_kcontroller.plugin.manager import load_plugins, typed
+from pytest_kcontroller.plugin.manager import load_plugins, shell_command
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock, RunStart
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 from pytest_kcontroller.runtime.timeouts import within
 
 if TYPE_CHECKING:
@@ -80,12 +80,12 @@ class Hunt:
     def next_seed(self) -> int:
         """The first that was not played; after the last one there is 0."""
         found = next(seed for seed in range(self.first, self.first + len(self.seeds) + 1) if seed not in self.seeds)
-        return found if found <= MOST_SEED else 0
+        return found if found <= MAX_SEED else 0
 
     @property
     def most_runs(self) -> int:
         """No more can be played."""
-        left = MOST_SEED - self.first + 1
+        left = MAX_SEED - self.first + 1
         return left if self.max_runs is None else min(self.max_runs, left)
 
     def add(self, record: Mapping[str, Any]) -> None:
@@ -230,7 +230,9 @@ async def _keep(plan: Hunt, screen: Progress, record: Mapping[str, Any]) -> None
     for line in why(result):
         screen.say(f"    {line}")
     if result.unexpected == VIOLATED:
-        screen.say(f"    its fewest faults: {typed(['kcontroller', 'shrink', str(result.path)], result.plugins)}")
+        screen.say(
+            f"    its fewest faults: {shell_command(['kcontroller', 'shrink', str(result.path)], result.plugins)}"
+        )
     if result.verdict != record["verdict"] or (result.details and fingerprint(result.details) != record["fingerprint"]):
         screen.say(f"    it was {record['verdict']} before, and did not come out the same again")
         raise KControllerError(
@@ -284,4 +286,4 @@ def document_of(plan: Hunt, status: int) -> Document:
 def _hunt_on(plan: Hunt) -> str:
     """The line that goes on where this hunt has ended."""
     command = ["kcontroller", "hunt", str(plan.campaign.file), "--from-seed", str(plan.next_seed)]
-    return typed([*command, *arguments(plan.options, backend=plan.options.backend)], plan.options.plugins)
+    return shell_command([*command, *arguments(plan.options, backend=plan.options.backend)], plan.options.plugins)

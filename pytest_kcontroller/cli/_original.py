@@ -26,7 +26,7 @@ from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
 from kcontroller_chaos.runner.run import Options
 from pytest_kcontroller.cli._results import Planned
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 
 Original = tuple[tuple[str, ...], list[str]]
 """What a replay is compared with: the outcome, and the decisions by time."""
@@ -146,7 +146,7 @@ def _place_of_program(facts: Mapping[str, Any], file: Path) -> str:
 
 def _may_be(name: str, value: Any) -> bool:
     if name == "seed":
-        return type(value) is int and 0 <= value <= MOST_SEED
+        return type(value) is int and 0 <= value <= MAX_SEED
     return name != "plugins" or all(isinstance(module, str) for module in value)
 
 

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import NEVER_EXERCISED
 from kcontroller_chaos.evaluation.outcome import reported_verdict
-from pytest_kcontroller.model.text import in_words, printable_lines, without_numbers
-from pytest_kcontroller.plugin.manager import typed
+from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
+from pytest_kcontroller.plugin.manager import shell_command
 
 if TYPE_CHECKING:
     from kcontroller_chaos.campaign.file import Campaign
@@ -91,7 +91,7 @@ def again(result: RunResult) -> str:
 
 def replay_line(result: RunResult) -> str:
     """As it is typed."""
-    return typed(["kcontroller", "replay", str(result.path)], result.plugins)
+    return shell_command(["kcontroller", "replay", str(result.path)], result.plugins)
 
 
 def _of_invariants(invariants: Sequence[Mapping[str, Any]]) -> Iterator[str]:
@@ -100,7 +100,7 @@ def _of_invariants(invariants: Sequence[Mapping[str, Any]]) -> Iterator[str]:
             known = f" (known: {entry['known']})" if entry.get("known") else ""
             yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected {entry['expected']}"
             if entry["witness"]:
-                yield f"witness: {in_words(entry['witness'])}"
+                yield f"witness: {format_value(entry['witness'])}"
         elif entry["verdict"] == "unknown":
             yield f"{entry['name']}: unknown: {entry['seen']}"
 
@@ -242,7 +242,7 @@ def run_line(file: str, seeds: Sequence[int], options: Options, *, backend: str)
     """What plays these seeds of a campaign file, as it is typed."""
     command = ["kcontroller", "campaign", "run", file, "--seeds", seeds_text(seeds)]
     variables = backends.backend(options.backend).chosen
-    return typed([*command, *arguments(options, backend=backend)], options.plugins, variables)
+    return shell_command([*command, *arguments(options, backend=backend)], options.plugins, variables)
 
 
 def arguments(options: Options, *, backend: str) -> list[str]:

@@ -20,7 +20,7 @@ from pytest_kcontroller.cli._plan import table
 from pytest_kcontroller.cli._results import Planned, arguments, line_of, run_line, why
 from pytest_kcontroller.cli._signals import run_until_terminated
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from pytest_kcontroller.plugin.manager import typed
+from pytest_kcontroller.plugin.manager import shell_command
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 if TYPE_CHECKING:
@@ -238,7 +238,7 @@ def _tell_written(plan: Shrink, seed: int) -> None:
     print(f"    to play it: {plan.again}")
     if not arguments(given, backend=options.backend):
         test = ["pytest", str(plan.output), f"--kc-backend={options.backend}"]
-        print(f"    as a test: {typed(test, (), backends.backend(options.backend).chosen)}")
+        print(f"    as a test: {shell_command(test, (), backends.backend(options.backend).chosen)}")
 
 
 def document_of(plan: Shrink, status: int) -> Document:

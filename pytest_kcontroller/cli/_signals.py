@@ -13,7 +13,7 @@ from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from pytest_kcontroller.runtime.starvation import on_core_s, starved_s
+from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
 
 if TYPE_CHECKING:
     import asyncio  # `--help` does without
@@ -95,10 +95,10 @@ class _Stop:
 
     def _free(self) -> None:
         """In a thread of its own: a further signal lets the handler raise, out of a sleep too."""
-        from pytest_kcontroller.runtime.plugin_guard import parts
+        from pytest_kcontroller.runtime.plugin_guard import wait_slices
 
         kernels = Path(f"/proc/self/task/{os.getpid()}")  # of the main thread: a fork knows it by no other number
-        waits = parts(DEAF_S, lambda: starved_s(kernels), lambda: on_core_s(kernels))
+        waits = wait_slices(DEAF_S, lambda: starved_s(kernels), lambda: cpu_time_s(kernels))
         if all(self._not_taken_after(part_s) for part_s in waits):
             self._deaf = True
             os.kill(os.getpid(), signal.SIGINT)

@@ -128,7 +128,7 @@ async def _live(cluster: ProcessCluster, watcher: Watcher, topics: list[Topic], 
                 topic.name, partitions=topic.partitions, replication_factor=topic.replicas
             )
             if bad_answer is not None:
-                print(f"{bad_answer.sentence()}; striped decided", flush=True)
+                print(f"{bad_answer.describe()}; striped decided", flush=True)
         await cluster.wait_for_controller(timeout_s=scaled(WAIT_S))
         await cluster.wait_until_converged(timeout_s=scaled(WAIT_S))
         await _show(cluster, topics, say)

@@ -17,7 +17,7 @@ from dataclasses import asdict
 from pathlib import Path
 from typing import Any, TextIO
 
-from pytest_kcontroller.runtime.process_exit import ending
+from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 GARBAGE = (20_000, 50, 1_000)
 """How often rubbish is looked for: what killed nodes held is none, and to look through all of it again and again took a
@@ -68,14 +68,14 @@ def _failure(failed: Exception) -> dict[str, Any]:
     """`status` as an exit status: whose fault it is."""
     from pytest_kcontroller.cli import UNWRITABLE
     from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
-    from pytest_kcontroller.model.text import shown
+    from pytest_kcontroller.model.text import safe_repr
 
     if isinstance(failed, KControllerError):
         return {"status": failed.exit_status, "what": str(failed)}
     if isinstance(failed, OSError) and failed.errno in UNWRITABLE:
         return {"status": EnvironmentFailure.exit_status, "what": f"nothing more can be written: {failed}"}
-    return {"status": KControllerError.exit_status, "what": f"{type(failed).__name__}: {shown(failed, str)}"}
+    return {"status": KControllerError.exit_status, "what": f"{type(failed).__name__}: {safe_repr(failed, str)}"}
 
 
 if __name__ == "__main__":
-    sys.exit(ending(main()))
+    sys.exit(exit_despite_threads(main()))

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, UsageError
 from pytest_kcontroller.plugin.manager import child_environment
 from pytest_kcontroller.runtime.nursery import Nursery
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 
 if TYPE_CHECKING:
     from kcontroller_chaos.runner.run import Options
@@ -37,8 +37,8 @@ def encoded(options: Options) -> dict[str, Any]:
 def endless(first: int, jobs: int) -> Iterator[list[int]]:
     """Seeds of one batch after the other: `jobs` processes side by side leave none out, and none runs far ahead. There are
     so many that no hunt comes to the end, but for one that begins near it."""
-    while first <= MOST_SEED:
-        end = min(first + BATCH * jobs, MOST_SEED + 1)
+    while first <= MAX_SEED:
+        end = min(first + BATCH * jobs, MAX_SEED + 1)
         yield from filter(None, (list(range(first + offset, end, jobs)) for offset in range(jobs)))
         first = end
 

@@ -174,9 +174,9 @@ def _say_failing(playing: Playing) -> None:
 
 def _shard(text: str) -> tuple[int, int]:
     from pytest_kcontroller.errors import UsageError
-    from pytest_kcontroller.model.text import whole_number
+    from pytest_kcontroller.model.text import int_or_none
 
-    index, count = (whole_number(part) for part in text.partition("/")[::2])
+    index, count = (int_or_none(part) for part in text.partition("/")[::2])
     if index is None or count is None or not 1 <= index <= count:
         raise UsageError(f"{text!r} is no shard", where="--shard", hint="2/8 is the second of eight")
     return index, count

@@ -37,7 +37,7 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.errors import UsageError
     from pytest_kcontroller.plugin.survey import survey
 
-    found = survey(args.plugin, stock=(*STOCK, MUTANTS), more=offers)
+    found = survey(args.plugin, builtin=(*STOCK, MUTANTS), more=offers)
     broken = sum(bool(plugin.problem) for plugin in found)
     if args.json:
         print_json({"plugins": [_record(plugin) for plugin in found], "broken": broken})

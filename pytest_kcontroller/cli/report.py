@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from pytest_kcontroller.cli import explain
 from pytest_kcontroller.cli._choices import named_path
 from pytest_kcontroller.errors import MissingExtraError
-from pytest_kcontroller.model.text import LONGEST, printable
+from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 if TYPE_CHECKING:
     from kcontroller_reports.report import Report
@@ -128,7 +128,7 @@ def _print_json(
 
 def _remark(text: str) -> None:
     """With names of directories and files in it, which may hold anything."""
-    print(printable(text, 10 * LONGEST), file=sys.stderr)
+    print(printable(text, 10 * MAX_LENGTH), file=sys.stderr)
 
 
 def _say(what: str) -> None:

@@ -91,20 +91,20 @@ def _ask(
     """As a controller asks: the answer, and why it is rejected."""
     from pytest_kcontroller.controller.decide.isolated import Isolated
     from pytest_kcontroller.controller.decide.leader import rejection
-    from pytest_kcontroller.model.text import shown
-    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, NoAnswerError, RaisedError, answer_within
-    from pytest_kcontroller.runtime.scale import stretched
+    from pytest_kcontroller.model.text import safe_repr
+    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
+    from pytest_kcontroller.runtime.scale import scale_timeout
 
-    limit_s = stretched(limit_s or LIMIT_S)
+    limit_s = scale_timeout(limit_s or LIMIT_S)
     try:
-        choice = answer_within(limit_s, lambda: Isolated(selector).select(view, reason))
-    except NoAnswerError as late:
+        choice = call_with_timeout(limit_s, lambda: Isolated(selector).select(view, reason))
+    except CallTimeoutError as late:
         return None, str(late)
     except (Exception, SystemExit) as failed:  # noqa: BLE001 - a plugin may raise anything; its author needs the place
-        raised = failed.__cause__ or failed if isinstance(failed, RaisedError) else failed
+        raised = failed.__cause__ or failed if isinstance(failed, ContainedError) else failed
         if os.environ.get("KCONTROLLER_DEBUG") == "1":
             traceback.print_exception(raised)
-        return None, f"it raised {shown(raised)} at {_place(raised)}"
+        return None, f"it raised {safe_repr(raised)} at {_place(raised)}"
     return choice, None if choice is None else rejection(choice, view, reason)
 
 

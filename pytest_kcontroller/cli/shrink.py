@@ -84,11 +84,11 @@ def _plan(args: argparse.Namespace) -> Shrink:
     from pytest_kcontroller.cli._original import original_run
     from pytest_kcontroller.cli._shrinking import Shrink
     from pytest_kcontroller.errors import UsageError
-    from pytest_kcontroller.plugin.manager import typed
+    from pytest_kcontroller.plugin.manager import shell_command
 
     planned, options, original = original_run(args.what, args.out)
     if original is None:
-        line = typed(["kcontroller", "replay", str(args.what)], options.plugins)
+        line = shell_command(["kcontroller", "replay", str(args.what)], options.plugins)
         hint = f"replay it first, and shrink that run: {line}"
         what = "it has no verdicts.json: nobody knows what it violates"
         raise UsageError(what, where=str(args.what), hint=hint)

@@ -14,7 +14,7 @@ from pytest_kcontroller.cli import INTERRUPTED, explain
 from pytest_kcontroller.cli._choices import named_path
 from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
 from pytest_kcontroller.infra.zookeeper import EMBEDDED, PLACES
-from pytest_kcontroller.model.cluster import MOST_LOG_DIRS
+from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli._watch import Topic
@@ -80,8 +80,8 @@ def run(args: argparse.Namespace) -> int:
 
     if not 1 <= args.nodes <= MOST_NODES:
         raise UsageError(f"1 to {MOST_NODES} nodes are possible, not {args.nodes}", where="--nodes")
-    if not 1 <= args.log_dirs <= MOST_LOG_DIRS:
-        raise UsageError(f"1 to {MOST_LOG_DIRS} are possible, not {args.log_dirs}", where="--log-dirs")
+    if not 1 <= args.log_dirs <= MAX_LOG_DIRS:
+        raise UsageError(f"1 to {MAX_LOG_DIRS} are possible, not {args.log_dirs}", where="--log-dirs")
     if not 1 <= args.session_timeout_ms <= LONGEST_SESSION_MS:
         what = f"1 to {LONGEST_SESSION_MS} ms are possible, not {args.session_timeout_ms}"
         raise UsageError(what, where="--session-timeout-ms", hint="1000, for example")
@@ -116,13 +116,13 @@ def _topics(given: Sequence[str], nodes: int) -> list[Topic]:
     from pytest_kcontroller.cli._watch import Topic
     from pytest_kcontroller.cluster.admin.topics import MOST_PARTITIONS
     from pytest_kcontroller.errors import UsageError
-    from pytest_kcontroller.model.topic_names import RULE, why_no_topic_name
+    from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 
     topics: list[Topic] = []
     for text in given:
         if (found := _TOPIC.fullmatch(text)) is None:
             raise UsageError(f"{text!r} is not NAME[:PARTITIONS[:REPLICAS]]", where="--topic", hint="orders:6:3")
-        if (why := why_no_topic_name(found[1])) is not None:
+        if (why := topic_name_error(found[1])) is not None:
             raise UsageError(why, where="--topic", hint=RULE)
         topic = Topic(found[1], int(found[2] or 1), int(found[3] or 1))
         if topic.partitions < 1 or topic.replicas < 1:

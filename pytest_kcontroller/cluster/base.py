@@ -30,7 +30,7 @@ from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.reports import still_to_do
 from pytest_kcontroller.cluster.tree import Tree, read_leader, read_tree, reported_otherwise, unsettled
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError, WaitTimeoutError
-from pytest_kcontroller.infra.timing import scaled, stretched
+from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
 from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.model.history import StrategyBadAnswer
@@ -100,7 +100,7 @@ class ObservedCluster(ABC):
         self._draw = NamedRng(settings.seed).stream("cluster/topics").randrange
         self._plugins = plugins or load_plugins(settings.plugins)
         self._assigner = self._plugins.assigner(
-            settings.assignment, self._draw, limit_s=stretched(settings.plugin_limit_s)
+            settings.assignment, self._draw, limit_s=scale_timeout(settings.plugin_limit_s)
         )
         """It did not answer in time: it is not asked again."""
 

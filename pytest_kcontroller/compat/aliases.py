@@ -24,6 +24,33 @@ NAMES = {
     "kcontroller_chaos.checking:is_answered": "kcontroller_chaos.checking:is_request_znode",
     "kcontroller_chaos.checking:controller_named": "kcontroller_chaos.checking:controller_id",
     "kcontroller_chaos.checking:ENDING": "kcontroller_chaos.checking:TERMINATING_ACTIONS",
+    "pytest_kcontroller.model.assignment:MOST_LISTED": "pytest_kcontroller.model.assignment:MAX_LISTED",
+    "pytest_kcontroller.model.assignment:rejection": "pytest_kcontroller.model.assignment:rejection_reason",
+    "pytest_kcontroller.model.cluster:MOST_EPOCH": "pytest_kcontroller.model.cluster:MAX_EPOCH",
+    "pytest_kcontroller.model.cluster:MOST_PORT": "pytest_kcontroller.model.cluster:MAX_PORT",
+    "pytest_kcontroller.model.cluster:MOST_SESSION_MS": "pytest_kcontroller.model.cluster:MAX_SESSION_MS",
+    "pytest_kcontroller.model.cluster:MOST_LOG_DIRS": "pytest_kcontroller.model.cluster:MAX_LOG_DIRS",
+    "pytest_kcontroller.model.election:told": "pytest_kcontroller.model.election:default_recipients",
+    "pytest_kcontroller.model.kafka_config:MOST": "pytest_kcontroller.model.kafka_config:MAX_INT",
+    "pytest_kcontroller.model.kafka_config:MOST_LONG": "pytest_kcontroller.model.kafka_config:MAX_LONG",
+    "pytest_kcontroller.model.kafka_config:WrongSetting": "pytest_kcontroller.model.kafka_config:InvalidSetting",
+    "pytest_kcontroller.model.kafka_config:find_wrong": "pytest_kcontroller.model.kafka_config:find_invalid",
+    "pytest_kcontroller.model.new_partitions:request_of_added": "pytest_kcontroller.model.new_partitions:add_partitions_request",
+    "pytest_kcontroller.model.text:LONGEST": "pytest_kcontroller.model.text:MAX_LENGTH",
+    "pytest_kcontroller.model.text:MOST_DIGITS": "pytest_kcontroller.model.text:MAX_DIGITS",
+    "pytest_kcontroller.model.text:shown": "pytest_kcontroller.model.text:safe_repr",
+    "pytest_kcontroller.model.text:in_words": "pytest_kcontroller.model.text:format_value",
+    "pytest_kcontroller.model.text:one_of_many": "pytest_kcontroller.model.text:format_item",
+    "pytest_kcontroller.model.text:whole_number": "pytest_kcontroller.model.text:int_or_none",
+    "pytest_kcontroller.model.topic_names:LONGEST": "pytest_kcontroller.model.topic_names:MAX_LENGTH",
+    "pytest_kcontroller.model.topic_names:why_no_topic_name": "pytest_kcontroller.model.topic_names:topic_name_error",
+    "pytest_kcontroller.model.toxics:same": "pytest_kcontroller.model.toxics:contains_toxic",
+    "pytest_kcontroller.model.turns:Breather": "pytest_kcontroller.model.turns:Yielder",
+    "pytest_kcontroller.model.turns:Pieces": "pytest_kcontroller.model.turns:Chunks",
+    "pytest_kcontroller.model.turns:PIECE": "pytest_kcontroller.model.turns:CHUNK_SIZE",
+    "pytest_kcontroller.model.turns:MOST": "pytest_kcontroller.model.turns:MAX_REQUEST_PARTITIONS",
+    "pytest_kcontroller.model.values:maker": "pytest_kcontroller.model.values:fast_constructor",
+    "pytest_kcontroller.model.history:FALLEN": "pytest_kcontroller.model.history:PROCESS_EXITED",
 }
 """Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
 
@@ -31,6 +58,8 @@ ATTRIBUTES: dict[str, str] = {
     "Invariant.judge": "evaluate",
     "ZnodeInvariant.wrong": "parameter_error",
     "ZnodeInvariant.patience_s": "min_wait_s",
+    "HistoryEvent.sentence": "describe",
+    "StartError.way_out": "remedy",
 }
 """Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 

@@ -17,8 +17,8 @@ from operator import itemgetter
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE, UNKNOWN_EPOCH, Broker, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.turns import MOST, PIECE, Breather
-from pytest_kcontroller.model.values import maker
+from pytest_kcontroller.model.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS, Yielder
+from pytest_kcontroller.model.values import fast_constructor
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import (
@@ -40,9 +40,9 @@ from pytest_kcontroller.wire.topic_ids import topic_uuid
 PLAINTEXT = 0
 BrokerRequest = LeaderAndIsrRequest | UpdateMetadataRequest | StopReplicaRequest
 
-_make_leader_and_isr = maker(LeaderAndIsrPartitionState)
-_make_update_metadata = maker(UpdateMetadataPartitionState)
-_make_stop_replica = maker(StopReplicaPartitionState)
+_make_leader_and_isr = fast_constructor(LeaderAndIsrPartitionState)
+_make_update_metadata = fast_constructor(UpdateMetadataPartitionState)
+_make_stop_replica = fast_constructor(StopReplicaPartitionState)
 _TOPIC = itemgetter(0)
 """Of a partition; it costs a third of the attribute."""
 
@@ -73,7 +73,7 @@ class Requests:
 
     async def send(self, batch: Batch) -> None:
         """In many turns, if it is a big one: who is told first may answer before the last one is told."""
-        breather = Breather(MOST)
+        breather = Yielder(MAX_REQUEST_PARTITIONS)
         for broker, request in batch.build():
             self._send(broker, request)
             await breather.after(sum(len(topic.partition_states) for topic in request.topic_states))
@@ -167,15 +167,15 @@ class Batch:
 
     async def let_go(self) -> None:
         """Of all that it holds, since it has been sent: to free all at once would be a long turn."""
-        breather = Breather()
+        breather = Yielder()
         for by_broker in (self._leader_and_isr, self._new, self._stop):
             for held in by_broker.values():
                 await breather.after(len(held))
                 held.clear()
         while self._entries:
-            for _ in range(min(PIECE, len(self._entries))):
+            for _ in range(min(CHUNK_SIZE, len(self._entries))):
                 self._entries.popitem()
-            await breather.after(PIECE if self._entries else 0)
+            await breather.after(CHUNK_SIZE if self._entries else 0)
 
     def _build_leader_and_isr(self, broker: int, tps: Sequence[TopicPartition]) -> LeaderAndIsrRequest:
         states, new, brokers = self._leader_and_isr[broker], self._new.get(broker, {}), self._context.brokers
@@ -303,7 +303,7 @@ def reachable(recipients: Iterable[int], registered: Mapping[int, Broker]) -> li
 def _pieces(tps: Iterable[TopicPartition]) -> Iterator[list[TopicPartition]]:
     """For one request each; `tps` are in order."""
     rest = iter(tps)
-    while piece := list(islice(rest, MOST)):
+    while piece := list(islice(rest, MAX_REQUEST_PARTITIONS)):
         yield piece
 
 

@@ -21,7 +21,7 @@ from pytest_kcontroller.zookeeper.config_znodes import (
     config_path,
     decode_config,
     decode_config_change,
-    truth,
+    parse_bool,
 )
 from pytest_kcontroller.zookeeper.session import Node
 from pytest_kcontroller.zookeeper.store import Store
@@ -127,7 +127,7 @@ def _unclean(node: Node | None, path: str) -> bool | None:
     values: Mapping[str, str] = {} if node is None else decode_config(node.data, path)
     if node is None or (text := values.get(UNCLEAN_LEADER_ELECTION.name)) is None:
         return None
-    if (value := truth(text)) is None:
+    if (value := parse_bool(text)) is None:
         what = f"{UNCLEAN_LEADER_ELECTION.name} is {text!r}, which is not true or false"
         raise CorruptZnodeError(path, node.data, what)
     return value

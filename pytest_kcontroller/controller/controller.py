@@ -32,8 +32,8 @@ from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.model.turns import Breather
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -128,7 +128,7 @@ class Controller:
 
     async def run(self) -> None:
         """The consumer: one event after the other, until it is cancelled."""
-        breather = Breather()
+        breather = Yielder()
         async with Nursery() as self._tasks:
             while True:
                 event = await self._events.take()
@@ -198,7 +198,7 @@ class Controller:
 
     def _failed(self, event: Event, failed: Exception) -> None:
         if consequence(failed).recorded:
-            self._runtime.record(ControllerEventFailed(event=event.name, error=shown(failed)))
+            self._runtime.record(ControllerEventFailed(event=event.name, error=safe_repr(failed)))
             log_failure(event.name, failed)
 
     # --- what events do with it
@@ -233,7 +233,7 @@ class Controller:
         except Exception as failed:
             if consequence(failed).ends_failover:
                 self._failover_failed = True
-                self.resign(f"its failover failed: {shown(failed)}")
+                self.resign(f"its failover failed: {safe_repr(failed)}")
                 await step_down(store)
             raise
         self._phase = "active"

@@ -12,7 +12,7 @@ from pytest_kcontroller.controller.notifications import forget_notifications
 from pytest_kcontroller.controller.reassignment import resume_at_failover
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.history import ControllerFailover
-from pytest_kcontroller.model.turns import Breather, Pieces
+from pytest_kcontroller.model.turns import Chunks, Yielder
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, LOG_DIR_EVENT_NOTIFICATION
 
@@ -57,7 +57,7 @@ async def start_machines(term: Term) -> None:
 
 async def load(term: Term) -> None:
     """Fills the context with what ZooKeeper has, and sets the watches."""
-    context, breather = term.context, Breather()
+    context, breather = term.context, Yielder()
     for broker in (await registered_brokers(term)).values():
         context.register(broker)
     for topic in await read_topics(term, await topic_names(term)):
@@ -68,5 +68,5 @@ async def load(term: Term) -> None:
         await breather.after(len(topic.partitions))
     await term.states.load(context.partitions())
     context.strays = {
-        tp: left async for piece in Pieces(context.leadership) for tp in piece if (left := strangers(context, tp))
+        tp: left async for piece in Chunks(context.leadership) for tp in piece if (left := strangers(context, tp))
     }

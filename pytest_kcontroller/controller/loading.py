@@ -10,7 +10,7 @@ from dataclasses import replace
 from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Broker, TopicState
-from pytest_kcontroller.model.turns import Breather
+from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import (
@@ -79,7 +79,7 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
     """
     topics: list[TopicState] = []
     without_id: list[TopicState] = []
-    breather = Breather()
+    breather = Yielder()
     nodes = await term.store.get_watched([topic_path(name) for name in names])
     for name, node in zip(names, nodes, strict=True):
         if node is None:

@@ -28,7 +28,7 @@ from pytest_kcontroller.controller.transitions import (
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition, next_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ReassignmentFailed, ReplicasReassigned
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
@@ -111,10 +111,10 @@ async def _advance_or_fail(term: Term, tp: TopicPartition, assignment: Assignmen
             raise
         term.record(
             ReassignmentFailed(
-                topic=tp.topic, partition=tp.partition, target=list(assignment.target), why=shown(failed, str)
+                topic=tp.topic, partition=tp.partition, target=list(assignment.target), why=safe_repr(failed, str)
             )
         )
-        return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, shown(failed, str))
+        return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, safe_repr(failed, str))
     return ApiError()
 
 

@@ -5,22 +5,22 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from pytest_kcontroller.runtime.scale import VARIABLE, stretched
-from pytest_kcontroller.runtime.starvation import OURSELVES, starved_s
+from pytest_kcontroller.runtime.scale import VARIABLE, scale_timeout
+from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, starved_s
 
-__all__ = ["VARIABLE", "scaled", "stretched", "unscaled", "withheld_s"]
+__all__ = ["VARIABLE", "scale_timeout", "scaled", "unscaled", "withheld_s"]
 
 _stretched = True
 
 
 def scaled(seconds: float) -> float:
     """`seconds` times $KC_TIMEOUT_SCALE (default 1). For limits only, never for what is measured. Raises UsageError."""
-    return stretched(seconds) if _stretched else seconds
+    return scale_timeout(seconds) if _stretched else seconds
 
 
 def withheld_s() -> float:
     """How long this thread was ready to run and had no core, since it began. It stands still where time is simulated."""
-    return starved_s(OURSELVES) if _stretched else 0.0
+    return starved_s(CURRENT_THREAD) if _stretched else 0.0
 
 
 @contextmanager

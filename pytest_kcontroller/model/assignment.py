@@ -7,10 +7,13 @@ from dataclasses import dataclass
 from enum import StrEnum
 from itertools import islice
 
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
 
-MOST_LISTED = 10
+add_former_names(__name__)
+
+MAX_LISTED = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,7 +35,7 @@ class AssignmentRequest:
     first_partition: int = 0
 
 
-def rejection(answer: object, request: AssignmentRequest) -> str | None:
+def rejection_reason(answer: object, request: AssignmentRequest) -> str | None:
     """Why this answer to the request cannot be used, whoever gave it; None: it can."""
     if not isinstance(answer, Mapping):
         return f"it gave a {type(answer).__name__}, not partition -> replicas"
@@ -54,8 +57,8 @@ def rejection(answer: object, request: AssignmentRequest) -> str | None:
 
 
 def _listed(values: Iterable[object]) -> str:
-    shown = [str(value) for value in islice(values, MOST_LISTED + 1)]
-    return ", ".join([*shown[:MOST_LISTED], *(["..."] if len(shown) > MOST_LISTED else [])]) or "none"
+    shown = [str(value) for value in islice(values, MAX_LISTED + 1)]
+    return ", ".join([*shown[:MAX_LISTED], *(["..."] if len(shown) > MAX_LISTED else [])]) or "none"
 
 
 class AssignmentError(UsageError):

@@ -10,7 +10,10 @@ import re
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pytest_kcontroller.model.values import maker, value
+from pytest_kcontroller.compat.imports import add_former_names
+from pytest_kcontroller.model.values import fast_constructor, value
+
+add_former_names(__name__)
 
 NO_LEADER = -1
 LEADER_DURING_DELETE = -2
@@ -18,13 +21,13 @@ EPOCH_DURING_DELETE = -2
 INITIAL_LEADER_EPOCH = 0
 INITIAL_PARTITION_EPOCH = 0
 UNKNOWN_EPOCH = -1
-MOST_EPOCH = 2**31 - 1
+MAX_EPOCH = 2**31 - 1
 
-MOST_PORT = 65_535
+MAX_PORT = 65_535
 _ADDRESS = re.compile(r"(?:\[(?P<ipv6>[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)\]|(?P<name>[\w.-]+)):(?P<port>[0-9]{1,5})")
-MOST_SESSION_MS = 2**31 - 1
+MAX_SESSION_MS = 2**31 - 1
 """ZooKeeper has 31 bits for a session time-out; how much of it is granted is up to the server."""
-MOST_LOG_DIRS = 16
+MAX_LOG_DIRS = 16
 """Of one broker: Kafka has no limit, and a test no use for more."""
 
 
@@ -52,7 +55,7 @@ class Address:
     def parse(cls, text: str) -> Address:
         """`HOST:PORT`, with an IPv6 address in brackets: `[::1]:2181`. Raises ValueError if it is not that."""
         found = _ADDRESS.fullmatch(text)
-        if found is None or int(found["port"]) > MOST_PORT:
+        if found is None or int(found["port"]) > MAX_PORT:
             raise ValueError(f"{text!r} is not HOST:PORT")
         return cls(found["ipv6"] or found["name"], int(found["port"]))
 
@@ -180,10 +183,10 @@ def as_tuple(ids: Any) -> Any:
 def next_epoch(epoch: int) -> int:
     """Of a leader or a controller. Kafka's epochs are Ints of Scala: the one after 2147483647 is -2147483648, which whoever
     knows the one before takes for an old one."""
-    return epoch + 1 if epoch < MOST_EPOCH else -MOST_EPOCH - 1
+    return epoch + 1 if epoch < MAX_EPOCH else -MAX_EPOCH - 1
 
 
-make_state = maker(LeaderAndIsr)
+make_state = fast_constructor(LeaderAndIsr)
 """A LeaderAndIsr, where there are many to be made."""
 
 

@@ -10,7 +10,10 @@ from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
 from types import MappingProxyType
 
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import Assignment, are_broker_ids
+
+add_former_names(__name__)
 
 
 class ElectionReason(StrEnum):
@@ -118,7 +121,7 @@ class PartitionView:
 
 @dataclass(frozen=True, slots=True)
 class LeaderChoice:
-    """A selector's answer. `recipients` are the brokers to be told; None: the rule of the reason (`told`).
+    """A selector's answer. `recipients` are the brokers to be told; None: the rule of the reason (`default_recipients`).
 
     Lists are taken for tuples.
     """
@@ -135,7 +138,7 @@ class LeaderChoice:
         return self.recipients is None or are_broker_ids(self.recipients)
 
 
-def told(assignment: Assignment, brokers: BrokerTable, reason: ElectionReason) -> tuple[int, ...]:
+def default_recipients(assignment: Assignment, brokers: BrokerTable, reason: ElectionReason) -> tuple[int, ...]:
     """The rule of the reason (kafka.controller.Election): who gets a LeaderAndIsr of the new leader, in the replicas' order.
 
     Targets of a reassignment, and the replicas of a preferred election, are named whether they are registered or not: who is

@@ -13,14 +13,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 from pytest_kcontroller.model.text import printable
 
+add_former_names(__name__)
+
 Value = TypeVar("Value", bool, int)
 
-MOST = 2**31 - 1
+MAX_INT = 2**31 - 1
 """The largest number that Kafka's type INT takes."""
-MOST_LONG = 2**63 - 1
+MAX_LONG = 2**63 - 1
 
 _BOOLEANS = {"true": True, "false": False}
 _INTEGER = re.compile(r"[+-]?[0-9]{1,19}")
@@ -40,7 +43,7 @@ class KafkaSetting(Generic[Value]):
     kafka_default: Value | None = None
     """Kafka's own (kafka.server.KafkaConfig, 3.9), where ours is another one."""
     least: int = 1
-    most: int = MOST
+    most: int = MAX_INT
 
     @property
     def takes(self) -> str:
@@ -63,7 +66,7 @@ class KafkaSetting(Generic[Value]):
         return self.parse(value) is not None
 
     def of(self, config: Mapping[str, Any]) -> Value:
-        """The value in `config`, which has been checked (`find_wrong`), or the default."""
+        """The value in `config`, which has been checked (`find_invalid`), or the default."""
         value = self.parse(config.get(self.name))
         return self.default if value is None else value
 
@@ -104,7 +107,7 @@ LEADER_IMBALANCE_PER_BROKER_PERCENTAGE = KafkaSetting(
 LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS = KafkaSetting(
     name="leader.imbalance.check.interval.seconds",
     default=300,
-    most=MOST_LONG,
+    most=MAX_LONG,
     help="how long the controller waits before it looks again",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
@@ -138,14 +141,14 @@ CONTROLLED_SHUTDOWN_BACKOFF_MS = KafkaSetting(
     default=300,
     kafka_default=5000,
     least=0,
-    most=MOST_LONG,
+    most=MAX_LONG,
     help="how long it waits in between",
     readers=("broker.shutdown",),
 )
 REPLICA_CHECKPOINT_INTERVAL_MS = KafkaSetting(
     name="replica.high.watermark.checkpoint.interval.ms",
     default=5000,
-    most=MOST_LONG,
+    most=MAX_LONG,
     help="how often a node writes down what it hosts, and so how soon it finds out that its disk is full or has failed",
     readers=("cluster.base", "node.main"),
 )
@@ -183,7 +186,7 @@ DYNAMIC = tuple(setting for setting in KAFKA_CONFIG if setting.dynamic)
 
 
 @dataclass(frozen=True, slots=True)
-class WrongSetting:
+class InvalidSetting:
     """`what` is wrong with the setting `name`, and a `hint`: what it is for, or the name that is most like it."""
 
     name: str
@@ -199,7 +202,7 @@ def _dotted(name: str, value: object) -> str:
     return printable(name)
 
 
-def find_wrong(config: Mapping[str, Any]) -> WrongSetting | None:
+def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
     """The first setting that nodes do not know or whose value is of the wrong kind; None: all is well."""
     known = {setting.name: setting for setting in KAFKA_CONFIG}
     for name, value in config.items():
@@ -208,11 +211,11 @@ def find_wrong(config: Mapping[str, Any]) -> WrongSetting | None:
             if isinstance(value, Mapping):
                 dotted = _dotted(str(name), value)
                 what = f"TOML reads {dotted} as nested tables: a name with dots needs quotes"
-                return WrongSetting(wrong.name, what, f'write "{dotted}" = VALUE')
+                return InvalidSetting(wrong.name, what, f'write "{dotted}" = VALUE')
             return wrong
         if not setting.accepts(value):
             limit = f" (at most {setting.most})" if isinstance(value, int) and value > setting.most else ""
-            return WrongSetting(name, f"{name} = {value!r} is not {setting.takes}{limit}", setting.help)
+            return InvalidSetting(name, f"{name} = {value!r} is not {setting.takes}{limit}", setting.help)
     return None
 
 
@@ -226,20 +229,20 @@ _COUNTERPARTS = {
 }
 
 
-def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> WrongSetting:
+def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> InvalidSetting:
     """The error for a name that is not in `supported`. Only a misspelt name gets a spelling suggestion."""
     names = sorted(setting.name for setting in supported)
     listed = f"the supported settings are {', '.join(names)}"
     if name in KAFKA_NAMES:
         what = f"{name!r} is a Kafka setting that nodes do not have"
-        return WrongSetting(name, what, _COUNTERPARTS.get(name, f"remove it; {listed}"))
+        return InvalidSetting(name, what, _COUNTERPARTS.get(name, f"remove it; {listed}"))
     hint = listed
     for close in difflib.get_close_matches(name, KAFKA_NAMES, n=1, cutoff=0.8):
         if close in names:
             hint = f"did you mean `{close}`?"
         elif close in _COUNTERPARTS:
             hint = f"if you mean `{close}`, {_COUNTERPARTS[close]}"
-    return WrongSetting(name, f"nodes do not know Kafka's setting {name!r}", hint)
+    return InvalidSetting(name, f"nodes do not know Kafka's setting {name!r}", hint)
 
 
 def docs_table() -> str:

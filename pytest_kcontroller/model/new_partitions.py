@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.assignment import (
     AdminOperationError,
     AssignableBroker,
@@ -16,7 +17,9 @@ from pytest_kcontroller.model.assignment import (
     InvalidPartitionsError,
     InvalidReplicaAssignmentError,
 )
-from pytest_kcontroller.model.topic_names import RULE, collide, why_no_topic_name
+from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
+
+add_former_names(__name__)
 
 Replicas = Mapping[int, Sequence[int]]
 """Partition -> brokers, preferred first."""
@@ -32,7 +35,7 @@ class InvalidTopicError(AssignmentError):
 
 def check_new_topic(name: str, topics: Iterable[str], marked_for_deletion: Collection[str] = ()) -> None:
     """`topics` are there already, some of them marked for deletion. Raises AssignmentError."""
-    if (why := why_no_topic_name(name)) is not None:
+    if (why := topic_name_error(name)) is not None:
         raise InvalidTopicError(why, hint=RULE)
     if name in marked_for_deletion:
         raise TopicExistsError(f"the topic {name!r} is marked for deletion", hint="wait until it is gone")
@@ -58,7 +61,7 @@ def check_replicas(assignment: Replicas) -> None:
         )
 
 
-def request_of_added(existing: Replicas, total: int, brokers: Sequence[AssignableBroker]) -> AssignmentRequest:
+def add_partitions_request(existing: Replicas, total: int, brokers: Sequence[AssignableBroker]) -> AssignmentRequest:
     """For a strategy: so many partitions more that there are `total`, with as many replicas as partition 0 has, and
     placed on from where its first replica is. `brokers` by id. Raises AssignmentError."""
     first = _check_added(existing, total)

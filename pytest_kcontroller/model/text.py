@@ -11,13 +11,17 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from pytest_kcontroller.compat.imports import add_former_names
+
+add_former_names(__name__)
+
 #: A longer text is cut, and says so: nobody reads it, and one name must not fill a report.
-LONGEST = 1_000
-MOST_DIGITS = 100
+MAX_LENGTH = 1_000
+MAX_DIGITS = 100
 """A text of more is no number that anybody has counted to: to read it takes long, and Python refuses some."""
 
 
-def printable(text: str, longest: int = LONGEST) -> str:
+def printable(text: str, longest: int = MAX_LENGTH) -> str:
     """Control and direction-changing characters are shown, not obeyed; what is too long is cut."""
     cut = text if len(text) <= longest else f"{text[:longest]}… ({len(text) - longest} more characters)"
     if cut.isprintable():
@@ -32,7 +36,7 @@ def _code(char: str) -> str:
 
 def printable_lines(text: str) -> str:
     """The same of a text of ours that holds texts of others: its own lines stay lines, tabs (stack traces) are spaces."""
-    return "\n".join(printable(line.expandtabs(4), 10 * LONGEST) for line in text.split("\n"))
+    return "\n".join(printable(line.expandtabs(4), 10 * MAX_LENGTH) for line in text.split("\n"))
 
 
 #: Ids, times and counts, as Python and Spark (Java) both understand it.
@@ -44,7 +48,7 @@ def without_numbers(text: str) -> str:
     return re.sub(NUMBER, "#", text)
 
 
-def shown(value: object, how: Callable[[object], str] = repr) -> str:
+def safe_repr(value: object, how: Callable[[object], str] = repr) -> str:
     """`how(value)`, printable, of an object of others: whatever its own `__repr__` or `__str__` does, there is a text."""
     try:
         return printable(how(value))
@@ -52,29 +56,29 @@ def shown(value: object, how: Callable[[object], str] = repr) -> str:
         return f"<{type(value).__name__} whose {how.__name__} raises {type(failed).__name__}>"
 
 
-def in_words(value: Any) -> str:
+def format_value(value: Any) -> str:
     """A JSON value as one would say it: nothing of Python."""
     if value is None:
         return "nothing"
     if isinstance(value, bool):
         return "yes" if value else "no"
     if isinstance(value, Mapping):
-        return ", ".join(f"{name} {one_of_many(each)}" for name, each in value.items()) or "nothing"
+        return ", ".join(f"{name} {format_item(each)}" for name, each in value.items()) or "nothing"
     if isinstance(value, (list, tuple)):
-        return ", ".join(one_of_many(each) for each in value) or "nothing"
+        return ", ".join(format_item(each) for each in value) or "nothing"
     return str(value)
 
 
-def one_of_many(value: Any) -> str:
+def format_item(value: Any) -> str:
     """The same where other values stand beside it: a list in brackets."""
     several = isinstance(value, (list, tuple))
-    return f"[{', '.join(map(one_of_many, value))}]" if several else in_words(value)
+    return f"[{', '.join(map(format_item, value))}]" if several else format_value(value)
 
 
-def whole_number(value: object) -> int | None:
+def int_or_none(value: object) -> int | None:
     """A JSON value of others as a whole number, which may be written in decimal digits as a text; None: it is none."""
     if isinstance(value, str):
-        digits = value.isascii() and value.isdigit() and len(value) <= MOST_DIGITS
+        digits = value.isascii() and value.isdigit() and len(value) <= MAX_DIGITS
         return int(value) if digits else None
     return value if isinstance(value, int) and not isinstance(value, bool) else None
 

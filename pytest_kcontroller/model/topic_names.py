@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import re
 
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.compat.imports import add_former_names
+from pytest_kcontroller.model.text import safe_repr
 
-LONGEST = 249
+add_former_names(__name__)
+
+MAX_LENGTH = 249
 _LEGAL = re.compile(r"[A-Za-z0-9._-]+")
-RULE = f"1 to {LONGEST} of a-z, A-Z, 0-9, `.`, `_` and `-`, but not `.` or `..`"
+RULE = f"1 to {MAX_LENGTH} of a-z, A-Z, 0-9, `.`, `_` and `-`, but not `.` or `..`"
 
 
 def is_topic_name(name: object) -> bool:
-    return isinstance(name, str) and len(name) <= LONGEST and bool(_LEGAL.fullmatch(name)) and name not in (".", "..")
+    return (
+        isinstance(name, str) and len(name) <= MAX_LENGTH and bool(_LEGAL.fullmatch(name)) and name not in (".", "..")
+    )
 
 
-def why_no_topic_name(name: object) -> str | None:
+def topic_name_error(name: object) -> str | None:
     """None: it is one."""
-    return None if is_topic_name(name) else f"{shown(name)} is no name of a topic"
+    return None if is_topic_name(name) else f"{safe_repr(name)} is no name of a topic"
 
 
 def collide(one: str, other: str) -> bool:

@@ -17,6 +17,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, Literal
 
+from pytest_kcontroller.compat.imports import add_former_names
+
+add_former_names(__name__)
+
 Stream = Literal["upstream", "downstream"]
 Direction = Literal["both", "upstream", "downstream"]
 """`upstream`: what the source of a link, who connects, says to its target; `downstream`: what it hears from it."""
@@ -69,7 +73,7 @@ def slow_toxics(delay_ms: int, jitter_ms: int = 0, direction: Direction = "both"
     return tuple(Toxic(LATENCY, one, {"latency": delay_ms, "jitter": jitter_ms}) for one in streams_of(direction))
 
 
-def same(there: Iterable[Toxic], wanted: Toxic) -> bool:
+def contains_toxic(there: Iterable[Toxic], wanted: Toxic) -> bool:
     """Whether `wanted` is among those that are there, whatever attributes they have besides."""
     return any(
         one.name == wanted.name and wanted.attributes.items() <= one.attributes.items()  # as a server has defaults

@@ -13,21 +13,25 @@ from collections.abc import Iterable
 from itertools import islice
 from typing import Generic, Self, TypeVar
 
+from pytest_kcontroller.compat.imports import add_former_names
+
+add_former_names(__name__)
+
 T = TypeVar("T")
 
-PIECE = 1000
+CHUNK_SIZE = 1000
 """Items in one turn: partitions, mostly. One costs up to some 20 us of a busy core, so a turn is 20 ms then."""
 
-MOST = 1000
+MAX_REQUEST_PARTITIONS = 1000
 """Partitions in one request of a controller of ours; what does not fit is in the next one to the same broker."""
 
 
-class Breather:
+class Yielder:
     """`await breather.after(n)` when n items are done: after each `every` of them everything else has its turn."""
 
     __slots__ = ("_done", "_every")
 
-    def __init__(self, every: int = PIECE) -> None:
+    def __init__(self, every: int = CHUNK_SIZE) -> None:
         self._done, self._every = 0, every
 
     async def after(self, items: int) -> None:
@@ -37,13 +41,13 @@ class Breather:
             await asyncio.sleep(0)
 
 
-class Pieces(Generic[T]):
+class Chunks(Generic[T]):
     """`async for piece in Pieces(items)`: lists of at most `size`, in order; between two of them everything else has its
     turn. `items` must not change meanwhile."""
 
     __slots__ = ("_begun", "_items", "_size")
 
-    def __init__(self, items: Iterable[T], size: int = PIECE) -> None:
+    def __init__(self, items: Iterable[T], size: int = CHUNK_SIZE) -> None:
         self._items, self._size, self._begun = iter(items), size, False
 
     def __aiter__(self) -> Self:

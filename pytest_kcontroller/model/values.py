@@ -3,7 +3,7 @@
 A frozen dataclass sets each field through `object.__setattr__`, which makes it three times as dear as this. So whatever a
 plugin gets to see is no `value`: it is frozen indeed.
 
-A class that is called with keywords puts them into a dictionary first, which a function does not do: `maker` of a class is a
+A class that is called with keywords puts them into a dictionary first, which a function does not do: `fast_constructor` of a class is a
 function that is called like it, in a third of the time.
 """
 
@@ -11,6 +11,10 @@ from __future__ import annotations
 
 import dataclasses
 from typing import TYPE_CHECKING, Any, TypeVar
+
+from pytest_kcontroller.compat.imports import add_former_names
+
+add_former_names(__name__)
 
 K = TypeVar("K", bound=type)
 
@@ -23,7 +27,7 @@ else:
         return dataclasses.dataclass(unsafe_hash=frozen, **options)
 
 
-def maker(kind: K) -> K:
+def fast_constructor(kind: K) -> K:
     """Makes instances of `kind`, a dataclass or a `value` without `__post_init__` or default factories; by keyword only."""
     fields = dataclasses.fields(kind)
     if hasattr(kind, "__post_init__") or any(field.default_factory is not dataclasses.MISSING for field in fields):
@@ -42,4 +46,4 @@ def maker(kind: K) -> K:
     return made
 
 
-__all__ = ["maker", "value"]
+__all__ = ["fast_constructor", "value"]

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from pytest_kcontroller.node.process import command
-from pytest_kcontroller.runtime.process_exit import ending
+from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 if __name__ == "__main__":
-    sys.exit(ending(command(sys.argv[1:])))
+    sys.exit(exit_despite_threads(command(sys.argv[1:])))

@@ -289,8 +289,8 @@ class Node:
         """
         service = Service(
             handlers=with_faults({**self._broker.handlers(), **self._controller.handlers()}, self._runtime.holds),
-            oldest=OLDEST,
-            refused=lambda why: self._runtime.record(NodeRefusedRequest(why=why)),
+            min_versions=OLDEST,
+            on_rejected=lambda why: self._runtime.record(NodeRefusedRequest(why=why)),
         )
 
         async def serve_one(stream: Stream) -> None:

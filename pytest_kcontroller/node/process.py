@@ -75,7 +75,7 @@ def run_node(settings: NodeSettings) -> int:
         logging.getLogger("kazoo").addHandler(logging.NullHandler())
     plugins = load_plugins((*settings.plugins, *((MUTANTS,) if settings.mutant or settings.kafka_compat else ())))
     mutant = plugins.mutant(settings.mutant, where="setting `mutant`")
-    kafkas = plugins.kafkas(settings.kafka_compat, where="setting `kafka_compat`")
+    kafkas = plugins.compat_mutants(settings.kafka_compat, where="setting `kafka_compat`")
     clock = RealClock(_run_start(settings))
     with _recorder(settings, clock) as record, _installed(mutant, kafkas):
         runtime = RealRuntime(
@@ -215,6 +215,6 @@ def _connector(settings: NodeSettings) -> KazooConnector:
     return KazooConnector(
         servers + slash + chroot,
         timeout_ms=settings.session_timeout_ms,
-        makes_chroot=True,
+        create_chroot=True,
         close_grace_s=settings.close_grace_s,
     )

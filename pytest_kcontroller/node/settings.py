@@ -10,8 +10,8 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.cluster import MOST_LOG_DIRS, MOST_SESSION_MS, Address
-from pytest_kcontroller.model.kafka_config import find_wrong
+from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, Address
+from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.text_files import parse_json, read_text
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
@@ -62,12 +62,12 @@ class NodeSettings:
     def __post_init__(self) -> None:
         """Raises UsageError that names the key, before anything starts."""
         why = _why_no_servers(self.zookeeper)
-        milliseconds = f"a whole number of milliseconds, 1 to {MOST_SESSION_MS}"
+        milliseconds = f"a whole number of milliseconds, 1 to {MAX_SESSION_MS}"
         for key, ok, wanted in (
             ("node_id", _whole(self.node_id, 0), "a whole number, 0 or more"),
-            ("session_timeout_ms", _whole(self.session_timeout_ms, 1, MOST_SESSION_MS), milliseconds),
+            ("session_timeout_ms", _whole(self.session_timeout_ms, 1, MAX_SESSION_MS), milliseconds),
             ("seed", _whole(self.seed, None), "a whole number"),
-            ("log_dirs", _whole(self.log_dirs, 1, MOST_LOG_DIRS), f"a whole number, 1 to {MOST_LOG_DIRS}"),
+            ("log_dirs", _whole(self.log_dirs, 1, MAX_LOG_DIRS), f"a whole number, 1 to {MAX_LOG_DIRS}"),
             ("zookeeper", why is None, f"HOST:PORT[,HOST:PORT...][/chroot]: {why}"),
             ("listen", _host_port(self.listen), "HOST:PORT"),
             ("advertise", self.advertise is None or _host_port(self.advertise), "HOST:PORT"),
@@ -87,7 +87,7 @@ class NodeSettings:
         ):
             if not ok:
                 raise UsageError(f"{getattr(self, key)!r} is not {wanted}", where=f"setting `{key}`")
-        if (wrong := find_wrong(self.config)) is not None:
+        if (wrong := find_invalid(self.config)) is not None:
             raise UsageError(wrong.what, where=f"setting `config`, {wrong.name}", hint=wrong.hint)
 
     def link(self, target: str, plane: str) -> Address | None:

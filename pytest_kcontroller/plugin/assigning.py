@@ -6,12 +6,12 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 
 from pytest_kcontroller.hookspecs import AssignmentStrategy
-from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection
+from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.plugin_guard import NoAnswerError, answer_within
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
-STOCK_STRATEGY = "striped"
+DEFAULT_STRATEGY = "striped"
 """What decides where the chosen strategy gave an answer that cannot be used."""
 
 
@@ -42,14 +42,14 @@ class Assigner:
             if type(strategy) is type(self._stock):
                 replicas, why = self._checked(self._stock, request)
             else:
-                replicas, why = answer_within(self._limit_s, lambda: self._checked(strategy, request))
+                replicas, why = call_with_timeout(self._limit_s, lambda: self._checked(strategy, request))
         except AssignmentError as refused:
             refused.by = strategy.name
             raise
-        except NoAnswerError as passed:
+        except CallTimeoutError as passed:
             why, self._strategy = f"{passed}; it is not asked again", self._stock
         except (Exception, SystemExit) as failed:  # noqa: BLE001 - see above
-            why = f"it raised {type(failed).__name__}: {shown(failed, str)}"
+            why = f"it raised {type(failed).__name__}: {safe_repr(failed, str)}"
         if why is not None:
             replicas, _ = self._checked(self._stock, request)
         return Assigned(replicas, strategy.name, why)
@@ -62,6 +62,6 @@ class Assigner:
         answer = strategy.assign(replace(request, brokers=tuple(map(replace, request.brokers))), self._draw)
         if isinstance(answer, Mapping):
             answer = {partition: as_tuple(replicas) for partition, replicas in answer.items()}
-        if (why := rejection(answer, request)) is not None:
+        if (why := rejection_reason(answer, request)) is not None:
             return {}, why
         return dict(sorted(answer.items())), None

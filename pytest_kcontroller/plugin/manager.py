@@ -33,15 +33,15 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.plugin.assigning import STOCK_STRATEGY, Assigner
-from pytest_kcontroller.plugin.blame import FROM_OUTSIDE, advice, place_in, said
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
+from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint
 from pytest_kcontroller.plugin.installed import entry_points
-from pytest_kcontroller.runtime.loading import loaded_in_time
-from pytest_kcontroller.runtime.plugin_guard import NoAnswerError
+from pytest_kcontroller.runtime.loading import load_with_timeout
+from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
 
-STOCK = "kcontroller_plugins"
+BUILTIN_PACKAGE = "kcontroller_plugins"
 
 PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
 """Where a child of ours looks for named plugins besides its own import path: it finds what its owner finds."""
@@ -95,13 +95,13 @@ class Offers(Generic[T]):
             return offer  # type: ignore[no-any-return]
         of = f"the {self.kind} {name!r} of the plugin {self._plugins[name]}"
         try:
-            made: T = loaded_in_time(offer.__module__, partial(offer, **options))
-        except NoAnswerError as late:
+            made: T = load_with_timeout(offer.__module__, partial(offer, **options))
+        except CallTimeoutError as late:
             raise UsageError(f"{of} cannot be made: {late}", where=where) from late
-        except FROM_OUTSIDE:
+        except INTERRUPTS:
             raise
         except BaseException as bad:
-            raise UsageError(f"{of} refuses its options: {shown(bad, str)}", where=where) from bad
+            raise UsageError(f"{of} refuses its options: {safe_repr(bad, str)}", where=where) from bad
         return made
 
 
@@ -133,7 +133,7 @@ class Plugins:
     def assigner(self, choice: Choice, draw: Callable[[int], int], *, limit_s: float, where: str = "") -> Assigner:
         """Asks the strategy that `choice` names; `limit_s` is of real time. Raises UsageError."""
         strategy = self.assignments.make(choice, where=where)
-        return Assigner(strategy, self.assignments.make(STOCK_STRATEGY), draw, limit_s=limit_s)
+        return Assigner(strategy, self.assignments.make(DEFAULT_STRATEGY), draw, limit_s=limit_s)
 
     def mutant(self, name: str | None, *, where: str = "") -> Mutant | None:
         """None for None."""
@@ -142,12 +142,12 @@ class Plugins:
         mutant: Mutant = self.mutants.get(name, where=where)
         return mutant
 
-    def also(self, module: str) -> Plugins:
+    def with_builtin(self, module: str) -> Plugins:
         """These, and the stock plugin of this import name."""
         register(self._manager, _of_module(module, "stock"))
         return Plugins(self._manager)
 
-    def kafkas(self, names: Sequence[str], *, where: str = "") -> tuple[Mutant, ...]:
+    def compat_mutants(self, names: Sequence[str], *, where: str = "") -> tuple[Mutant, ...]:
         """The mutants of these names, of which each has to be Kafka's own behaviour. Raises UsageError."""
         there = [name for name in self.mutants.names if self.mutants.get(name).kafkas]
         for name in names:
@@ -161,13 +161,13 @@ class Plugins:
         for implementation in sorted(getattr(self._manager.hook, hook).get_hookimpls(), key=lambda h: h.plugin_name):
             module = getattr(implementation.plugin, "__name__", "")
             try:
-                found += loaded_in_time(module, partial(_offers_of, implementation))
-            except FROM_OUTSIDE:
+                found += load_with_timeout(module, partial(_offers_of, implementation))
+            except INTERRUPTS:
                 raise
             except BaseException as bad:
                 raise UsageError(
-                    f"the plugin {implementation.plugin_name} failed in {hook}: {said(bad)}",
-                    where=place_in(module, bad),
+                    f"the plugin {implementation.plugin_name} failed in {hook}: {format_exception(bad)}",
+                    where=error_location(module, bad),
                 ) from bad
         return found
 
@@ -192,17 +192,17 @@ class Source:
     """What to do if it cannot be imported; empty: that depends on why."""
 
 
-def sources(modules: Sequence[str] = (), *, installed: bool = True, stock: Sequence[str] = ()) -> list[Source]:
+def sources(modules: Sequence[str] = (), *, installed: bool = True, builtin: Sequence[str] = ()) -> list[Source]:
     """The stock plugins, more `stock` ones, the installed ones unless `installed` is false, and `modules` by import name."""
-    return _stock(stock_modules()) + _others(modules, installed=installed, stock=stock)
+    return _stock(builtin_modules()) + _others(modules, installed=installed, builtin=builtin)
 
 
 def _stock(names: Sequence[str]) -> list[Source]:
     return [_of_module(name, "stock") for name in names]
 
 
-def _others(modules: Sequence[str], *, installed: bool, stock: Sequence[str]) -> list[Source]:
-    found = _stock(stock)
+def _others(modules: Sequence[str], *, installed: bool, builtin: Sequence[str]) -> list[Source]:
+    found = _stock(builtin)
     for name, point in _installed() if installed else ():
         dist = _distribution(point)
         hint = f"uninstall or mend {dist}, which has this entry point"
@@ -242,7 +242,7 @@ def child_environment() -> dict[str, str]:
     return {PATH_VARIABLE: os.pathsep.join(entries)}
 
 
-def typed(command: Sequence[str], modules: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
+def shell_command(command: Sequence[str], modules: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
     """The command as it is typed in a shell: before it stand these variables, and what it needs to find these modules as
     this process does."""
     given = "".join(f"{name}={shlex.quote(value)} " for name, value in (variables or {}).items())
@@ -295,14 +295,14 @@ def _version_of(name: str) -> str:
     return f"sha256:{hashlib.sha256(Path(file).read_bytes()).hexdigest()[:16]}"
 
 
-def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, stock: Sequence[str] = ()) -> Plugins:
+def load_plugins(modules: Sequence[str] = (), *, installed: bool = True, builtin: Sequence[str] = ()) -> Plugins:
     """Stock plugins, and `stock` of other packages; installed ones unless `installed` is false; `modules` by import name.
 
     Raises UsageError for a plugin that cannot be imported, implements no hook or one that does not exist, or offers a name
     that another one offers.
     """
     manager = _prepared.pop() if _prepared else _with_stock()
-    for source in _others(modules, installed=installed, stock=stock):
+    for source in _others(modules, installed=installed, builtin=builtin):
         register(manager, source)
     return Plugins(manager)
 
@@ -318,7 +318,7 @@ def prepare_plugins() -> None:
 
 def _with_stock() -> pluggy.PluginManager:
     manager = new_manager()
-    for source in _stock(stock_modules()):
+    for source in _stock(builtin_modules()):
         register(manager, source)
     return manager
 
@@ -327,7 +327,7 @@ class _Manager(pluggy.PluginManager):
     def parse_hookimpl_opts(self, plugin: object, name: str) -> pluggy.HookimplOpts | None:
         """To look at every name of every stock module is most of the cost of `load_plugins`. What others have marked is
         found under any name, so that they can be told of a wrong one."""
-        if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(f"{STOCK}."):
+        if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(f"{BUILTIN_PACKAGE}."):
             return None
         return super().parse_hookimpl_opts(plugin, name)
 
@@ -350,7 +350,7 @@ def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any
         try:
             json.dumps(value)
         except (TypeError, ValueError) as unwritable:
-            what = f"the option `{key}` is {shown(value)}, which cannot be passed on to a node"
+            what = f"the option `{key}` is {safe_repr(value)}, which cannot be passed on to a node"
             raise UsageError(what, where=where, hint="options are what JSON has: write it as a text") from unwritable
     return choice["name"], options
 
@@ -358,14 +358,14 @@ def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any
 def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
     """The hooks that the plugin implements. Raises UsageError if it cannot be imported or does not fit."""
     try:
-        plugin = loaded_in_time(source.module, source.load)
-    except FROM_OUTSIDE:
+        plugin = load_with_timeout(source.module, source.load)
+    except INTERRUPTS:
         raise
     except BaseException as bad:
         raise UsageError(
-            f"the plugin {source.name} cannot be imported: {said(bad)}",
-            where=place_in(source.module, bad),
-            hint=source.hint or advice(source.module, bad),
+            f"the plugin {source.name} cannot be imported: {format_exception(bad)}",
+            where=error_location(source.module, bad),
+            hint=source.hint or import_hint(source.module, bad),
         ) from bad
     try:
         if not manager.is_registered(plugin):
@@ -391,10 +391,12 @@ def _misfit(plugin: object, hooks: Sequence[str]) -> str:
     return "" if hooks else "it implements no hook"
 
 
-def stock_modules() -> list[str]:
+def builtin_modules() -> list[str]:
     """All modules below kcontroller_plugins, sorted by name; those that begin with `_` are their helpers."""
-    package = importlib.import_module(STOCK)
-    names = (module.name for module in pkgutil.walk_packages(package.__path__, f"{STOCK}.") if not module.ispkg)
+    package = importlib.import_module(BUILTIN_PACKAGE)
+    names = (
+        module.name for module in pkgutil.walk_packages(package.__path__, f"{BUILTIN_PACKAGE}.") if not module.ispkg
+    )
     return sorted(name for name in names if not name.rpartition(".")[2].startswith("_"))
 
 

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.plugin.blame import FROM_OUTSIDE, said
+from pytest_kcontroller.plugin.failures import INTERRUPTS, format_exception
 from pytest_kcontroller.plugin.manager import Plugins, Source, new_manager, register, sources
 
 Offered = Callable[[Plugins], Sequence[tuple[str, str]]]
@@ -24,10 +24,10 @@ class FoundPlugin:
     problem: str = ""
 
 
-def survey(modules: Sequence[str], *, stock: Sequence[str], more: Offered) -> list[FoundPlugin]:
+def survey(modules: Sequence[str], *, builtin: Sequence[str], more: Offered) -> list[FoundPlugin]:
     """The stock plugins, those of other packages (`stock`), the installed ones, and `modules`. Raises nothing, whatever a
     plugin does."""
-    return _without_doubles([_survey(source, more) for source in sources(modules, stock=stock)])
+    return _without_doubles([_survey(source, more) for source in sources(modules, builtin=builtin)])
 
 
 def _survey(source: Source, more: Offered) -> FoundPlugin:
@@ -39,10 +39,10 @@ def _survey(source: Source, more: Offered) -> FoundPlugin:
         plugins = Plugins(manager)
         kinds = (plugins.selectors, plugins.assignments, plugins.mutants)
         offers = tuple((kind.kind, offer) for kind in kinds for offer in kind.names) + tuple(more(plugins))
-    except FROM_OUTSIDE:
+    except INTERRUPTS:
         raise
     except BaseException as broken:  # noqa: BLE001 - so that the others are seen
-        what = said(broken)
+        what = format_exception(broken)
         if isinstance(broken, UsageError):
             what = f"{broken.what} ({broken.where})" if broken.where else broken.what
         return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, problem=_one_line(what))

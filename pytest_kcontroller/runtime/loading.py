@@ -13,9 +13,16 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import TypeVar
 
-from pytest_kcontroller.runtime.plugin_guard import NO_ANSWER, GivenUp, NoAnswerError, parts, place_of, raise_in
-from pytest_kcontroller.runtime.scale import stretched_if_possible
-from pytest_kcontroller.runtime.starvation import on_core_s, starved_s
+from pytest_kcontroller.runtime.plugin_guard import (
+    TIMED_OUT,
+    CallAborted,
+    CallTimeoutError,
+    abort_thread,
+    thread_location,
+    wait_slices,
+)
+from pytest_kcontroller.runtime.scale import try_scale_timeout
+from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
 
 T = TypeVar("T")
 
@@ -26,21 +33,21 @@ WAKE = signal.SIGURG
 """Does nothing to a process that has no handler for it."""
 
 
-def loaded_in_time(module: str, call: Callable[[], T]) -> T:
+def load_with_timeout(module: str, call: Callable[[], T]) -> T:
     """What `call`, code of this module, returns or raises. Raises NoAnswerError after LOAD_S: it says where that stood.
 
     A wait in C (a sleep, a lock, a socket) is ended only in the main thread."""
     if module.startswith(STOCK):
         return call()
-    limit_s = stretched_if_possible(LOAD_S)
+    limit_s = try_scale_timeout(LOAD_S)
     thread, over, places = threading.get_ident(), threading.Event(), list[str]()
     kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:
         """Again and again: on its way out it may wait once more, as the end of `with ThreadPoolExecutor()` does."""
-        while not any(map(over.wait, parts(limit_s, lambda: starved_s(kernels), lambda: on_core_s(kernels)))):
-            places.append(place_of(thread))
-            raise_in(thread)
+        while not any(map(over.wait, wait_slices(limit_s, lambda: starved_s(kernels), lambda: cpu_time_s(kernels)))):
+            places.append(thread_location(thread))
+            abort_thread(thread)
             signal.pthread_kill(thread, WAKE)
 
     watcher = threading.Thread(target=watch, name="watch over a plugin", daemon=True)
@@ -53,10 +60,10 @@ def loaded_in_time(module: str, call: Callable[[], T]) -> T:
                 over.set()
                 if watcher.is_alive():
                     watcher.join()  # what it raises at the last moment is raised here, and not in the caller
-    except GivenUp:
+    except CallAborted:
         if not places:
             raise
-        raise NoAnswerError(f"{NO_ANSWER} {limit_s:g} s, and stood at {places[0]}") from None
+        raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s, and stood at {places[0]}") from None
     finally:
         over.set()  # it may have been given up just before it did that above
 

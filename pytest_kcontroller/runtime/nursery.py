@@ -75,7 +75,7 @@ class Nursery:
         while self._tasks:
             task = self._tasks[-1]
             try:
-                await settled(task)
+                await wait_done(task)
             except asyncio.CancelledError as again:
                 cancelled = again
                 continue
@@ -118,12 +118,12 @@ class Nursery:
             self._failure = failure
 
 
-async def undisturbed(work: Coroutine[Any, Any, T], *, for_s: float | None = None) -> T:
+async def shielded(work: Coroutine[Any, Any, T], *, timeout_s: float | None = None) -> T:
     """Runs `work` to its end even if this task is cancelled meanwhile; the cancellation is raised afterwards.
 
-    `for_s`: only for so long from now. After that the work is cancelled with this task, also if that was before."""
+    `timeout_s`: only for so long from now. After that the work is cancelled with this task, also if that was before."""
     task, loop, waiting = asyncio.ensure_future(work), asyncio.get_running_loop(), asyncio.current_task()
-    last = None if for_s is None else loop.time() + for_s
+    last = None if timeout_s is None else loop.time() + timeout_s
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
         if last is not None and waiting is not None and waiting.cancelling():
@@ -146,7 +146,7 @@ def _cancel_at(when: float, task: asyncio.Task[Any]) -> None:
     task.add_done_callback(lambda _: timer.cancel())
 
 
-async def settled(task: asyncio.Task[Any]) -> None:
+async def wait_done(task: asyncio.Task[Any]) -> None:
     """Waits for the end of `task` without raising what it raised. Cancelling the waiting leaves the task alone."""
     if task.done():
         return

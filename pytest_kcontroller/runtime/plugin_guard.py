@@ -20,7 +20,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Generic, NoReturn, TypeVar
 
-from pytest_kcontroller.runtime.starvation import STARVED, on_core_s, starved_s
+from pytest_kcontroller.runtime.starvation import MAX_STARVATION_FACTOR, cpu_time_s, starved_s
 from pytest_kcontroller.runtime.timeouts import within
 
 T = TypeVar("T")
@@ -31,7 +31,7 @@ SLICES = 20
 """A limit is waited for in so many parts, so that a process that is stopped meanwhile (SIGSTOP) loses one of them."""
 STEP_S, TRIES = 0.2, 3
 """So long something is waited for that is asked to end by itself, and so often it is given up."""
-DEAF_S = 5.0
+CANCEL_GRACE_S = 5.0
 """So long may foreign code that is cancelled take to end, unscaled."""
 ENDING_S = 0.2
 """How long a call that was given up is waited for, to tell whether it has ended."""
@@ -40,66 +40,66 @@ OURS = f"{Path(__file__).parents[1]}{os.sep}"
 PYTHONS = f"{Path(os.__file__).parent}{os.sep}"
 
 
-NO_ANSWER = "it gave no answer within"
+TIMED_OUT = "it gave no answer within"
 """What is said of a call that was too late: such a run need not come out the same again."""
 
 
-class NoAnswerError(Exception):
+class CallTimeoutError(Exception):
     """A call did not return in time: `str` says so, and where it stood."""
 
 
-class GivenUp(BaseException):
+class CallAborted(BaseException):
     """Ends the call."""
 
 
-class OwnThread(Generic[T]):
-    """One call in a daemon thread, once it is begun. `at_end` is called there when it has ended."""
+class ThreadedCall(Generic[T]):
+    """One call in a daemon thread, once it is begun. `on_done` is called there when it has ended."""
 
-    def __init__(self, call: Callable[[], T], at_end: Callable[[], object] | None = None) -> None:
-        self._call, self._at_end = call, at_end
+    def __init__(self, call: Callable[[], T], on_done: Callable[[], object] | None = None) -> None:
+        self._call, self._at_end = call, on_done
         self._done = threading.Event()
         self._answers: list[T] = []
         self._raised: BaseException | None = None
         self._called = self._told = False
         self._thread = threading.Thread(target=copy_context().run, args=(self._run,), name="foreign code", daemon=True)
 
-    def begin(self) -> None:
+    def start(self) -> None:
         self._thread.start()
 
     def wait(self, limit_s: float | None = None) -> bool:
         """Whether it has ended, within the limit."""
         return self._done.wait(limit_s)
 
-    def answer(self) -> T:
+    def result(self) -> T:
         """What the call returned, or raised, once it has ended."""
         if self._answers:
             return self._answers[0]
-        raise self._raised or GivenUp
+        raise self._raised or CallAborted
 
     @property
-    def place(self) -> str:
+    def location(self) -> str:
         """Where it is now: `file.py:12`, in the innermost code that is neither ours nor Python's own; empty once it has
         ended."""
-        return place_of(self._thread.ident)
+        return thread_location(self._thread.ident)
 
     def starved_s(self) -> float:
         """See starvation."""
         return starved_s(self._kernels)
 
-    def on_core_s(self) -> float:
+    def cpu_time_s(self) -> float:
         """See starvation."""
-        return on_core_s(self._kernels)
+        return cpu_time_s(self._kernels)
 
     @property
     def _kernels(self) -> Path:
         return Path(f"/proc/self/task/{self._thread.native_id}")
 
-    def give_up(self) -> None:
+    def abort(self) -> None:
         """Ends what the thread does as soon as it is in Python's hands."""
         if not self._done.is_set() and self._thread.ident is not None:
-            raise_in(self._thread.ident)
+            abort_thread(self._thread.ident)
 
-    def end(self, ask: Callable[[], None]) -> bool:
+    def stop(self, ask: Callable[[], None]) -> bool:
         """Ends it: it is asked to end by itself, and if it is in the midst of something that does not end, that is given up.
 
         False: it cannot be ended.
@@ -109,13 +109,13 @@ class OwnThread(Generic[T]):
                 ask()
                 if self.wait(STEP_S / SLICES):
                     return True
-            self.give_up()
+            self.abort()
         return self.wait(STEP_S)
 
     def _run(self) -> None:
         """Whoever waits is told, also if it is given up when it has just ended."""
         while not self._told:
-            with contextlib.suppress(GivenUp):
+            with contextlib.suppress(CallAborted):
                 self._call_once()
                 self._done.set()
                 if self._at_end is not None:
@@ -132,7 +132,7 @@ class OwnThread(Generic[T]):
             self._raised = raised
 
 
-def setter(event: asyncio.Event) -> Callable[[], None]:
+def threadsafe_setter(event: asyncio.Event) -> Callable[[], None]:
     """Sets it from another thread, for those who wait for it in the loop that goes on here."""
     loop = asyncio.get_running_loop()
 
@@ -143,14 +143,14 @@ def setter(event: asyncio.Event) -> Callable[[], None]:
     return set_it
 
 
-async def done_apart(call: Callable[[], T], *, patience_s: float | None = None) -> T:
+async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) -> T:
     """What `call`, which is done to its end in a thread of its own, returns or raises. Meanwhile the loop hears signals, and
-    a cancellation comes at the next wait of the caller: what is done is not lost. Only what is not done `patience_s` after
+    a cancellation comes at the next wait of the caller: what is done is not lost. Only what is not done `grace_s` after
     a cancellation is given up."""
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     cancelled, limit = False, within(None)
-    running = OwnThread(call, at_end=setter(ended))
-    running.begin()
+    running = ThreadedCall(call, on_done=threadsafe_setter(ended))
+    running.start()
     try:
         async with limit:
             while not ended.is_set():
@@ -159,22 +159,22 @@ async def done_apart(call: Callable[[], T], *, patience_s: float | None = None) 
                 except asyncio.CancelledError:
                     if limit.expired():
                         raise
-                    if patience_s is not None and not cancelled:
-                        limit.reschedule(loop.time() + patience_s)
+                    if grace_s is not None and not cancelled:
+                        limit.reschedule(loop.time() + grace_s)
                     cancelled = True
     except asyncio.CancelledError:
-        running.give_up()
+        running.abort()
         raise
     if cancelled and (task := asyncio.current_task()) is not None:
         task.cancel()
-    return running.answer()
+    return running.result()
 
 
-def done_whole(call: Callable[[], T]) -> T:
-    """As `done_apart`, for whoever has no loop: what a handler of signals raises meanwhile (Ctrl-C, a time limit) is raised
+def run_uninterrupted(call: Callable[[], T]) -> T:
+    """As `run_in_thread`, for whoever has no loop: what a handler of signals raises meanwhile (Ctrl-C, a time limit) is raised
     when it is done."""
-    running, raised = OwnThread(call), list[BaseException]()
-    running.begin()
+    running, raised = ThreadedCall(call), list[BaseException]()
+    running.start()
     while True:
         try:
             running.wait()
@@ -183,17 +183,17 @@ def done_whole(call: Callable[[], T]) -> T:
             raised.append(meanwhile)
     if raised:
         raise raised[0]
-    return running.answer()
+    return running.result()
 
 
-def raise_in(thread: int) -> None:
+def abort_thread(thread: int) -> None:
     """Ends what goes on in the thread with this ident, as soon as it is in Python's hands, by an exception that nobody
     catches who catches exceptions."""
-    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(GivenUp))
+    ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(CallAborted))
 
 
 @contextlib.contextmanager
-def freed_when_held_up(limit_s: float) -> Iterator[None]:
+def loop_watchdog(limit_s: float) -> Iterator[None]:
     """While the block goes on, the loop of this thread is watched: what lets nobody else take a turn for so long is given up
     (GivenUp)."""
     loop, thread, over = asyncio.get_running_loop(), threading.get_ident(), threading.Event()
@@ -204,9 +204,9 @@ def freed_when_held_up(limit_s: float) -> Iterator[None]:
             heard = threading.Event()
             with contextlib.suppress(RuntimeError):  # the loop is closed: it is over at this moment
                 loop.call_soon_threadsafe(heard.set)
-            waits = parts(limit_s, lambda: starved_s(kernels), lambda: on_core_s(kernels))
+            waits = wait_slices(limit_s, lambda: starved_s(kernels), lambda: cpu_time_s(kernels))
             if not any(heard.wait(part_s) or over.is_set() for part_s in waits):
-                raise_in(thread)
+                abort_thread(thread)
 
     threading.Thread(target=watch, name="watch over the loop", daemon=True).start()
     try:
@@ -215,7 +215,7 @@ def freed_when_held_up(limit_s: float) -> Iterator[None]:
         over.set()
 
 
-def parts(limit_s: float, starved: Callable[[], float], on_core: Callable[[], float]) -> Iterator[float]:
+def wait_slices(limit_s: float, starved: Callable[[], float], on_core: Callable[[], float]) -> Iterator[float]:
     """The limit in parts, each to be waited: time in which a thread had no core (`starved`, in seconds since some moment)
     is waited for in addition, up to a limit too, and no longer than until it had one for the whole limit (`on_core`): on a
     busy machine each part takes longer than it should."""
@@ -226,10 +226,10 @@ def parts(limit_s: float, starved: Callable[[], float], on_core: Callable[[], fl
         if waited_s >= limit_s and on_core() - had_s >= limit_s:
             return
         if waited_s >= granted_s:
-            granted_s = min(limit_s + starved() - before_s, STARVED * limit_s)
+            granted_s = min(limit_s + starved() - before_s, MAX_STARVATION_FACTOR * limit_s)
 
 
-def place_of(thread: int | None) -> str:
+def thread_location(thread: int | None) -> str:
     """See OwnThread.place; of any thread, by its ident."""
     inner = frame = sys._current_frames().get(thread or 0)
     while frame is not None and _is_known(frame.f_code.co_filename):
@@ -242,47 +242,47 @@ def _is_known(file: str) -> bool:
     return file.startswith((OURS, "<")) or (file.startswith(PYTHONS) and "site-packages" not in file)
 
 
-class RaisedError(RuntimeError):
+class ContainedError(RuntimeError):
     """Foreign code raised what would end the caller's task or process (asyncio.CancelledError, KeyboardInterrupt,
     GeneratorExit, pytest.fail), and that is an exception like any other there: Ctrl-C comes by a handler of ours. The
     cause is what it raised."""
 
 
-def without_power(call: Callable[[], T]) -> T:
+def call_guarded(call: Callable[[], T]) -> T:
     """What `call` returns. Raises RaisedError, and what it raises besides."""
     try:
         return call()
-    except (Exception, SystemExit, GivenUp):
+    except (Exception, SystemExit, CallAborted):
         raise
     except BaseException as raised:
-        raise RaisedError(type(raised).__name__) from raised
+        raise ContainedError(type(raised).__name__) from raised
 
 
-class DeafError(Exception):
+class CancellationIgnoredError(Exception):
     """Foreign code was cancelled, and went on. It does not any more: it stands where it waited, for ever."""
 
 
-async def awaited_without_power(work: Callable[[], Awaitable[T]], *, deaf_s: float = DEAF_S) -> T:
-    """As `without_power`. What is thrown into the caller's task from outside is no doing of the work, and passes. Work that
-    is cancelled may take `deaf_s` for what it has to do then. Raises DeafError: it still goes on after that."""
-    steps = _Steps(work, deaf_s)
+async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CANCEL_GRACE_S) -> T:
+    """As `call_guarded`. What is thrown into the caller's task from outside is no doing of the work, and passes. Work that
+    is cancelled may take `grace_s` for what it has to do then. Raises DeafError: it still goes on after that."""
+    steps = _Steps(work, grace_s)
     try:
         return await steps
-    except (Exception, SystemExit, GivenUp):
+    except (Exception, SystemExit, CallAborted):
         raise
     except BaseException as raised:
         task = asyncio.current_task()
         cancelled = isinstance(raised, asyncio.CancelledError) and task is not None and task.cancelling() > 0
         if cancelled or raised is not steps.raised:
             raise
-        raise RaisedError(type(raised).__name__) from raised
+        raise ContainedError(type(raised).__name__) from raised
 
 
 class _Steps(Generic[T]):
     """An awaitable, step by step: `raised` is what it raised, and not that it was closed (GeneratorExit)."""
 
-    def __init__(self, work: Callable[[], Awaitable[T]], deaf_s: float) -> None:
-        self._work, self._deaf_s = work, deaf_s
+    def __init__(self, work: Callable[[], Awaitable[T]], grace_s: float) -> None:
+        self._work, self._deaf_s = work, grace_s
         self._cancelled = 0
         """How often its task was before it began."""
         self._deaf: asyncio.TimerHandle | None = None
@@ -341,7 +341,9 @@ class _Steps(Generic[T]):
         _task().uncancel()  # that was ours
         with contextlib.suppress(BaseException):  # RuntimeError: it swallows that too
             steps.close()
-        raise DeafError(f"went on for {self._deaf_s:g} s after it was cancelled, and was left where it stood")
+        raise CancellationIgnoredError(
+            f"went on for {self._deaf_s:g} s after it was cancelled, and was left where it stood"
+        )
 
     async def _whole(self) -> T:
         return await self._work()
@@ -353,21 +355,21 @@ def _task() -> asyncio.Task[Any]:
     return task
 
 
-def answer_within(limit_s: float, call: Callable[[], T]) -> T:
+def call_with_timeout(limit_s: float, call: Callable[[], T]) -> T:
     """What `call` returns or raises. Raises NoAnswerError once it had a core for `limit_s`, and gives it up."""
-    running = OwnThread(partial(without_power, call))
+    running = ThreadedCall(partial(call_guarded, call))
     try:
-        running.begin()
-        for part_s in parts(limit_s, running.starved_s, running.on_core_s):
+        running.start()
+        for part_s in wait_slices(limit_s, running.starved_s, running.cpu_time_s):
             if running.wait(part_s):
-                return running.answer()
+                return running.result()
     except BaseException:
-        running.give_up()
+        running.abort()
         raise
-    place = running.place
-    running.give_up()
-    ended = any(running.wait(part_s) for part_s in parts(ENDING_S, running.starved_s, running.on_core_s))
-    raise NoAnswerError(
-        f"{NO_ANSWER} {limit_s:g} s, and stood at {place or 'no line of Python'}"
+    place = running.location
+    running.abort()
+    ended = any(running.wait(part_s) for part_s in wait_slices(ENDING_S, running.starved_s, running.cpu_time_s))
+    raise CallTimeoutError(
+        f"{TIMED_OUT} {limit_s:g} s, and stood at {place or 'no line of Python'}"
         + ("" if ended else "; it cannot be ended, and goes on in a thread of its own")
     )

@@ -8,13 +8,13 @@ import threading
 import time
 
 from pytest_kcontroller.model.text import printable
-from pytest_kcontroller.runtime.scale import stretched_if_possible
+from pytest_kcontroller.runtime.scale import try_scale_timeout
 
 LINGER_S = 1.0
 """So long they may take to end, unscaled."""
 
 
-def ending(status: int) -> int:
+def exit_despite_threads(status: int) -> int:
     """`sys.exit(ending(status))`: threads that do not end are named on stderr, and the process ends without them."""
     if _lingering():
         threading.Thread(target=_end_without, args=(status,), name="watch over the end", daemon=True).start()
@@ -26,12 +26,12 @@ def _lingering() -> list[threading.Thread]:
 
 
 def _end_without(status: int) -> None:
-    from pytest_kcontroller.runtime.plugin_guard import place_of  # `--help` does without asyncio
+    from pytest_kcontroller.runtime.plugin_guard import thread_location  # `--help` does without asyncio
 
-    time.sleep(stretched_if_possible(LINGER_S))
+    time.sleep(try_scale_timeout(LINGER_S))
     if not (left := _lingering()):  # looked for anew: a timer that repeats is another thread each time
         return
-    named = f"{printable(left[0].name)} ({place_of(left[0].ident)})" + (
+    named = f"{printable(left[0].name)} ({thread_location(left[0].ident)})" + (
         f" and {len(left) - 1} more" if left[1:] else ""
     )
     try:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import random
 
-MOST_SEED = 2**63 - 1
+MAX_SEED = 2**63 - 1
 """0 to this, wherever a seed is named."""
 
 

@@ -9,7 +9,7 @@ from pytest_kcontroller.errors import UsageError
 VARIABLE = "KC_TIMEOUT_SCALE"
 
 
-def stretched(seconds: float) -> float:
+def scale_timeout(seconds: float) -> float:
     """A limit of real time times $KC_TIMEOUT_SCALE (default 1), also where time is simulated. Raises UsageError."""
     text = os.environ.get(VARIABLE) or "1"
     try:
@@ -21,9 +21,9 @@ def stretched(seconds: float) -> float:
     return seconds * factor
 
 
-def stretched_if_possible(seconds: float) -> float:
+def try_scale_timeout(seconds: float) -> float:
     """The same where an error would pass for a plugin's, or reach nobody: a wrong factor is told when a run starts."""
     try:
-        return stretched(seconds)
+        return scale_timeout(seconds)
     except UsageError:
         return seconds

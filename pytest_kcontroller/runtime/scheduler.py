@@ -21,7 +21,7 @@ from typing import Any, NoReturn, Self, TypeVar
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
 from pytest_kcontroller.model.history import HistoryEvent, line_of
 from pytest_kcontroller.runtime.holds import Holds
-from pytest_kcontroller.runtime.nursery import settled
+from pytest_kcontroller.runtime.nursery import wait_done
 from pytest_kcontroller.runtime.ports import Disk, Transport
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.zookeeper.session import ZkConnector
@@ -457,7 +457,7 @@ def _awaited(task: asyncio.Task[Any]) -> str:
     waiter = getattr(task, "_fut_waiter", None)
     others = [waiter, *getattr(waiter, "_children", ())]
     frames = _frames(task)
-    if frames and frames[-1].f_code is settled.__code__:
+    if frames and frames[-1].f_code is wait_done.__code__:
         others.append(frames[-1].f_locals["task"])
     awaited = [f"task {other.get_name()}" for other in others if isinstance(other, asyncio.Task) and not other.done()]
     if frames and (peer := getattr(frames[-1].f_locals.get("self"), "peer", None)) is not None:

@@ -5,9 +5,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
-STARVED = 10
+MAX_STARVATION_FACTOR = 10
 """So many times a limit is waited in all, however busy the machine is."""
-OURSELVES = Path("/proc/thread-self")
+CURRENT_THREAD = Path("/proc/thread-self")
 
 
 def starved_s(thread: Path) -> float:
@@ -16,7 +16,7 @@ def starved_s(thread: Path) -> float:
     return _counted_s(thread, 1)
 
 
-def on_core_s(thread: Path) -> float:
+def cpu_time_s(thread: Path) -> float:
     """The same of the time in which it had a core."""
     return _counted_s(thread, 0)
 

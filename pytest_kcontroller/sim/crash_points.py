@@ -120,7 +120,7 @@ class CrashPoints:
         """At what ZooKeeper has logged since the last time."""
         txns = self._world.zookeeper.txns
         for _, txn in txns[self._looked_at :]:
-            if not txn.refused:
+            if not txn.rejected:
                 named = [(op.type, op.path) for op in txn.ops if op.path and op.type != "check"]
                 self._seen.update(dict.fromkeys(_kind(does, path) for does, path in named).keys())
         self._looked_at = len(txns)

@@ -35,7 +35,7 @@ class SimDisk:
         """Name -> bytes, of what is durable."""
         return {name: len(self._synced[name]) for name in sorted(self._synced)}
 
-    def kept(self, name: str) -> bytes | None:
+    def read_durable(self, name: str) -> bytes | None:
         """What is durable, or will be there again."""
         return self._synced.get(name)
 
@@ -44,7 +44,7 @@ class SimDisk:
         self._synced.clear()
         self._cached.clear()
         self._replaced.clear()
-        self.mend()
+        self.repair()
 
     def fill(self) -> None:
         """From now on there is no room for any write; what is there can be read."""
@@ -58,18 +58,18 @@ class SimDisk:
         """From now on nothing can be read or written below it; the whole disk has no name."""
         self._failed += (_below(name),)
 
-    def mend_directory(self, name: str) -> None:
+    def repair_directory(self, name: str) -> None:
         self._failed = tuple(failed for failed in self._failed if failed != _below(name))
 
     def has_failed(self, name: str) -> bool:
         """Whether nothing can be read below this directory."""
         return _below(name).startswith(self._failed)
 
-    def mend(self) -> None:
+    def repair(self) -> None:
         """Whatever is wrong with it."""
         self._full, self._failed = False, ()
 
-    def take_back(self, *, torn: bool) -> str | None:
+    def lose_last_write(self, *, torn: bool) -> str | None:
         """A power failure on a disk that had lied: the last write to one of its files, which is drawn, had not become
         durable, or `torn`, only its first bytes.
 

@@ -18,7 +18,7 @@ from pytest_kcontroller.runtime.ports import Rng
 from pytest_kcontroller.runtime.scheduler import SimHandle, SimLoop
 from pytest_kcontroller.sim.toxics import Shaping
 
-LEAST_US, MOST_US = 50, 500
+MIN_DELAY_US, MAX_DELAY_US = 50, 500
 """How long a thing is on its way if no fault says otherwise; drawn evenly."""
 
 Thing = bytes | Callable[[], None]
@@ -31,7 +31,7 @@ class Way:
     def __init__(self, loop: SimLoop, rng: Rng, name: str) -> None:
         """`loop` runs the arrivals; the delays come from the stream `name`, one draw for each thing sent."""
         self.loop, self.scheduler, self.context = loop, loop.scheduler, Context()
-        self.least_us, self.most_us = LEAST_US, MOST_US
+        self.least_us, self.most_us = MIN_DELAY_US, MAX_DELAY_US
         self.held = self.is_cut = self.resets = False
         self.toxics: dict[str, Toxic] = {}
         """By type; `shaping` is there while some of them look at the bytes."""
@@ -61,7 +61,10 @@ class Way:
         given = {} if toxic is None else toxic.attributes
         if kind == LATENCY:
             late, jitter = given.get("latency", 0), given.get("jitter", 0)
-            self.least_us, self.most_us = LEAST_US + max(0, late - jitter) * 1000, MOST_US + (late + jitter) * 1000
+            self.least_us, self.most_us = (
+                MIN_DELAY_US + max(0, late - jitter) * 1000,
+                MAX_DELAY_US + (late + jitter) * 1000,
+            )
         elif kind == RESET_PEER:
             self.resets = toxic is not None
         elif kind == TIMEOUT:
@@ -299,7 +302,7 @@ class Link:
         """Takes every fault back."""
         self.enabled = True
         for way in self._ways("both"):
-            way.least_us, way.most_us = LEAST_US, MOST_US  # what a cut stopped is not late any more
+            way.least_us, way.most_us = MIN_DELAY_US, MAX_DELAY_US  # what a cut stopped is not late any more
         for toxic in self.toxics:
             self.restore(toxic)
         self.release()

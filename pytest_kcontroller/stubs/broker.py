@@ -353,7 +353,7 @@ class _Connection:
 
     def service(self) -> Service:
         handlers: dict[int, Any] = {int(api): self._answer for api in SERVED}
-        return Service(handlers=handlers, received=self._receive, refused=self._stub.refused.append)
+        return Service(handlers=handlers, on_request=self._receive, on_rejected=self._stub.refused.append)
 
     def _receive(self, message: Request[Response], version: int) -> None:
         if message.API_KEY in SERVED:

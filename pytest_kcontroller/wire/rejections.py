@@ -18,7 +18,7 @@ _BLANK = {int: 0, bool: False, float: 0.0, str: "", bytes: bytes(16)}
 """Of bytes, answers have uuids only."""
 
 
-def refusal(kind: type[R], error: ErrorCode) -> R:
+def error_response(kind: type[R], error: ErrorCode) -> R:
     """Of this kind of response, with no more in it than the error."""
     made, hints = _blank(kind), get_type_hints(kind)
     if _ERROR in hints:

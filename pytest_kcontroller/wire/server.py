@@ -14,7 +14,7 @@ from pytest_kcontroller.wire.frames import read_frame
 from pytest_kcontroller.wire.headers import framed_response, request_body
 from pytest_kcontroller.wire.message import Api, Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersion, ApiVersionsResponse
-from pytest_kcontroller.wire.rejections import nearest_version, refusal
+from pytest_kcontroller.wire.rejections import error_response, nearest_version
 
 Handler = Callable[[Any], Awaitable[Response]]
 """From a decoded request to its response. It answers errors in the response; an exception closes the connection."""
@@ -23,7 +23,7 @@ _START = struct.Struct(">hhi")
 """Of every request: its API key, its version, its correlation id."""
 
 
-class RefusedError(Exception):
+class RequestRejectedError(Exception):
     """A request that we do not speak; says in one sentence why."""
 
 
@@ -40,12 +40,12 @@ class Service:
     """
 
     handlers: Mapping[int, Handler]
-    oldest: Mapping[int, int] = field(default_factory=dict)
-    received: Callable[[Request[Response], int], None] = _ignore
-    refused: Callable[[str], None] = _ignore
+    min_versions: Mapping[int, int] = field(default_factory=dict)
+    on_request: Callable[[Request[Response], int], None] = _ignore
+    on_rejected: Callable[[str], None] = _ignore
 
     def oldest_of(self, api: Api) -> int:
-        return max(api.min_version, self.oldest.get(api.key, 0))
+        return max(api.min_version, self.min_versions.get(api.key, 0))
 
 
 async def serve(stream: Stream, service: Service) -> None:
@@ -62,8 +62,8 @@ async def serve(stream: Stream, service: Service) -> None:
             await stream.drain()
     except ConnectionClosedError:
         return
-    except RefusedError as why:
-        service.refused(f"{stream.peer} sent {why}")
+    except RequestRejectedError as why:
+        service.on_rejected(f"{stream.peer} sent {why}")
     finally:
         stream.close()
 
@@ -71,20 +71,20 @@ async def serve(stream: Stream, service: Service) -> None:
 async def _answer(payload: bytes, service: Service) -> bytes:
     """The framed response. Raises RefusedError."""
     if len(payload) < _START.size:
-        raise RefusedError(f"a request of {len(payload)} bytes, which is too short for a header")
+        raise RequestRejectedError(f"a request of {len(payload)} bytes, which is too short for a header")
     key, version, correlation_id = _START.unpack_from(payload)
     api = APIS.get(key)
     if api is None or version < 0 or (key not in service.handlers and key != ApiKey.API_VERSIONS):
-        raise RefusedError(f"a request of API {key} version {version}, which is not served here")
+        raise RequestRejectedError(f"a request of API {key} version {version}, which is not served here")
     if key == ApiKey.API_VERSIONS:
         versions, version = _api_versions(api, payload, version, service)
         return framed_response(correlation_id, encode(versions, version), tagged=False)
     tagged = version >= api.flexible_from
     if not service.oldest_of(api) <= version <= api.max_version:
-        response, version = refusal(api.response, ErrorCode.UNSUPPORTED_VERSION), nearest_version(api, version)
+        response, version = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION), nearest_version(api, version)
     else:
         request = _request(api, payload, version)
-        service.received(request, version)
+        service.on_request(request, version)
         response = await service.handlers[key](request)
     return framed_response(correlation_id, encode(response, version), tagged=tagged)
 
@@ -95,7 +95,7 @@ def _request(api: Api, payload: bytes, version: int) -> Request[Response]:
         at = request_body(payload, tagged=version >= api.flexible_from, client_id=client_id)
         request = decode(api.request, payload, version, at)
     except MalformedMessageError as bad:
-        raise RefusedError(f"bytes that are no {api.name} version {version}: {bad}") from bad
+        raise RequestRejectedError(f"bytes that are no {api.name} version {version}: {bad}") from bad
     request.version = version
     return request
 

@@ -38,7 +38,7 @@ def decode_config(data: bytes, path: str) -> dict[str, str]:
     return {str(name): text if isinstance(text, str) else json.dumps(text) for name, text in values.items()}
 
 
-def truth(text: str) -> bool | None:
+def parse_bool(text: str) -> bool | None:
     """What Kafka reads as true or false; None: it is neither (ConfigDef.parseType)."""
     return {"true": True, "false": False}.get(text.strip().lower())
 

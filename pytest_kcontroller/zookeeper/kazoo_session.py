@@ -50,7 +50,7 @@ _KINDS = {
 
 
 class KazooConnector:
-    """Opens sessions at `hosts` (HOST:PORT[,HOST:PORT][/chroot]), asking for `timeout_ms`; `makes_chroot`: if need be.
+    """Opens sessions at `hosts` (HOST:PORT[,HOST:PORT][/chroot]), asking for `timeout_ms`; `create_chroot`: if need be.
     `close_grace_s`: instead of CLOSE_GRACE_S, in seconds. `user`: USER:PASSWORD of the scheme `digest`; None: nobody's."""
 
     def __init__(
@@ -58,11 +58,11 @@ class KazooConnector:
         hosts: str,
         *,
         timeout_ms: int,
-        makes_chroot: bool = False,
+        create_chroot: bool = False,
         close_grace_s: float = port.CLOSE_GRACE_S,
         user: str | None = None,
     ) -> None:
-        self._hosts, self._timeout_ms, self._makes_chroot = hosts, timeout_ms, makes_chroot
+        self._hosts, self._timeout_ms, self._makes_chroot = hosts, timeout_ms, create_chroot
         self._close_grace_s, self._user = close_grace_s, user
 
     async def open(self, listener: port.Listener) -> KazooSession:

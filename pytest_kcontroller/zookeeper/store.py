@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any, cast
 
-from pytest_kcontroller.model.turns import Breather
+from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.session import (
@@ -280,7 +280,7 @@ class Store:
         one transaction either; and UnexpectedZkError.
         """
         results: dict[int, WriteResult] = {}
-        breather, chunks, answers = Breather(), list[_Chunk](), list[_Sent]()
+        breather, chunks, answers = Yielder(), list[_Chunk](), list[_Sent]()
         for chunk in _chunks(ops, self._chunk_ops, self._chunk_bytes):
             chunks.append(chunk)
             answers.append(self._send(chunk, fence))
@@ -386,7 +386,7 @@ class Store:
     async def _round(self, requests: Sequence[Request], wanted: list[int], answers: list[object]) -> list[int]:
         """Fills in the answers; returns, once there is a connection again, the numbers of those that were lost."""
         lost = []
-        breather, futures = Breather(), list[asyncio.Future[object]]()
+        breather, futures = Yielder(), list[asyncio.Future[object]]()
         for number in wanted:
             request = requests[number]
             futures.append(self._submit(request))

@@ -32,5 +32,5 @@ class Txn:
     closed: tuple[str, ...] = ()
 
     @property
-    def refused(self) -> bool:
+    def rejected(self) -> bool:
         return self.error is not None or any(op.type == "error" for op in self.ops)

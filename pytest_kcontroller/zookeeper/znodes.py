@@ -22,7 +22,7 @@ from pytest_kcontroller.model.cluster import (
     TopicState,
     make_state,
 )
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 
 CONTROLLER = "/controller"
 CONTROLLER_EPOCH = "/controller_epoch"
@@ -108,7 +108,7 @@ def parse_state_path(path: str) -> TopicPartition | None:
     """The partition whose state znode `path` is, or None."""
     parts = path.split("/")
     if len(parts) == 7 and parts[1:3] == ["brokers", "topics"] and parts[4] == "partitions" and parts[6] == "state":
-        number = whole_number(parts[5])
+        number = int_or_none(parts[5])
         return None if number is None else TopicPartition(parts[3], number)
     return None
 

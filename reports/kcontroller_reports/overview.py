@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from kcontroller_reports.failures import Failure
 from kcontroller_reports.formatting import counted, seconds
 from kcontroller_reports.summary import OUTCOMES, Recovery, Summary
-from pytest_kcontroller.model.text import LONGEST, printable
+from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 #: What the recovery columns mean until clients write records.
 RECOVERY_ENDS = "ends when the new state is in ZooKeeper and its leader has answered LeaderAndIsr"
@@ -108,7 +108,7 @@ def block_text(block: Block, *, width: int = 118) -> str:
         lines.append(f"Recovery{of} ({RECOVERY_ENDS})")
         lines += _recovery_text(recovery.rows)
         lines += _wrapped(f"  {recovery.idle}", width, indent=4) if recovery.idle else []
-    return "\n".join(printable(line, longest=10 * LONGEST) for line in lines)
+    return "\n".join(printable(line, longest=10 * MAX_LENGTH) for line in lines)
 
 
 def replay_command(directory: str, seed: int | None) -> str | None:

@@ -14,7 +14,7 @@ from kcontroller_reports.overview import Block, FailureLines
 from kcontroller_reports.plots import NARROW, WIDE, View, timeline_svg
 from kcontroller_reports.summary import OUTCOMES, SHOWN_FAILURES, Fault, Run, Summary
 from kcontroller_reports.timelines import Moment, Timeline, Window, read_timeline
-from pytest_kcontroller.model.text import one_of_many
+from pytest_kcontroller.model.text import format_item
 
 #: More pictures make a page that is slow to open.
 SHOWN_FAILING_RUNS, SHOWN_HELD_RUNS = 10, 5
@@ -174,4 +174,4 @@ def _pairs(witness: str | None) -> tuple[tuple[str, str], ...]:
         value = None
     if not isinstance(value, dict):
         return (("witness", witness),)
-    return tuple((str(key), one_of_many(item)) for key, item in value.items())
+    return tuple((str(key), format_item(item)) for key, item in value.items())

@@ -30,7 +30,7 @@ from pytest_kcontroller.infra.jvm.java import find_java, spark_requirement
 from pytest_kcontroller.infra.supervision.directories import session_directory
 from pytest_kcontroller.infra.supervision.processes import SUPERVISOR, VARIABLE, session_id
 from pytest_kcontroller.infra.supervision.supervisor import ready
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -170,7 +170,7 @@ def _failures_of_spark(log: Path) -> Iterator[None]:
         yield
     except (Py4JError, PySparkException, ConnectionError) as failed:
         # The text of an error of Java is asked of the JVM, which may be gone: it is said with care, and only its first line.
-        said = shown(failed, str).partition("\\x0a")[0]
+        said = safe_repr(failed, str).partition("\\x0a")[0]
         raise EnvironmentFailure(
             f"Spark failed while it made the report: {type(failed).__name__}: {said}",
             hint=f"is there memory and room on the disk? KCONTROLLER_DEBUG=1 shows more{_last_lines(log)}",

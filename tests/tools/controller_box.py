@@ -429,7 +429,7 @@ class ControllerBox:
 
     def written(self) -> list[Op]:
         """Creates, sets and deletes that were done, in order."""
-        return [op for txn in self.txns() if not txn.refused for op in txn.ops if op.type != "check"]
+        return [op for txn in self.txns() if not txn.rejected for op in txn.ops if op.type != "check"]
 
     def states_written(self) -> list[tuple[str, LeaderAndIsr]]:
         """(partition, state), in order."""

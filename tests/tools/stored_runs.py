@@ -17,7 +17,7 @@ from typing import Any, get_type_hints
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.upgrade import SCHEMA
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.model.history.event import Batch, kinds, names_of
+from pytest_kcontroller.model.history.event import Batch, field_names, kinds
 from pytest_kcontroller.model.history.fields import COLUMNS
 
 DATA = Path(__file__).parents[1] / "data" / "stored_runs"
@@ -67,7 +67,7 @@ def _declarations() -> Iterator[str]:
         if not kind.__module__.startswith(("pytest_kcontroller.", "kcontroller_chaos.")):
             continue  # declared by a test
         hints = get_type_hints(kind)
-        fields = {name: hints[name] for name in names_of(kind)}
+        fields = {name: hints[name] for name in field_names(kind)}
         if issubclass(kind, Batch):
             fields |= {f"topics.{name}": COLUMNS[name].__origin__ for name in kind.columns}
         yield f"history {kind.kind}"

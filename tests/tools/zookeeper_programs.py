@@ -439,7 +439,7 @@ class SimServer:
         def look(link: str, _: Request, is_done: bool) -> None:
             if link == client and is_done == done:
                 self._world.on_request = None
-                self._world.link(link).reset(heard=ALL)  # the watch events that were sent before the reply
+                self._world.link(link).reset(delivered=ALL)  # the watch events that were sent before the reply
 
         self._world.on_request = look
 

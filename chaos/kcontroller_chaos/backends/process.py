@@ -25,8 +25,8 @@ from pytest_kcontroller.infra.proxy.server_choice import chosen
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted
-from pytest_kcontroller.runtime.nursery import settled
-from pytest_kcontroller.runtime.plugin_guard import freed_when_held_up
+from pytest_kcontroller.runtime.nursery import wait_done
+from pytest_kcontroller.runtime.plugin_guard import loop_watchdog
 from pytest_kcontroller.runtime.real import RealClock, Recorder, RunStart
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -193,7 +193,7 @@ async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
     task = asyncio.ensure_future(work)
     standing, limit = "", within(limit_s)
     try:
-        with freed_when_held_up(scaled(HELD_UP_S)):
+        with loop_watchdog(scaled(HELD_UP_S)):
             async with limit:
                 await asyncio.shield(task)
     except TimeoutError:
@@ -203,7 +203,7 @@ async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
         standing = f"it still plays {', '.join(names)}" if names else "nothing is played any more"
     finally:
         task.cancel()
-        await settled(task)
+        await wait_done(task)
         _ = task.cancelled() or task.exception()  # it is told that the time was over, not what came of the end
     if standing:
         raise too_long(limit_s, standing)

@@ -22,7 +22,7 @@ from pytest_kcontroller.cluster.real.infra_pool import Grounds
 from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
-    FALLEN,
+    PROCESS_EXITED,
     HistoryEvent,
     NodeMetadata,
     NodeReady,
@@ -175,7 +175,7 @@ async def record_state(cluster: Cluster, record: Record) -> None:
         for node in cluster.running:
             record(NodeReady(node=node, why=await cluster.unready(node) or ""))
         for node in cluster.fallen:
-            record(NodeReady(node=node, why=FALLEN))
+            record(NodeReady(node=node, why=PROCESS_EXITED))
         await cluster.hear_out()  # what they printed until then is judged
         for node in cluster.nodes:
             if otherwise := cluster.said_otherwise(node):

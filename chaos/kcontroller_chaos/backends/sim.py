@@ -22,7 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
 from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.history import HistoryEvent, MutantCounts, RunFailed, encoded, line_of
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
-from pytest_kcontroller.runtime.plugin_guard import OwnThread, done_apart, done_whole, setter
+from pytest_kcontroller.runtime.plugin_guard import ThreadedCall, run_in_thread, run_uninterrupted, threadsafe_setter
 from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.scheduler import WALL_START_MS, Scheduler, SimLoop
 from pytest_kcontroller.runtime.timeouts import within
@@ -110,7 +110,7 @@ class SimRun(Run):
         """Until now its history was in memory alone: it is written to its end, also when somebody presses Ctrl-C."""
         history = self.directory / "history"
         history.mkdir(parents=True, exist_ok=True)
-        done_whole(lambda: write_history(history, self.events))
+        run_uninterrupted(lambda: write_history(history, self.events))
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,25 +161,25 @@ class Simulation:
             self._run.record(RunFailed(error=str(late)))
         return self._run.events
 
-    def too_late(self, running: OwnThread[Work], limit_s: float) -> EnvironmentFailure:
+    def too_late(self, running: ThreadedCall[Work], limit_s: float) -> EnvironmentFailure:
         """Ends `running`, which is `go` in a thread: it says where that stood."""
-        place = f"it stands at {running.place}, {self.scheduler.now_us / 1e6:g} s after its start"
+        place = f"it stands at {running.location}, {self.scheduler.now_us / 1e6:g} s after its start"
         self.end(running)
         return too_long(limit_s, place)
 
-    def end(self, running: OwnThread[Work]) -> None:
-        if not running.end(self.scheduler.interrupt):
-            _log.error("%s does not return; it is left alone", running.place)
+    def end(self, running: ThreadedCall[Work]) -> None:
+        if not running.stop(self.scheduler.interrupt):
+            _log.error("%s does not return; it is left alone", running.location)
 
 
 def simulate_within(limit_s: float, simulation: Simulation) -> tuple[Work | None, list[Event]]:
     """Performs it, for `limit_s` of real time at most. Its history, and what it was if it came to its end."""
-    running = OwnThread(simulation.go)
-    running.begin()
+    running = ThreadedCall(simulation.go)
+    running.start()
     if not running.wait(limit_s):
         return None, simulation.history(simulation.too_late(running, limit_s))
     try:
-        return running.answer(), simulation.history()
+        return running.result(), simulation.history()
     except EnvironmentFailure:  # its history says so
         return None, simulation.history()
 
@@ -191,7 +191,7 @@ def mutant_of(settings: ClusterSettings) -> Mutant | None:
 
 def kafkas_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
     """The same for what Kafka itself does."""
-    return load_plugins((*settings.plugins, MUTANTS)).kafkas(settings.kafka_compat)
+    return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(settings.kafka_compat)
 
 
 def write_history(directory: Path, events: Sequence[Event]) -> None:
@@ -233,7 +233,7 @@ async def play(
     try:
         late = await _apart(simulation, limit_s)
     finally:
-        await done_apart(lambda: write_history(directory.history, simulation.history(late)))
+        await run_in_thread(lambda: write_history(directory.history, simulation.history(late)))
     if late is not None:
         raise late
 
@@ -241,8 +241,8 @@ async def play(
 async def _apart(simulation: Simulation, limit_s: float) -> EnvironmentFailure | None:
     """Why it was ended before its end. Cancelled, it ends it too, also where somebody else's code stands in it."""
     ended = asyncio.Event()
-    running = OwnThread(simulation.go, at_end=setter(ended))
-    running.begin()
+    running = ThreadedCall(simulation.go, on_done=threadsafe_setter(ended))
+    running.start()
     try:
         async with within(limit_s):
             await ended.wait()
@@ -251,5 +251,5 @@ async def _apart(simulation: Simulation, limit_s: float) -> EnvironmentFailure |
     except BaseException:
         simulation.end(running)
         raise
-    running.answer()
+    running.result()
     return None

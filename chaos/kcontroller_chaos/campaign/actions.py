@@ -14,7 +14,7 @@ from kcontroller_chaos.catalogue.placement import EVENTS, POINTS, STEPS, TRIGGER
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 
 ADMIN = "admin"
 FAULT = "fault"
@@ -129,4 +129,4 @@ class Action:
 
 def _is_trigger(text: str, points: tuple[str, ...]) -> bool:
     name, _, rest = text.partition(":")
-    return text in EVENTS or name in STEPS or (name in points and (whole_number(rest) or 0) > 0)
+    return text in EVENTS or name in STEPS or (name in points and (int_or_none(rest) or 0) > 0)

@@ -29,4 +29,4 @@ def _choices(cluster: ClusterSpec, catalogue: Catalogue) -> Iterator[tuple[str, 
     for reason, choice in cluster.selectors.items():
         yield "selectors", reason, partial(plugins.selectors.make, choice)
     if cluster.kafka_compat:  # who names none need not wait until all mutants are imported
-        yield "kafka_compat", "", partial(plugins.also(MUTANTS).kafkas, cluster.kafka_compat)
+        yield "kafka_compat", "", partial(plugins.with_builtin(MUTANTS).compat_mutants, cluster.kafka_compat)

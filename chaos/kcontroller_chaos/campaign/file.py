@@ -48,9 +48,9 @@ from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import Program, WrongProgramError, program_of
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.kafka_config import find_wrong
+from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
@@ -189,7 +189,7 @@ class _Reader:
             seeds = parse_seeds(head["seeds"])
         except ValueError as bad:
             self._fail("campaign", 0, "seeds", str(bad), "")
-        if (wrong := find_wrong(cluster.config)) is not None:
+        if (wrong := find_invalid(cluster.config)) is not None:
             self._fail("cluster", 0, "config", wrong.what, wrong.hint, inner=wrong.name)
         if choice := wrong_choice(cluster, self._catalogue):
             self._fail("cluster", 0, *choice[:3], inner=choice[3])
@@ -466,7 +466,7 @@ class _Reader:
         if (trigger := row[name]) is None or trigger in EVENTS:
             return
         event, _, fault = trigger.partition(":")
-        if event in POINTS and name == "when" and (whole_number(fault) or 0) > 0:
+        if event in POINTS and name == "when" and (int_or_none(fault) or 0) > 0:
             if row["after_ms"]:
                 self._fail("faults", index, "after_ms", "a crash point is a moment, not a time after it", "drop it")
             if row["target"] == "others":

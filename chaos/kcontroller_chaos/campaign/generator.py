@@ -19,9 +19,9 @@ from kcontroller_chaos.catalogue.placement import POINTS
 from kcontroller_chaos.catalogue.zookeeper import default_target
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
-from pytest_kcontroller.runtime.loading import loaded_in_time
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.failures import INTERRUPTS
+from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.rng import NamedRng
 
 STREAM = "schedule/generator"
@@ -222,13 +222,13 @@ def _drawn(campaign: Campaign, name: str, draw: random.Random) -> Fault:
     kind = campaign.catalogue.named(name)
     plugin = campaign.catalogue.kind(kind.kind).plugin
     try:
-        fault = loaded_in_time(kind.__module__, lambda: kind.drawn(draw))
-    except FROM_OUTSIDE:
+        fault = load_with_timeout(kind.__module__, lambda: kind.drawn(draw))
+    except INTERRUPTS:
         raise
     except BaseException as failed:
-        raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: {shown(failed)}") from failed
+        raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: {safe_repr(failed)}") from failed
     if not isinstance(fault, kind):
-        raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: it gave {shown(fault)}")
+        raise UsageError(f"the fault {name!r} of the plugin {plugin} cannot be drawn: it gave {safe_repr(fault)}")
     return fault
 
 

@@ -18,7 +18,7 @@ from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.runtime.rng import MOST_SEED, NamedRng
+from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
 
 JITTER_US = 200_000
 """A time in a campaign is moved by at most this much, either way."""
@@ -66,8 +66,8 @@ class Schedule:
         for where, value in read_actions(path):
             try:
                 given = value.pop("seed", None)
-                if type(given) is not int or not 0 <= given <= MOST_SEED:
-                    raise UsageError(f"its `seed` is {json.dumps(given)}", hint=f"0 to {MOST_SEED}")
+                if type(given) is not int or not 0 <= given <= MAX_SEED:
+                    raise UsageError(f"its `seed` is {json.dumps(given)}", hint=f"0 to {MAX_SEED}")
                 seed = given
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as bad:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.catalogue.placement import TARGETS, ZOOKEEPER
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 
 OF_PROGRAMS = ("owner-of:/a/znode", "random", "node:N")
 """Those that a program of the user's can be, but for ZOOKEEPER, which needs not be said."""
@@ -25,7 +25,7 @@ def no_target(target: str, *, programs: bool) -> tuple[str, str] | None:
     plain = target in [one for one in TARGETS if ":" not in one]
     topic, _, partition = argument.rpartition("-")
     numbered = argument if name == "node" else partition if name == "leader-of" and topic else None
-    if plain or whole_number(numbered) is not None:
+    if plain or int_or_none(numbered) is not None:
         return None
     return f"{target!r} is no target", nearest(target, OF_PROGRAMS if programs else TARGETS, before=":")
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from pytest_kcontroller.model.topic_names import RULE, collide, why_no_topic_name
+from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 
 
 def wrong_topic_name(
@@ -20,7 +20,7 @@ def wrong_topic_name(
         named += [("workload", index, "topic", name) for name in made]
     earlier: dict[str, str] = {}  # by the name that Kafka's metrics would use
     for section, index, key, name in named:
-        if (why := why_no_topic_name(name)) is not None:
+        if (why := topic_name_error(name)) is not None:
             return section, index, key, why, RULE
         twin = earlier.get(name.replace(".", "_"))
         earlier[name.replace(".", "_")] = name

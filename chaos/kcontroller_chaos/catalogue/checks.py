@@ -14,10 +14,10 @@ from kcontroller_chaos.injection import CLAIMS
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import Capability
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
-from pytest_kcontroller.runtime.loading import loaded_in_time
-from pytest_kcontroller.runtime.plugin_guard import NoAnswerError
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.failures import INTERRUPTS
+from pytest_kcontroller.runtime.loading import load_with_timeout
+from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 
 _NAME = re.compile(r"[a-z][a-z0-9_]*")
 _RULE = re.compile(r"[a-z][a-z0-9-]*")
@@ -41,13 +41,13 @@ def invariant_problem(offer: Any) -> str | None:
         return "has no method `check`"
     try:
         inspect.signature(offer.check).bind(None, None)
-        loaded_in_time(offer.__module__, offer)
-    except NoAnswerError as late:
+        load_with_timeout(offer.__module__, offer)
+    except CallTimeoutError as late:
         return f"cannot be made: {late}"
-    except FROM_OUTSIDE:
+    except INTERRUPTS:
         raise
     except BaseException as wrong:  # noqa: BLE001 - its __init__ is as foreign as the rest
-        return f"is not made without arguments, or its `check` does not take (self, history): {shown(wrong, str)}"
+        return f"is not made without arguments, or its `check` does not take (self, history): {safe_repr(wrong, str)}"
     return None
 
 
@@ -71,11 +71,11 @@ def _attribute_problem(offer: type[Fault]) -> str | None:
     for name, members in (("also_named", str), ("exit_statuses", int), ("needs", Capability)):
         value = getattr(offer, name)
         if not isinstance(value, tuple | list) or not all(isinstance(one, members) for one in value):
-            return f"has `{name}` = {shown(value)}, which is no tuple of {members.__name__}"
+            return f"has `{name}` = {safe_repr(value)}, which is no tuple of {members.__name__}"
     for name in Fault.__annotations__:
         wanted = type(getattr(Fault, name, None))
         if wanted in (bool, int, str) and not isinstance(value := getattr(offer, name), wanted):
-            return f"has `{name}` = {shown(value)}, which is no {wanted.__name__}"
+            return f"has `{name}` = {safe_repr(value)}, which is no {wanted.__name__}"
     return None
 
 

@@ -14,9 +14,9 @@ from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.plugin.blame import FROM_OUTSIDE
-from pytest_kcontroller.runtime.loading import loaded_in_time
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.failures import INTERRUPTS
+from pytest_kcontroller.runtime.loading import load_with_timeout
 
 
 class WrongKeyError(UsageError):
@@ -100,11 +100,11 @@ class Kind:
                 raise WrongKeyError(self.name, name, *found)
         values = {name: float(value) if keys[name].type == "number" else value for name, value in given.items()}
         try:
-            return loaded_in_time(made.__module__, lambda: made(**values))
-        except FROM_OUTSIDE:
+            return load_with_timeout(made.__module__, lambda: made(**values))
+        except INTERRUPTS:
             raise
         except BaseException as refused:
-            what = f"{self.name} (plugin {self.plugin}) refuses its parameters: {shown(refused)}"
+            what = f"{self.name} (plugin {self.plugin}) refuses its parameters: {safe_repr(refused)}"
             raise WrongKeyError(self.name, next(iter(given), "kind"), what, "") from refused
 
 

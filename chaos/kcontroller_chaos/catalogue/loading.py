@@ -64,7 +64,7 @@ class Catalogue:
 
 def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Catalogue:
     """What the stock plugins, the installed ones and `modules` offer. Raises UsageError as load_plugins does."""
-    return catalogue_of(load_plugins(modules, installed=installed, stock=STOCK))
+    return catalogue_of(load_plugins(modules, installed=installed, builtin=STOCK))
 
 
 def catalogue_of(plugins: Plugins) -> Catalogue:

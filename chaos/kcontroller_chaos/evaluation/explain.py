@@ -11,7 +11,7 @@ from typing import Any
 from kcontroller_chaos.checking import NEVER_EXERCISED
 from kcontroller_chaos.evaluation.recovery import went_wrong
 from kcontroller_chaos.history.clocks import WallClockConverter
-from pytest_kcontroller.model.text import in_words, printable, printable_lines
+from pytest_kcontroller.model.text import format_value, printable, printable_lines
 
 FACTS = ("known", "expected", "seen", "where", "witness")
 LOG_LINES = 20
@@ -24,7 +24,7 @@ _READY = '{"ready": true'
 
 def format_invariant(entry: Mapping[str, Any]) -> str:
     """An invariant of verdicts.json: its verdict, and a line each for why it is known, expected, seen, where and witness."""
-    lines = [f"  {key}: {printable(in_words(entry[key]))}" for key in FACTS if entry.get(key)]
+    lines = [f"  {key}: {printable(format_value(entry[key]))}" for key in FACTS if entry.get(key)]
     return "\n".join([f"{entry['verdict']}: {entry['name']}", *lines])
 
 
@@ -37,7 +37,7 @@ def failure_reason(verdicts: Mapping[str, Any]) -> str:
         bad = [entry for entry in verdicts["invariants"] if entry["verdict"] == "violated"]
         bad.sort(key=lambda entry: bool(entry.get("known")))  # what is known is not the news
         more = f" (and {len(bad) - 1} more)" if len(bad) > 1 else ""
-        seen = f", seen: {printable(in_words(bad[0]['seen']))}" if bad[0].get("seen") else ""
+        seen = f", seen: {printable(format_value(bad[0]['seen']))}" if bad[0].get("seen") else ""
         return f"{bad[0]['name']} is violated{seen}{more}"
     details = [part["detail"] for part in verdicts["parts"].values() if part["verdict"] == wanted and part["detail"]]
     return f"{wanted}: {printable(details[0])}" if details else str(wanted)

@@ -8,13 +8,13 @@ from typing import Any
 from kcontroller_chaos.checking import NEVER_EXERCISED
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import ClockStepped
-from pytest_kcontroller.model.history.engine import clock_was_set
+from pytest_kcontroller.model.history.engine import describe_clock_step
 
 
 def notes(history: History) -> list[str]:
     """Sentences, in the order of what they tell."""
     return [
-        f"{clock_was_set(event['step_us'])}, {event['since_us'] / 1e6:.3f} to {event['until_us'] / 1e6:.3f} s into the run; "
+        f"{describe_clock_step(event['step_us'])}, {event['since_us'] / 1e6:.3f} to {event['until_us'] / 1e6:.3f} s into the run; "
         "no verdict and no duration counts by it"
         for event in history.of(ClockStepped)
     ]

@@ -10,7 +10,7 @@ from typing import Any
 from kcontroller_chaos.checking import WRITES, accepted, controller_id, writes
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, LeaderAnswered, LeaderElected
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
 YES, NO, NOTHING = "yes", "no", "nothing to recover"
@@ -73,7 +73,7 @@ def elections(history: History) -> list[dict[str, Any]]:
         written = {op["path"]: op["data"] for op in accepted(txn) if op["type"] != "delete"}
         if CONTROLLER_EPOCH not in written or CONTROLLER not in written:
             continue
-        epoch, node = whole_number(written[CONTROLLER_EPOCH]), controller_id(written[CONTROLLER])
+        epoch, node = int_or_none(written[CONTROLLER_EPOCH]), controller_id(written[CONTROLLER])
         if epoch is None or node is None:
             continue  # a program's own, in a format of its own
         entry = {"epoch": epoch, "node": node, "session": txn["session"], "zxid": txn["zxid"]}

@@ -27,7 +27,7 @@ from pytest_kcontroller.model.history import (
     RunStarted,
     ZkState,
 )
-from pytest_kcontroller.model.text import json_or_none, whole_number
+from pytest_kcontroller.model.text import int_or_none, json_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
 ZOOKEEPER, NODE, CLIENT, PROGRAM = "zookeeper", "node", "client", "program"
@@ -76,7 +76,7 @@ def _controllers_by_zookeeper(history: History) -> list[Entry]:
         end(int(txn["t_us"]))
         if written[CONTROLLER]["type"] in WRITES:
             node = controller_id(written[CONTROLLER].get("data"))
-            epoch = whole_number(written[CONTROLLER_EPOCH].get("data")) if CONTROLLER_EPOCH in written else None
+            epoch = int_or_none(written[CONTROLLER_EPOCH].get("data")) if CONTROLLER_EPOCH in written else None
             holding = {"view": ZOOKEEPER, "node": node, "epoch": epoch, "session": txn["session"]}
             holding |= {"from_us": txn["t_us"], "to_us": None}
             spans.append(holding)
@@ -142,7 +142,7 @@ def _leaders(history: History) -> list[Entry]:
             value = json_or_none(op.get("data")) if op["type"] in WRITES else None
             if is_topic(op["path"]) and isinstance(value, dict) and isinstance(value.get("partitions"), dict):
                 for name in sorted(value["partitions"]):
-                    key = (op["path"].rpartition("/")[2], whole_number(name) or 0)
+                    key = (op["path"].rpartition("/")[2], int_or_none(name) or 0)
                     if key not in spans:
                         begin(key, txn["t_us"], None, None, None)
             elif (tp := parse_state_path(op["path"])) is not None and isinstance(value, dict):

@@ -24,7 +24,7 @@ from pytest_kcontroller.model.history import (
     ZkTree,
 )
 from pytest_kcontroller.model.history.event import Focus, HistoryEvent, Rank, parsed
-from pytest_kcontroller.model.text import in_words, json_or_none
+from pytest_kcontroller.model.text import format_value, json_or_none
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 AROUND_US = 2_000_000
@@ -167,7 +167,7 @@ def _window(history: History, focus: Focus, witnesses: list[Event], at_us: int, 
     ended_us = min((int(event["t_us"]) for event in history.of(RunEnded.kind)), default=at_us + AROUND_US)
     last_us = max(at_us, min(at_us + AROUND_US, ended_us))  # how a finished run is taken down decides nothing
     near = [(e, parsed(e)) for e in history.events if at_us - AROUND_US <= int(e["t_us"]) <= last_us or id(e) in proof]
-    told = [(e, value) for e, value in near if id(e) in proof or _rank(value) < Rank.UNTOLD]
+    told = [(e, value) for e, value in near if id(e) in proof or _rank(value) < Rank.HIDDEN]
     first = _nearest_of_partition(told, focus, at_us)
 
     def weight(one: tuple[Event, HistoryEvent | None]) -> tuple[bool, bool, Rank, bool, int]:
@@ -220,6 +220,6 @@ def _rank(value: HistoryEvent | None) -> Rank:
 def _sentence(event: Event, value: HistoryEvent | None, focus: Focus) -> str:
     """Names from the system under test stay as they are: whoever shows them escapes them."""
     if value is not None:
-        return value.sentence(focus)
+        return value.describe(focus)
     fields = {name: each for name, each in event.items() if name not in _STAMP}
-    return f"{event['kind']} {in_words(fields)}"
+    return f"{event['kind']} {format_value(fields)}"

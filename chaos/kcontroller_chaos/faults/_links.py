@@ -17,7 +17,7 @@ from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import withheld_s
-from pytest_kcontroller.model.toxics import STREAMS, TIMEOUT, Stream, Toxic, same, streams_of
+from pytest_kcontroller.model.toxics import STREAMS, TIMEOUT, Stream, Toxic, contains_toxic, streams_of
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
@@ -130,7 +130,7 @@ async def must_still_have(on: Injection, ways: Iterable[Way], toxic: Callable[[S
     """Raises EnvironmentFailure for the first that has it not."""
     for way in ways:
         state = await on.cluster.link_state(way.source, way.target, way.plane)
-        if not same(state.toxics, wanted := toxic(way.stream)):
+        if not contains_toxic(state.toxics, wanted := toxic(way.stream)):
             raise EnvironmentFailure(f"the link {way}, which was {wanted}, {state}")
 
 

@@ -8,7 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.runtime.nursery import settled
+from pytest_kcontroller.runtime.nursery import wait_done
 
 
 def begin(on: Injection, work: Coroutine[Any, Any, None]) -> None:
@@ -20,7 +20,7 @@ async def end(on: Injection) -> None:
     """Once it returns, nothing more is done. What `work` raised is `must_go_on`'s."""
     for task in on.kept:
         task.cancel()
-        await settled(task)
+        await wait_done(task)
         _ = task.cancelled() or task.exception()
 
 

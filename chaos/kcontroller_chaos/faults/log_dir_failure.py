@@ -15,7 +15,7 @@ from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster.capabilities import DISKS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.model.cluster import MOST_LOG_DIRS
+from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 from pytest_kcontroller.model.history import (
     BrokerLogDirOffline,
     FaultAsked,
@@ -51,7 +51,7 @@ at_s = 2
         "number of the log directory, from 0; -1: the one with the target's partition (leader-of:TOPIC-N), else the first "
         "that has one",
         least=CHOSEN,
-        most=MOST_LOG_DIRS - 1,
+        most=MAX_LOG_DIRS - 1,
     )
 
     def wrong_at(self, at: Placement) -> Wrong | None:

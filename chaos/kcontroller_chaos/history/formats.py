@@ -9,7 +9,7 @@ from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from kcontroller_chaos.history import transactions
 from pytest_kcontroller.model.history import broker, controller, engine, faults, node, program
-from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, kinds, names_of
+from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, field_names, kinds
 from pytest_kcontroller.model.history.fields import COLUMNS
 
 GROUPS: Mapping[str, ModuleType] = {
@@ -35,7 +35,7 @@ def docs_tables() -> str:
 
 def _kinds(group: Sequence[type[HistoryEvent]]) -> Iterator[str]:
     """What all of them have is said above the table."""
-    shared = [name for name in names_of(group[0]) if all(name in names_of(kind) for kind in group)]
+    shared = [name for name in field_names(group[0]) if all(name in field_names(kind) for kind in group)]
     if len(group) > 1 and shared:
         yield f"All have {_named(shared)}.\n"
     else:
@@ -45,7 +45,7 @@ def _kinds(group: Sequence[type[HistoryEvent]]) -> Iterator[str]:
     for kind in group:
         what = " ".join((inspect.getdoc(kind) or "").split())
         columns = f" of {_named(kind.columns)}" if issubclass(kind, Batch) else ""
-        fields = _named(name for name in names_of(kind) if name not in shared) + columns
+        fields = _named(name for name in field_names(kind) if name not in shared) + columns
         yield f"| `{kind.kind}` | {what} | {fields} |".replace("  |", " |")
 
 
@@ -59,7 +59,7 @@ def _fields(all_kinds: Iterable[type[HistoryEvent]]) -> Iterator[str]:
     for kind in all_kinds:
         hints = get_type_hints(kind, include_extras=True)
         columns = kind.columns if issubclass(kind, Batch) else ()
-        for name in (*names_of(kind), *columns):
+        for name in (*field_names(kind), *columns):
             hint = COLUMNS[name] if name in columns else hints[name]
             meant.setdefault(name, {}).setdefault(_said(hint), []).append(kind.kind)
     yield "| field | type | what it is |"

@@ -9,9 +9,9 @@ import base64
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any
 
-from pytest_kcontroller.model.history.event import NOWHERE, About, Focus, HistoryEvent, Rank, Writer, event, line_of
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event, line_of
 from pytest_kcontroller.model.history.fields import Session
-from pytest_kcontroller.model.text import in_words, json_or_none, one_of_many
+from pytest_kcontroller.model.text import format_item, format_value, json_or_none
 from pytest_kcontroller.zookeeper.session import BadVersionError, NodeExistsError, NoNodeError, NotEmptyError
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
@@ -83,7 +83,7 @@ class ZkTxn(HistoryEvent):
         """Without what a damaged line has in their place."""
         return [op for op in self.ops if isinstance(op, dict)] if isinstance(self.ops, list) else []
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         return f"{self._what(focus)}; zxid {_hex(self.zxid)}"
 
     def _what(self, focus: Focus) -> str:
@@ -130,12 +130,12 @@ def _words(op: JsonOp) -> str:
         return f"delete {path}"
     value = json_or_none(op.get("data"))
     if path == CONTROLLER and isinstance(value, dict):
-        return f"{path} = node {in_words(value.get('brokerid'))}"
+        return f"{path} = node {format_value(value.get('brokerid'))}"
     if path == CONTROLLER_EPOCH:
-        return f"{path} = {in_words(op.get('data'))}"
+        return f"{path} = {format_value(op.get('data'))}"
     if parse_state_path(path) is not None and isinstance(value, dict):
         named = (("leader", "leader"), ("isr", "ISR"), ("controller_epoch", "controller epoch"))
-        return f"{path}: " + ", ".join(f"{name} {one_of_many(value.get(key))}" for key, name in named)
+        return f"{path}: " + ", ".join(f"{name} {format_item(value.get(key))}" for key, name in named)
     return f"{op['type']} {path}"
 
 

@@ -15,7 +15,7 @@ from typing import Annotated, Any, Union, get_args, get_origin, get_type_hints
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.model.history import NodeMetadata, ZkTree
 from pytest_kcontroller.model.history.engine import AdminEvent
-from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, names_of
+from pytest_kcontroller.model.history.event import TOPICS, Batch, HistoryEvent, declared, field_names
 from pytest_kcontroller.model.history.fields import COLUMNS
 
 Problem = tuple[str, str]
@@ -191,7 +191,7 @@ def _event_shape(kind_name: str) -> _Shape:
     if kind is not None:
         hints = get_type_hints(kind)
         fields |= {
-            name: _of_hint(hints[name]) for name in names_of(kind) if name != TOPICS or not issubclass(kind, Batch)
+            name: _of_hint(hints[name]) for name in field_names(kind) if name != TOPICS or not issubclass(kind, Batch)
         }
         fields |= _REFINED.get(kind, {})
         if issubclass(kind, Batch):

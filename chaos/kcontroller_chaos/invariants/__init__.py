@@ -22,9 +22,9 @@ from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
-from pytest_kcontroller.infra.timing import stretched
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.plugin_guard import NoAnswerError, answer_within
+from pytest_kcontroller.infra.timing import scale_timeout
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
 __all__ = ["Invariant", "check_all", "for_run", "named"]
 
@@ -66,7 +66,7 @@ class Invariant(ABC):
         `unknown`, with a sentence that names it, and hides nothing of the others."""
         try:
             verdict = Verdict.unknown(history.log_error) if history.log_error else self._check(history)
-        except NoAnswerError as late:
+        except CallTimeoutError as late:
             verdict = Verdict.unknown(f"{self._class}.check: {late}")
         except (Exception, SystemExit) as failed:  # noqa: BLE001 - see above
             verdict = Verdict.unknown(f"{self._class}.check raised {type(failed).__name__}: {_text(failed)}")
@@ -79,7 +79,7 @@ class Invariant(ABC):
     def _check(self, history: History) -> Verdict:
         if type(self).__module__.startswith(f"{(__package__ or '').partition('.')[0]}."):
             return self.check(history)
-        return answer_within(stretched(CHECK_S), partial(self.check, history.copy()))
+        return call_with_timeout(scale_timeout(CHECK_S), partial(self.check, history.copy()))
 
     @property
     def _class(self) -> str:
@@ -148,4 +148,4 @@ def _problem_of_witness(witness: Any) -> str | None:
 
 
 def _text(value: Any) -> str:
-    return shown(value, str if isinstance(value, BaseException) else repr)
+    return safe_repr(value, str if isinstance(value, BaseException) else repr)

@@ -13,7 +13,7 @@ from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerAnsweredClient, BrokerIsrChanged
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import state_path
 
 
@@ -35,7 +35,7 @@ class AnswersAreTrue(Invariant):
         for event, path, what, holds in _answers(history):
             checks += 1
             if not any(_holds(write, holds) for write in written.get(path, ())):
-                seen = f"{event['writer']} says that {what} was done, and no write of {path} has {in_words(holds)}"
+                seen = f"{event['writer']} says that {what} was done, and no write of {path} has {format_value(holds)}"
                 witness = {"writer": event["writer"], "t_us": event["t_us"], "path": path, "holds": dict(holds)}
                 return Verdict.violated(checks, seen=seen, where=path, witness=witness)
         return Verdict.of(checks)

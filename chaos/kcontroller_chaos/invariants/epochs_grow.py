@@ -5,7 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller.model.text import whole_number
+from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH
 
 
@@ -21,7 +21,7 @@ class EpochsGrow(Invariant):
         for write in writes(history):
             if write.path != CONTROLLER_EPOCH:
                 continue
-            value = whole_number(write.data) if write.type in WRITES else None
+            value = int_or_none(write.data) if write.type in WRITES else None
             if value is None and write.type in WRITES:
                 continue  # somebody else wrote it, and it is no epoch
             checks += 1

@@ -9,7 +9,7 @@ from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, assigned_replica
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.cluster import NO_LEADER
-from pytest_kcontroller.model.text import in_words, one_of_many
+from pytest_kcontroller.model.text import format_item, format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 
@@ -37,7 +37,7 @@ class LeaderInIsr(Invariant):
             replicas = known.get(tp.partition, []) if known else isr
             before, in_sync[tp] = in_sync.get(tp, []), isr
             if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):
-                seen = f"leader {in_words(leader)}, ISR {one_of_many(isr)}, assignment {one_of_many(replicas)}"
+                seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, assignment {format_item(replicas)}"
                 witness = write.witness(leader=leader, isr=isr, assignment=replicas)
                 return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
         return Verdict.of(checks)

@@ -7,7 +7,7 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.cluster.tree import metadata_pairs
 from pytest_kcontroller.model.history import NodeStarted
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 
 
 class MetadataAgreesAfterHealing(Invariant):
@@ -28,9 +28,7 @@ class MetadataAgreesAfterHealing(Invariant):
             for what, expected, seen in metadata_pairs(tree, event["metadata"]):
                 checks += 1
                 if expected != seen:
-                    said = (
-                        f"node {event['node']} was told {in_words(seen)} of {what}; ZooKeeper has {in_words(expected)}"
-                    )
+                    said = f"node {event['node']} was told {format_value(seen)} of {what}; ZooKeeper has {format_value(expected)}"
                     witness = {"node": event["node"], "what": what, "told": seen, "zookeeper": expected}
                     return Verdict.violated(checks, seen=said, where=what, witness=witness)
         return Verdict.of(checks)

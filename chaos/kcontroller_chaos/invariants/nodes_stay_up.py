@@ -8,7 +8,7 @@ from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
-    FALLEN,
+    PROCESS_EXITED,
     BrokerLogDirFailed,
     FaultAsked,
     FaultEvent,
@@ -72,7 +72,7 @@ class NodesStayUp(Invariant):
 def _counts(history: History, ready: Event) -> bool:
     """Whether it is the node's own: no test has ended it since, and no fault had ended it then."""
     since = any(t_us > ready["t_us"] for t_us in ended_by_test(history, ready["node"]))
-    return not since and (ready["why"] != FALLEN or not _in_a_fault(history, ready))
+    return not since and (ready["why"] != PROCESS_EXITED or not _in_a_fault(history, ready))
 
 
 def _in_a_fault(history: History, ready: Event) -> bool:
@@ -86,7 +86,7 @@ def _in_a_fault(history: History, ready: Event) -> bool:
 
 
 def _not_ready(history: History, event: Event) -> str:
-    if event["why"] == FALLEN:
+    if event["why"] == PROCESS_EXITED:
         return f"node {event['node']} was started again, and has ended by itself{_last_words(history, event)}"
     return f"node {event['node']} runs, and is not ready again: {event['why']}"
 

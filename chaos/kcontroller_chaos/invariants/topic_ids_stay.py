@@ -8,7 +8,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, decode_topic
 
 
@@ -40,7 +40,7 @@ class TopicIdsStay(Invariant):
             topic = write.path, made.setdefault(write.path, write.zxid)
             owner = topic if topic_id is None else owners.setdefault(topic_id, topic)
             if (before is not None and topic_id != before) or owner != topic:
-                seen = f"{write.path} has the id {in_words(topic_id)}"
+                seen = f"{write.path} has the id {format_value(topic_id)}"
                 seen += f" after {before}" if owner == topic else f", which {owner[0]} got at zxid {owner[1]:#x}"
                 return Verdict.violated(
                     checks, seen=seen, where=write.where, witness=write.witness(before=before, now=topic_id)

@@ -30,15 +30,15 @@ from pytest_kcontroller.model.history import (
     FaultSkipped,
     Record,
 )
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.runtime.nursery import Nursery, undisturbed
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.plugin_guard import (
-    DEAF_S,
-    DeafError,
-    GivenUp,
-    RaisedError,
-    awaited_without_power,
-    without_power,
+    CANCEL_GRACE_S,
+    CallAborted,
+    CancellationIgnoredError,
+    ContainedError,
+    await_guarded,
+    call_guarded,
 )
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -90,7 +90,7 @@ class FaultPlayer:
             if applied and await self._observe_and_wait():
                 await self._look_again()
         finally:
-            await undisturbed(self._heal(applied), for_s=scaled(HEAL_S))
+            await shielded(self._heal(applied), timeout_s=scaled(HEAL_S))
 
     async def _inject(self) -> bool:
         try:
@@ -132,17 +132,19 @@ class FaultPlayer:
         """Raises TypeError or ValueError: what it gave is nothing that a history can have."""
         given: Any = await self.fault.observe(self.on)
         if not isinstance(given, dict):
-            raise TypeError(f"it gave {shown(given)}, not a dict of what was seen")
+            raise TypeError(f"it gave {safe_repr(given)}, not a dict of what was seen")
         read = json.loads(json.dumps(given, allow_nan=False))
         return {str(name): value for name, value in read.items()}
 
     def _within_s(self) -> float:
         try:
-            limit_s: Any = without_power(lambda: self.fault.within_s(self.on))
-        except (Exception, SystemExit, GivenUp) as failed:
+            limit_s: Any = call_guarded(lambda: self.fault.within_s(self.on))
+        except (Exception, SystemExit, CallAborted) as failed:
             raise _StepFailedError(_why("within_s", failed)) from failed
         if isinstance(limit_s, bool) or not isinstance(limit_s, int | float) or not 0 < limit_s <= LONGEST_S:
-            raise _StepFailedError(f"its within_s gave {shown(limit_s)}, not a number of seconds up to {LONGEST_S:g}")
+            raise _StepFailedError(
+                f"its within_s gave {safe_repr(limit_s)}, not a number of seconds up to {LONGEST_S:g}"
+            )
         return scaled(limit_s)
 
     async def _heal(self, applied: bool) -> None:
@@ -183,8 +185,8 @@ async def _limited(step: str, limit_s: float, work: Callable[[], Awaitable[T]]) 
     limit = within(limit_s)
     try:
         async with limit:
-            return await awaited_without_power(work, deaf_s=scaled(DEAF_S))
-    except DeafError as deaf:
+            return await await_guarded(work, grace_s=scaled(CANCEL_GRACE_S))
+    except CancellationIgnoredError as deaf:
         task, late = asyncio.current_task(), limit.expired()
         if not late and task is not None and task.cancelling():
             raise asyncio.CancelledError from deaf
@@ -192,7 +194,7 @@ async def _limited(step: str, limit_s: float, work: Callable[[], Awaitable[T]]) 
         raise _StepFailedError(f"{why}its {step} {deaf}", late=late) from None
     except KControllerError as failed:
         raise _StepFailedError(str(failed), refused=True) from failed
-    except (Exception, SystemExit, GivenUp) as failed:
+    except (Exception, SystemExit, CallAborted) as failed:
         if not limit.expired():
             raise _StepFailedError(_why(step, failed)) from failed
         raise _StepFailedError(f"{LATE[step]} {limit_s:g} s", late=True) from None
@@ -200,12 +202,12 @@ async def _limited(step: str, limit_s: float, work: Callable[[], Awaitable[T]]) 
 
 def _why(step: str, failed: BaseException) -> str:
     """For whoever wrote the fault: what it raised, and where."""
-    failed = failed.__cause__ or failed if isinstance(failed, RaisedError) else failed
+    failed = failed.__cause__ or failed if isinstance(failed, ContainedError) else failed
     try:
         said = f"raised {type(failed).__name__}: {failed}" if str(failed) else f"raised {type(failed).__name__}"
     except Exception:  # noqa: BLE001 - its __str__ is as foreign as the rest
         said = f"raised {type(failed).__name__}"
-    if isinstance(failed, GivenUp):
+    if isinstance(failed, CallAborted):
         said = "let nobody else go on, and was given up"
     frames = extract_tb(failed.__traceback__)
     where = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""

@@ -27,10 +27,10 @@ from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
-from pytest_kcontroller.infra.timing import stretched
+from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
 from pytest_kcontroller.runtime.platforms import usable_cpus
-from pytest_kcontroller.runtime.plugin_guard import done_apart
+from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.seams import MutantDoesNotApplyError, check_applies
 
@@ -182,17 +182,17 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         directory.end(start.wall_ns + clock.now_us() * 1000, details["overall"])
         return details
 
-    patience_s = stretched(JUDGE_S)
+    patience_s = scale_timeout(JUDGE_S)
     try:
-        await backend.play(settings, directory, work, stretched(campaign.duration_s + campaign.overtime_s))
+        await backend.play(settings, directory, work, scale_timeout(campaign.duration_s + campaign.overtime_s))
     except asyncio.CancelledError:
-        await done_apart(judged, patience_s=patience_s)  # unknown, unless a violation was proven before
+        await run_in_thread(judged, grace_s=patience_s)  # unknown, unless a violation was proven before
         raise
     except EnvironmentFailure as failed:
-        details = await done_apart(judged, patience_s=patience_s)  # environment, unless a violation was proven before
+        details = await run_in_thread(judged, grace_s=patience_s)  # environment, unless a violation was proven before
         shown = {} if details["overall"] == ENVIRONMENT else details
         return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, shown, str(failed), options.plugins)
-    details = await done_apart(judged, patience_s=patience_s)
+    details = await run_in_thread(judged, grace_s=patience_s)
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details, plugins=options.plugins)
 
 

@@ -13,7 +13,7 @@ from kcontroller_chaos.injection import Evidence, Injection, Playable
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.nursery import Nursery
-from pytest_kcontroller.runtime.plugin_guard import DEAF_S, DeafError, GivenUp, awaited_without_power
+from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, CallAborted, CancellationIgnoredError, await_guarded
 
 
 class Group:
@@ -32,7 +32,7 @@ class Group:
         async def watch(member: Injection) -> None:
             # Half of the time that all have: the nursery waits for each.
             observe = partial(self._fault.observe, member)
-            evidence = await awaited_without_power(observe, deaf_s=scaled(DEAF_S) / 2)
+            evidence = await await_guarded(observe, grace_s=scaled(CANCEL_GRACE_S) / 2)
             if not first.done():
                 first.set_result({"node": member.node, **evidence})
 
@@ -52,10 +52,10 @@ class Group:
         failures: list[BaseException] = []
         for member in self._members:
             try:
-                await awaited_without_power(partial(self._fault.heal, member), deaf_s=scaled(DEAF_S))
-            except DeafError:  # all of their time is over
+                await await_guarded(partial(self._fault.heal, member), grace_s=scaled(CANCEL_GRACE_S))
+            except CancellationIgnoredError:  # all of their time is over
                 raise
-            except (Exception, SystemExit, GivenUp) as failed:  # noqa: BLE001 - a plugin's fault may raise anything
+            except (Exception, SystemExit, CallAborted) as failed:  # noqa: BLE001 - a plugin's fault may raise anything
                 failures.append(failed)
         if failures:
             raise failures[0]

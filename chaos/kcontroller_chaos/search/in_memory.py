@@ -22,10 +22,10 @@ from kcontroller_chaos.evaluation.verdict import VIOLATED, evaluate_history
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import utc_timestamp
 from kcontroller_chaos.runner.run import Options, check, play_schedule
-from pytest_kcontroller.infra.timing import stretched
+from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import MutantCounts
 from pytest_kcontroller.plugin.manager import load_plugins
-from pytest_kcontroller.runtime.plugin_guard import NO_ANSWER
+from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
 from pytest_kcontroller.runtime.real import RunStart
 
 NOWHERE = Path("(a run of a hunt is not kept)")
@@ -75,7 +75,7 @@ class Hunter:
         simulation = Simulation(
             settings, NOWHERE, played, mutant=self._mutant, kafkas=self._kafkas, plugins=self._plugins
         )
-        limit_s = stretched(self._campaign.duration_s + self._campaign.overtime_s)
+        limit_s = scale_timeout(self._campaign.duration_s + self._campaign.overtime_s)
         work, events = simulate_within(limit_s, simulation)
         if work is None:  # its run.failed is judged
             work = Work(end_us=max((event["t_us"] for event in events), default=0), callbacks=0)
@@ -103,6 +103,6 @@ class Hunter:
 def fingerprint(found: Mapping[str, Any]) -> str:
     """Of what a run's verdicts say, whether it was kept or not: the same run has the same. Where a plugin was too late
     only the verdict as a whole is: what it was late for depends on the machine."""
-    late = any(NO_ANSWER in str(entry["seen"]) for entry in found["invariants"])
+    late = any(TIMED_OUT in str(entry["seen"]) for entry in found["invariants"])
     facts = {name: found[name] for name in ("overall", *(() if late else ("invariants", "elections", "recovery")))}
     return hashlib.sha256(json.dumps(facts, sort_keys=True).encode()).hexdigest()

@@ -15,7 +15,7 @@ from typing import Any
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.znodes import Pattern, end_us, lock_of
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited, ProgramSaid
-from pytest_kcontroller.model.text import printable, whole_number
+from pytest_kcontroller.model.text import int_or_none, printable
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -106,7 +106,7 @@ def _does_not_count(event: Event, field: str, why: str) -> str:
 
 
 def _epoch(said: Mapping[str, Any]) -> int | None:
-    return whole_number(said.get("epoch"))
+    return int_or_none(said.get("epoch"))
 
 
 def _named(path: object, pattern: Pattern) -> str | None:

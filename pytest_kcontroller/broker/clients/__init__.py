@@ -29,7 +29,7 @@ from pytest_kcontroller.broker.clients.errors import NoSessionError
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey
-from pytest_kcontroller.wire.rejections import refusal
+from pytest_kcontroller.wire.rejections import error_response
 from pytest_kcontroller.wire.server import Handler
 from pytest_kcontroller.zookeeper.session import SessionExpiredError
 
@@ -67,4 +67,4 @@ async def _answer(handle: Callable[[ClientSide, Any], Awaitable[Response]], side
     try:
         return await handle(side, request)
     except (NoSessionError, SessionExpiredError):
-        return refusal(APIS[request.API_KEY].response, ErrorCode.NOT_CONTROLLER)
+        return error_response(APIS[request.API_KEY].response, ErrorCode.NOT_CONTROLLER)

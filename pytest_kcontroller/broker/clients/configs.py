@@ -13,9 +13,9 @@ from typing import Any
 
 from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, KafkaSetting
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
-from pytest_kcontroller.zookeeper.config_znodes import truth
+from pytest_kcontroller.zookeeper.config_znodes import parse_bool
 
 
 class Resource(IntEnum):
@@ -121,9 +121,9 @@ def _check(values: Values, of: str) -> None:
         if (setting := known.get(name)) is None:
             raise RefusedError(
                 ErrorCode.INVALID_CONFIG,
-                f"Unknown {of}config name: {shown(name, str)}. No other than {', '.join(known)} would have an effect.",
+                f"Unknown {of}config name: {safe_repr(name, str)}. No other than {', '.join(known)} would have an effect.",
             )
-        if truth(value) is None:
+        if parse_bool(value) is None:
             raise RefusedError(
-                ErrorCode.INVALID_CONFIG, f"Invalid value {shown(value)} for configuration {name}: {setting.takes}"
+                ErrorCode.INVALID_CONFIG, f"Invalid value {safe_repr(value)} for configuration {name}: {setting.takes}"
             )

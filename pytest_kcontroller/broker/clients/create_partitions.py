@@ -15,8 +15,8 @@ from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import change
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
-from pytest_kcontroller.model.new_partitions import check_added_replicas, request_of_added
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.new_partitions import add_partitions_request, check_added_replicas
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -78,7 +78,7 @@ async def handle(side: ClientSide, request: CreatePartitionsRequest) -> CreatePa
 async def _add(side: ClientSide, asked: CreatePartitionsTopic, *, write: bool) -> Replicas:
     """Raises RefusedError and AssignmentError."""
     if not is_topic_name(asked.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{shown(asked.name)} is no name of a topic")
+        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(asked.name)} is no name of a topic")
     store, path, added = side.session_store(), topic_path(asked.name), Replicas()
     if await store.exists(delete_topic_path(asked.name)) is not None:
         raise RefusedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
@@ -129,7 +129,7 @@ def _placed(side: ClientSide, asked: CreatePartitionsTopic, topic: TopicState) -
         raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"{asked.count} partitions do not fit into a znode")
     brokers = side.assignable()
     if asked.assignments is None:
-        return dict(side.assign(asked.name, request_of_added(existing, asked.count, brokers)))
+        return dict(side.assign(asked.name, add_partitions_request(existing, asked.count, brokers)))
     ids = [broker.id for broker in brokers]
     chosen = [tuple(each.broker_ids) for each in asked.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):

@@ -23,7 +23,7 @@ from pytest_kcontroller.model.new_partitions import (
     check_new_topic,
     check_replicas,
 )
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     CreatableTopic,
@@ -85,7 +85,7 @@ async def _planned(side: ClientSide, asked: CreatableTopic) -> _Plan:
         raise TopicExistsError(f"the topic {name!r} exists already")
     if nulls := [config.name for config in asked.configs if config.value is None]:
         raise RefusedError(
-            ErrorCode.INVALID_CONFIG, f"Null value not supported for topic configs: {', '.join(map(shown, nulls))}"
+            ErrorCode.INVALID_CONFIG, f"Null value not supported for topic configs: {', '.join(map(safe_repr, nulls))}"
         )
     assignment = _assigned(side, asked)
     store = side.session_store()

@@ -11,7 +11,7 @@ from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import create
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import is_topic_name
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -70,7 +70,7 @@ def _name(side: ClientSide, asked: DeleteTopicState, version: int) -> str:
     if asked.topic_id != ZERO_TOPIC_ID:
         raise RefusedError(ErrorCode.INVALID_REQUEST, "Topic name and topic ID can not both be specified.")
     if not is_topic_name(asked.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{shown(asked.name)} is no name of a topic")
+        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(asked.name)} is no name of a topic")
     return asked.name
 
 

@@ -17,7 +17,7 @@ from pytest_kcontroller.broker.clients.configs import (
 )
 from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.errors import RefusedError
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     DescribeConfigsRequest,
@@ -63,7 +63,7 @@ async def _entries(side: ClientSide, asked: DescribeConfigsResource) -> Sequence
     name = asked.resource_name
     if asked.resource_type == Resource.TOPIC:
         if name not in side.state.metadata.topics:
-            raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {shown(name)}")
+            raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {safe_repr(name)}")
         of_topic, own, common = await _read(side, config_path(TOPIC_CONFIGS, name), *_of_broker(side))
         return topic_entries(side.config, of_topic, own, common)
     if asked.resource_type != Resource.BROKER:
@@ -80,7 +80,7 @@ def check_own(side: ClientSide, name: str) -> None:
     if name != str(side.state.broker):
         raise RefusedError(
             ErrorCode.INVALID_REQUEST,
-            f"Unexpected broker id, expected {side.state.broker} or empty string, but received {shown(name, str)}",
+            f"Unexpected broker id, expected {side.state.broker} or empty string, but received {safe_repr(name, str)}",
         )
 
 

@@ -16,7 +16,7 @@ from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.describe_configs import check_own
 from pytest_kcontroller.broker.clients.errors import RefusedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterableConfig,
@@ -104,10 +104,10 @@ def _check_operations(configs: Sequence[AlterableConfig]) -> None:
         if each.config_operation not in list(Operation):
             raise RefusedError(
                 ErrorCode.INVALID_REQUEST,
-                f"the operation {each.config_operation} on {shown(each.name, str)}: 0 sets, 1 deletes; there are no lists",
+                f"the operation {each.config_operation} on {safe_repr(each.name, str)}: 0 sets, 1 deletes; there are no lists",
             )
         if each.config_operation == Operation.SET and each.value is None:
-            raise RefusedError(ErrorCode.INVALID_REQUEST, f"Null value not supported for : {shown(each.name, str)}")
+            raise RefusedError(ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}")
 
 
 async def _entity(side: ClientSide, asked: AlterConfigsResource) -> tuple[str, str]:
@@ -116,7 +116,9 @@ async def _entity(side: ClientSide, asked: AlterConfigsResource) -> tuple[str, s
     if asked.resource_type == Resource.TOPIC:
         known = name in side.state.metadata.topics
         if not known or await side.session_store().exists(topic_path(name)) is None:
-            raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{shown(name, str)}' does not exist.")
+            raise RefusedError(
+                ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{safe_repr(name, str)}' does not exist."
+            )
         return TOPIC_CONFIGS, name
     if asked.resource_type != Resource.BROKER:
         raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {asked.resource_type}")

@@ -11,7 +11,7 @@ from pytest_kcontroller.zookeeper.config_znodes import (
     decode_config,
     encode_config,
     encode_config_change,
-    truth,
+    parse_bool,
 )
 from pytest_kcontroller.zookeeper.session import (
     Create,
@@ -33,7 +33,7 @@ def check_dynamic(setting: str, value: str) -> tuple[str, str, str] | None:
             return "setting", f"{setting} cannot be changed while nodes run", "give it to the cluster as config"
         wrong = unknown_setting(setting, DYNAMIC)
         return "setting", wrong.what, wrong.hint
-    if value and truth(value) is None:
+    if value and parse_bool(value) is None:
         return "value", f"{setting} = {value!r} is not true or false", 'or "", which takes it back'
     return None
 

@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, rejection
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, rejection_reason
 from pytest_kcontroller.model.cluster import Assignment, TopicState
-from pytest_kcontroller.model.text import shown
-from pytest_kcontroller.model.topic_names import RULE, collide, why_no_topic_name
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, encode_config
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
@@ -41,14 +41,14 @@ def check_topic(
 ) -> None:
     """Kafka's rules for a topic that is to be made (AdminZkClient.validateTopicCreate), on a cluster of `nodes`. Raises
     UsageError."""
-    if (why := why_no_topic_name(name)) is not None:
+    if (why := topic_name_error(name)) is not None:
         raise UsageError(why, hint=RULE)
     for what, number, most in (
         ("partitions", partitions, MOST_PARTITIONS),
         ("replication_factor", replication_factor, len(nodes)),
     ):
         if type(number) is not int or not 1 <= number <= most:
-            raise UsageError(f"{what}={shown(number)} of the topic {name!r}", hint=f"a whole number, 1 to {most}")
+            raise UsageError(f"{what}={safe_repr(number)} of the topic {name!r}", hint=f"a whole number, 1 to {most}")
     if assignment is not None and (wrong := _wrong_assignment(assignment, nodes)) is not None:
         raise UsageError(
             f"the assignment of the topic {name!r}: {wrong}",
@@ -58,12 +58,12 @@ def check_topic(
 
 def _wrong_assignment(assignment: object, nodes: Sequence[int]) -> str | None:
     if not isinstance(assignment, Mapping) or not assignment:
-        return f"{shown(assignment)} places no partition"
+        return f"{safe_repr(assignment)} places no partition"
     first = next(iter(assignment.values()))
     if not isinstance(first, list | tuple) or not first:
-        return f"partition {shown(next(iter(assignment)))} has no replicas: {shown(first)}"
+        return f"partition {safe_repr(next(iter(assignment)))} has no replicas: {safe_repr(first)}"
     brokers = tuple(AssignableBroker(node) for node in nodes)
-    return rejection(
+    return rejection_reason(
         assignment, AssignmentRequest(brokers=brokers, partitions=len(assignment), replication_factor=len(first))
     )
 
@@ -136,7 +136,7 @@ def check_added(topic: TopicState, assignment: Mapping[int, Sequence[int]], node
         replication_factor=len(first),
         first_partition=len(topic.partitions),
     )
-    wrong = rejection(assignment, request) if assignment else "there are none"
+    wrong = rejection_reason(assignment, request) if assignment else "there are none"
     if wrong is not None:
         raise UsageError(
             f"partitions for the topic {topic.name!r}: {wrong}",

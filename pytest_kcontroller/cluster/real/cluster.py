@@ -34,7 +34,7 @@ from pytest_kcontroller.infra.cleanup import end_all
 from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.supervision.processes import expect_ours
-from pytest_kcontroller.infra.timing import scaled, stretched
+from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import SUPERUSER, LogPlace, four_letter_word
 from pytest_kcontroller.model.cluster import Address
@@ -236,7 +236,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
             config=self.settings.config,
             links=self.links.map_for(node),
             plugins=self.settings.plugins,
-            plugin_limit_s=stretched(self.settings.plugin_limit_s),
+            plugin_limit_s=scale_timeout(self.settings.plugin_limit_s),
             mutant=self.settings.mutant,
             kafka_compat=tuple(self.settings.kafka_compat),
             seed=self.settings.seed,

@@ -29,8 +29,8 @@ from pytest_kcontroller.infra.proxy.shared import prefix
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import HeldPort
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import Direction, Toxic, cut_toxics, same
-from pytest_kcontroller.runtime.nursery import undisturbed
+from pytest_kcontroller.model.toxics import Direction, Toxic, contains_toxic, cut_toxics
+from pytest_kcontroller.runtime.nursery import shielded
 
 PLANES = {"zk": 1, "control": 2, "client": 4}
 OCTETS = {ZOOKEEPER: 250, CLIENT: 251, f"{ZOOKEEPER}-1": 252, f"{ZOOKEEPER}-2": 253, f"{ZOOKEEPER}-3": 254}
@@ -254,7 +254,7 @@ class Links:
 
     async def reset(self, source: str, target: str, plane: str) -> None:
         """Open connections are closed; new ones are accepted afterwards, also if this is cancelled."""
-        await undisturbed(self._reset(source, target, plane))
+        await shielded(self._reset(source, target, plane))
 
     async def _reset(self, source: str, target: str, plane: str) -> None:
         try:
@@ -275,7 +275,7 @@ class Links:
     async def in_force(self, source: str, target: str, plane: str) -> tuple[Toxic, ...]:
         """Of `toxics` those that are on every connection, over all strands."""
         found = [await self._on_all_connections(strand) for strand in self.strands(source, target, plane)]
-        return tuple(toxic for toxic in found[0] if all(same(others, toxic) for others in found))
+        return tuple(toxic for toxic in found[0] if all(contains_toxic(others, toxic) for others in found))
 
     async def _on_all_connections(self, strand: Link) -> list[Toxic]:
         there = [toxic for toxic in await self.toxics(*strand) if toxic["toxicity"] == 1]

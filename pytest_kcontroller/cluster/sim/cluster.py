@@ -32,7 +32,7 @@ from pytest_kcontroller.cluster.usage_errors import (
     unknown_node,
 )
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
-from pytest_kcontroller.infra.timing import stretched
+from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.node.settings import NodeSettings
@@ -107,7 +107,7 @@ class SimCluster(ObservedCluster):
             assignment=self.settings.assignment,
             config=self.settings.config,
             plugins=self.settings.plugins,
-            plugin_limit_s=stretched(self.settings.plugin_limit_s),
+            plugin_limit_s=scale_timeout(self.settings.plugin_limit_s),
             seed=self.settings.seed,
         )
 
@@ -255,7 +255,7 @@ class SimCluster(ObservedCluster):
     def log_dirs_of(self, node: int) -> Mapping[str, Collection[str]]:
         disk = self._world.disk(self._node(node).machine)
         live = [name for name in log_dir_names(self.log_dirs) if not disk.has_failed(name)]
-        kept = {name: disk.kept(f"{name}/{CHECKPOINT}" if name else CHECKPOINT) or b"" for name in live}
+        kept = {name: disk.read_durable(f"{name}/{CHECKPOINT}" if name else CHECKPOINT) or b"" for name in live}
         return {name: [str(tp) for tp in checkpointed(data)] for name, data in kept.items()}
 
     def fail_log_dir(self, node: int, name: str) -> None:
@@ -267,7 +267,7 @@ class SimCluster(ObservedCluster):
 
     def mend_log_dir(self, node: int, name: str) -> None:
         check_log_dir(node, name, log_dir_names(self.log_dirs))
-        self._world.disk(self._node(node).machine).mend_directory(name)
+        self._world.disk(self._node(node).machine).repair_directory(name)
 
     async def fill_disk(self, node: int) -> None:
         self._world.disk(self._node(node).machine).fill()
@@ -276,7 +276,7 @@ class SimCluster(ObservedCluster):
         self._world.disk(self._node(node).machine).free()
 
     def take_back_write(self, node: int, *, torn: bool) -> str | None:
-        return self._world.disk(self._node(node).machine).take_back(torn=torn)
+        return self._world.disk(self._node(node).machine).lose_last_write(torn=torn)
 
     def delay_removal(self, delay_ms: int) -> None:
         self._world.zookeeper.removal_delay_us = delay_ms * 1000

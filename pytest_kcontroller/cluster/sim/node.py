@@ -62,7 +62,7 @@ class SimNode:
     @property
     def session(self) -> NodeSession | None:
         """See contract.Sessions."""
-        grants, refused = self._zookeeper_link.grants, self._zookeeper_link.refused
+        grants, refused = self._zookeeper_link.grants, self._zookeeper_link.rejected
         if not self.alive or len(grants) <= self._grants_before or refused:
             return None
         return _granted(grants[-1], len(grants))
@@ -131,7 +131,7 @@ class SimNode:
         self._stop_or_go()
 
     def freeze_write(self) -> None:
-        self._flying, self.write_held = self._zookeeper_link.flying, True
+        self._flying, self.write_held = self._zookeeper_link.in_flight, True
         self.freeze(None)
 
     def thaw(self) -> None:
@@ -161,7 +161,7 @@ class SimNode:
                 link.release(direction="upstream")
             self.held.clear()
             self.write_held = False
-        self._zookeeper_link.hold(STREAMS if self.write_held else self._zookeeper_link.cut_ways)
+        self._zookeeper_link.hold(STREAMS if self.write_held else self._zookeeper_link.cut_directions)
         if self._loop is None or not self.alive:
             return
         if stopped:
@@ -180,7 +180,7 @@ class SimNode:
             return None
         report = self._node.report()
         if unheard:
-            report = replace(report, pending=report.pending + self._zookeeper_link.unheard)
+            report = replace(report, pending=report.pending + self._zookeeper_link.undelivered_events)
         return status_of(self._settings.node_id, report.to_json())
 
     def metadata(self) -> Mapping[str, Any] | None:

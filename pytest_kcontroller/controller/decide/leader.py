@@ -17,11 +17,17 @@ from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.controller.decide.isolated import Isolated
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import INITIAL_LEADER_EPOCH, LeaderAndIsr, TopicPartition, make_state, next_epoch
-from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView, told
+from pytest_kcontroller.model.election import (
+    BrokerTable,
+    ElectionReason,
+    LeaderChoice,
+    PartitionView,
+    default_recipients,
+)
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer
-from pytest_kcontroller.model.text import shown
+from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.values import value
-from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, GivenUp, NoAnswerError, answer_within
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTimeoutError, call_with_timeout
 
 Selectors = Mapping[ElectionReason, LeaderSelector]
 
@@ -122,8 +128,8 @@ class Elections:
         late = self._stuck.get(selector.name)
         if late is None:
             try:
-                answer_within(self._limit_s, partial(self._ask, asked, Isolated(selector), answers))
-            except NoAnswerError as passed:
+                call_with_timeout(self._limit_s, partial(self._ask, asked, Isolated(selector), answers))
+            except CallTimeoutError as passed:
                 answers = answers[:]  # what a call that was given up still adds is nobody's
                 late = f"{passed}; it is not asked again in this term"
         if late is not None:
@@ -149,10 +155,10 @@ class Elections:
             choice = selector.select(view, reason)
             why = None if choice is None else rejection(choice, view, reason)
         except BaseException as raised:  # a plugin may raise anything, and no partition may suffer
-            ours = isinstance(raised, GivenUp) or type(selector) in self._trusted
+            ours = isinstance(raised, CallAborted) or type(selector) in self._trusted
             if ours and not isinstance(raised, Exception):
                 raise
-            choice, why = None, f"it raised {shown(raised)}"
+            choice, why = None, f"it raised {safe_repr(raised)}"
         return _Answer(choice) if why is None else _Answer(self._stock[reason].select(view, reason), why)
 
 
@@ -191,15 +197,15 @@ def _elected(
         partition_epoch=state.partition_epoch,
         recovering=state.recovering or choice.leader not in state.isr,
     )
-    return Elected(elected, choice.recipients or told(context.assignments[tp], context.table({}), reason))
+    return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], context.table({}), reason))
 
 
 def rejection(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
     """Why an answer is not safe, or None."""
     if not isinstance(choice, LeaderChoice):
-        return f"{shown(choice)} is no LeaderChoice"
+        return f"{safe_repr(choice)} is no LeaderChoice"
     if not choice.names_brokers:
-        return f"{shown(choice)} names brokers by something else than their ids, in lists or tuples"
+        return f"{safe_repr(choice)} names brokers by something else than their ids, in lists or tuples"
     replicas, isr = view.assignment.replicas, choice.isr
     if not view.brokers.live(choice.leader):
         return f"leader {choice.leader} is not live"

@@ -8,7 +8,7 @@ from functools import partial
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
-from pytest_kcontroller.runtime.plugin_guard import GivenUp, NoAnswerError, answer_within
+from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 
 TOPIC = "__trial"
 """Of the partition that a selector is asked about; it is in no cluster."""
@@ -24,8 +24,8 @@ def without_answer(
         if type(selector) in trusted or selector.name in late:
             continue
         try:
-            answer_within(limit_s, partial(_ask, selector, reason))
-        except NoAnswerError as passed:
+            call_with_timeout(limit_s, partial(_ask, selector, reason))
+        except CallTimeoutError as passed:
             late[selector.name] = f"{passed}, when it was tried at the start of the node; it is not asked in any term"
     return late
 
@@ -33,7 +33,7 @@ def without_answer(
 def _ask(selector: LeaderSelector, reason: ElectionReason) -> None:
     try:
         selector.select(_view(reason), reason)
-    except GivenUp:
+    except CallAborted:
         raise
     except BaseException:  # noqa: BLE001 - a plugin may raise anything
         return

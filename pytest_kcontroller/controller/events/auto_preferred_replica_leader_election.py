@@ -16,7 +16,7 @@ from pytest_kcontroller.model.kafka_config import (
     LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS,
     LEADER_IMBALANCE_PER_BROKER_PERCENTAGE,
 )
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.turns import Chunks
 
 FIRST_S = 5
 """From a failover to the first time."""
@@ -63,7 +63,7 @@ def misplaced(
 async def _by_preferred(context: Context) -> Mapping[int, list[TopicPartition]]:
     """Broker -> partitions whose first replica it has; both ascending. Without those that are to be deleted."""
     preferred: dict[int, list[TopicPartition]] = {}
-    async for piece in Pieces(context.partitions()):
+    async for piece in Chunks(context.partitions()):
         for tp in piece:
             if not context.to_be_deleted(tp) and (replicas := context.assignments[tp].replicas):
                 preferred.setdefault(replicas[0], []).append(tp)

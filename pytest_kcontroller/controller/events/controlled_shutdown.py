@@ -17,7 +17,7 @@ from pytest_kcontroller.controller.transitions import (
 from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, Broker, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ControllerControlledShutdown
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ControlledShutdownResponse, RemainingPartition
 
@@ -45,7 +45,7 @@ class ControlledShutdown(RequestEvent):
         remaining: list[TopicPartition] = []
         if not partitions:
             self._record(term, known, ())
-        async for piece in Pieces(partitions):
+        async for piece in Chunks(partitions):
             remaining += self._record(term, known, piece)
         return _response(ErrorCode.NONE, remaining)
 
@@ -74,7 +74,7 @@ class ControlledShutdown(RequestEvent):
         partitions = context.not_deleted(
             [
                 tp
-                async for piece in Pieces(context.hosted_by(broker))
+                async for piece in Chunks(context.hosted_by(broker))
                 for tp in piece
                 if len(context.assignments[tp].replicas) > 1 and tp in leadership
             ]
@@ -88,7 +88,7 @@ class ControlledShutdown(RequestEvent):
         )
         await term.partitions.transition(led, elect)
         batch = term.requests.batch()
-        async for piece in Pieces(followed):
+        async for piece in Chunks(followed):
             batch.stop_replicas(broker, piece, delete=False)
         await term.requests.send(batch)
         offline = ReplicaTransition(target=ReplicaState.OFFLINE, cause=self.name)

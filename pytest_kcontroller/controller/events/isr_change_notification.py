@@ -8,7 +8,7 @@ from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.notifications import notifications
 from pytest_kcontroller.controller.reassignment import complete
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.model.text import one_of_many
+from pytest_kcontroller.model.text import format_item
 from pytest_kcontroller.zookeeper.partition_lists import decode_partitions
 from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION
 
@@ -26,7 +26,7 @@ class IsrChangeNotification(TermEvent):
         async with notifications(term, ISR_CHANGE_NOTIFICATION, decode_partitions) as told:
             changed = sorted({tp: None for tps in told for tp in tps if tp in context.assignments})
             if unknown := [str(tp) for tps in told for tp in tps if tp not in context.assignments]:
-                why = f"ignored partitions that do not exist: {one_of_many(unknown)}"
+                why = f"ignored partitions that do not exist: {format_item(unknown)}"
                 term.skipped.report(ISR_CHANGE_NOTIFICATION, why)
             if changed:
                 await term.states.load(changed)

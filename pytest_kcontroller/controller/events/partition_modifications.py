@@ -10,7 +10,7 @@ from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.loading import read_topics
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import TopicState
-from pytest_kcontroller.model.text import one_of_many
+from pytest_kcontroller.model.text import format_item
 from pytest_kcontroller.runtime.holds import BEFORE_TOPIC_WRITE
 from pytest_kcontroller.zookeeper.session import SetData
 from pytest_kcontroller.zookeeper.znodes import encode_topic, topic_path
@@ -41,7 +41,7 @@ class PartitionModifications(TermEvent):
             added = {number: replicas for number, replicas in topic.partitions.items() if number not in known}
             _report_ignored_changes(term, topic)
             if added and topic.name in context.deletions.queued:
-                why = f"removed the new partitions {one_of_many(list(added))}: the topic is being deleted"
+                why = f"removed the new partitions {format_item(list(added))}: the topic is being deleted"
                 term.skipped.report(topic_path(topic.name), why, version=topic.topic_id)
                 await restore_assignment(term, topic.name)
             else:

@@ -19,8 +19,8 @@ from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason, ElectionType
-from pytest_kcontroller.model.text import one_of_many
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.text import format_item
+from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
@@ -95,7 +95,7 @@ class PreferredReplicaElection(TermEvent):
             term.skipped.unreadable(bad, there)
             return
         if unknown := [str(tp) for tp in partitions if tp not in term.context.assignments]:
-            why = f"ignored partitions that do not exist: {one_of_many(unknown)}"
+            why = f"ignored partitions that do not exist: {format_item(unknown)}"
             term.skipped.report(PREFERRED_ELECTION, why, version=there.stat.mzxid)
         results = await _sort_out(term.context, partitions, ElectionType.PREFERRED)
         try:
@@ -118,7 +118,7 @@ async def _sort_out(
 ) -> dict[TopicPartition, ElectionResult]:
     """Those that are to be elected have the result of one that fails."""
     results: dict[TopicPartition, ElectionResult] = {}
-    async for piece in Pieces(partitions):
+    async for piece in Chunks(partitions):
         results |= {tp: _result_so_far(context, tp, kind) for tp in piece}
     return results
 

@@ -15,7 +15,7 @@ from pytest_kcontroller.controller.transitions import PARTITION_FROM, PartitionS
 from pytest_kcontroller.model.cluster import TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import LeaderElected, Record
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_LEADER = "new"
@@ -49,7 +49,7 @@ class PartitionMachine:
     async def start(self) -> None:
         """At failover: each has the state that its leadership says; those without a live leader are tried."""
         context, leadership = self._context, self._context.leadership
-        async for piece in Pieces(context.partitions()):
+        async for piece in Chunks(context.partitions()):
             by_state: dict[PartitionState, list[TopicPartition]] = {}
             for tp in piece:
                 if (known := leadership.get(tp)) is None:
@@ -80,7 +80,7 @@ class PartitionMachine:
         if to.target is PartitionState.ONLINE:
             refused |= await self._online(legal, to)
         else:  # what is in ZooKeeper changes with the replicas
-            async for piece in Pieces(legal):
+            async for piece in Chunks(legal):
                 self._context.set_partition_state(piece, to.target)
         self._refusals.report("partition", to.target, to.cause, refused)
         return refused
@@ -91,7 +91,7 @@ class PartitionMachine:
         legal: list[TopicPartition] = []
         refused: Refused = {}
         origins, states = PARTITION_FROM[target], self._context.partition_states
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             for tp in piece:
                 if states.get(tp, PartitionState.NON_EXISTENT) in origins:
                     legal.append(tp)
@@ -103,7 +103,7 @@ class PartitionMachine:
         new: list[TopicPartition] = []
         old: list[TopicPartition] = []
         states = self._context.partition_states
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             for tp in piece:
                 (new if states[tp] is PartitionState.NEW else old).append(tp)
         batch = self._requests.batch()
@@ -119,7 +119,7 @@ class PartitionMachine:
         """New partitions: no selector is asked. One whose state is there already stays New, as in Kafka."""
         first: States = {}
         nobody: Refused = {}
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             for tp in piece:
                 if (state := first_leader(self._context, tp)) is None:
                     nobody[tp] = Why.NO_LEADER
@@ -129,7 +129,7 @@ class PartitionMachine:
                     if len(replicas := self._context.assignments[tp].replicas) > len(frozenset(replicas)):
                         self._report(tp, f"lists a broker twice in its replicas {list(replicas)}")
         changed = await self._states.create(first)
-        async for written in Pieces(changed.written.items()):
+        async for written in Chunks(changed.written.items()):
             self._led(dict(written), FIRST_LEADER)
             for tp, state in written:
                 batch.leader_and_isr(state.isr, tp, state, is_new=True)
@@ -160,7 +160,7 @@ class PartitionMachine:
             elected: States = {}
             leaderless: States = {tp: states[tp] for tp in unreadable}
             counts = self._context.leader_counts()
-            async for piece in Pieces(states.items()):
+            async for piece in Chunks(states.items()):
                 for tp, election in self._elections.elect(self._context, dict(piece), to.election, unclean, counts):
                     nobody.pop(tp, None)
                     if election is None:
@@ -171,7 +171,7 @@ class PartitionMachine:
             await rewrite.write(elected)
             await rewrite.read_again(leaderless)
         changed = rewrite.changed
-        async for written in Pieces(changed.written.items()):
+        async for written in Chunks(changed.written.items()):
             self._led(dict(written), to.election.value)
             for tp, state in written:
                 batch.leader_and_isr(recipients[tp], tp, state, is_new=False)
@@ -189,7 +189,7 @@ class PartitionMachine:
         online = self._context.online
         dead = [
             tp
-            async for piece in Pieces(states.items())
+            async for piece in Chunks(states.items())
             for tp, state in piece
             if not any(online(tp, replica) for replica in state.isr)
         ]

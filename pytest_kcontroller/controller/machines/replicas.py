@@ -13,7 +13,7 @@ from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.transitions import REPLICA_FROM, ReplicaState, ReplicaTransition, Why
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
 
 Refused = dict[tuple[TopicPartition, int], Why]
@@ -45,7 +45,7 @@ class ReplicaMachine:
             live, tps = self._context.live(broker), self._context.hosted_by(broker)
             (online if live else offline)[broker] = tps
             state = ReplicaState.ONLINE if live else ReplicaState.DELETION_INELIGIBLE
-            async for piece in Pieces(tps):
+            async for piece in Chunks(tps):
                 self._context.set_replica_state(broker, piece, state)
         await self.transition(online, ReplicaTransition(target=ReplicaState.ONLINE, cause="Failover"))
         await offline_at_start(self, offline)
@@ -70,7 +70,7 @@ class ReplicaMachine:
     ) -> Sequence[TopicPartition]:
         states, origins = self._context.replica_states(broker), REPLICA_FROM[target]
         return [
-            tp async for piece in Pieces(tps) for tp in piece if states.get(tp, ReplicaState.NON_EXISTENT) in origins
+            tp async for piece in Chunks(tps) for tp in piece if states.get(tp, ReplicaState.NON_EXISTENT) in origins
         ]
 
     async def _act(
@@ -79,7 +79,7 @@ class ReplicaMachine:
         if target is ReplicaState.OFFLINE:  # the only one for which something is written
             return await self._offline(broker, tps, batch)
         refused: dict[TopicPartition, Why] = {}
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             refused |= self._actions[target](broker, piece, batch)
         return refused
 
@@ -115,7 +115,7 @@ class ReplicaMachine:
         """
         context, leadership = self._context, self._context.leadership
         known: list[TopicPartition] = []
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             batch.stop_replicas(broker, piece, delete=False)
             if unknown := [tp for tp in piece if tp not in leadership]:
                 batch.update_metadata(context.registered_ids(), unknown)
@@ -123,14 +123,14 @@ class ReplicaMachine:
         rewrite = self._states.rewrite(known)
         while states := await rewrite.states():
             left: dict[TopicPartition, LeaderAndIsr] = {}
-            async for held in Pieces(states.items()):
+            async for held in Chunks(states.items()):
                 left |= without(context, dict(held), broker)
             await rewrite.write(left)
         failed = rewrite.changed.refused
-        async for piece in Pieces(known):
+        async for piece in Chunks(known):
             self._tell_of_removal(broker, [tp for tp in piece if tp not in failed], batch)
         refused = {tp: why for tp, why in failed.items() if why not in _GONE or not context.to_be_deleted(tp)}
-        async for piece in Pieces(tps):
+        async for piece in Chunks(tps):
             context.set_replica_state(broker, [tp for tp in piece if tp not in refused], ReplicaState.OFFLINE)
         return refused
 

@@ -16,7 +16,7 @@ from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import Why
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.history import ControllerFenced, Record
-from pytest_kcontroller.model.turns import Pieces
+from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, Holds
 from pytest_kcontroller.zookeeper.session import Create, Node, SetData
 from pytest_kcontroller.zookeeper.store import FencedError, Stale, Store, WriteResult, Written
@@ -69,9 +69,9 @@ class StateZnodes:
         return changed
 
     async def _read(self, tps: Iterable[TopicPartition]) -> AsyncIterator[States]:
-        async for some in Pieces(tps, READ_AT_ONCE):
+        async for some in Chunks(tps, READ_AT_ONCE):
             nodes = await self._store.get_many([state_path(tp) for tp in some])
-            async for piece in Pieces(zip(some, nodes, strict=True)):
+            async for piece in Chunks(zip(some, nodes, strict=True)):
                 found = ((tp, self._understood(tp, node)) for tp, node in piece if node is not None)
                 yield {tp: state for tp, state in found if isinstance(state, LeaderAndIsr)}
 
@@ -80,11 +80,11 @@ class StateZnodes:
         if not states:
             return Changed()
         await self._holds.reach(BEFORE_STATE_WRITE)
-        above = {tp.topic: state_parents(tp)[0] async for piece in Pieces(states) for tp in piece}
+        above = {tp.topic: state_parents(tp)[0] async for piece in Chunks(states) for tp in piece}
         await self._write([Create(path) for topic, path in above.items() if not self._context.has_leadership(topic)])
-        await self._write([Create(state_parents(tp)[1]) async for piece in Pieces(states) for tp in piece])
+        await self._write([Create(state_parents(tp)[1]) async for piece in Chunks(states) for tp in piece])
         ops = [
-            Create(state_path(tp), encode_state(state)) async for piece in Pieces(states.items()) for tp, state in piece
+            Create(state_path(tp), encode_state(state)) async for piece in Chunks(states.items()) for tp, state in piece
         ]
         changed = await self._sort_out(states, await self._write(ops))
         changed.refused.update(dict.fromkeys(changed.stale, Why.EXISTS))
@@ -104,14 +104,14 @@ class StateZnodes:
         await self._holds.reach(BEFORE_STATE_WRITE)
         ops = [
             SetData(state_path(tp), encode_state(state), state.partition_epoch)
-            async for piece in Pieces(states.items())
+            async for piece in Chunks(states.items())
             for tp, state in piece
         ]
         return await self._sort_out(states, await self._write(ops))
 
     async def _sort_out(self, states: Mapping[TopicPartition, LeaderAndIsr], results: Sequence[WriteResult]) -> Changed:
         changed = Changed()
-        async for piece in Pieces(zip(states.items(), results, strict=True)):
+        async for piece in Chunks(zip(states.items(), results, strict=True)):
             self._take_over(piece, changed)
         return changed
 
@@ -168,7 +168,7 @@ class Rewrite:
     async def states(self) -> States:
         """Those that are to be decided, as the context has them now; empty: it is done."""
         states: States = {}
-        async for piece in Pieces(self._pending):
+        async for piece in Chunks(self._pending):
             for tp in piece:
                 if (state := self._znodes.known(tp)) is None:
                     self.changed.refused[tp] = Why.NO_STATE

@@ -195,7 +195,7 @@ class KafkaBroker:
     async def _session(self) -> ZkSession:
         """Raises EnvironmentFailure."""
         limit_s = scaled(START_S)
-        connector = KazooConnector(self.settings.zookeeper, timeout_ms=SESSION_MS, makes_chroot=True)
+        connector = KazooConnector(self.settings.zookeeper, timeout_ms=SESSION_MS, create_chroot=True)
         try:
             async with within(limit_s):
                 return await connector.open(_ignore)

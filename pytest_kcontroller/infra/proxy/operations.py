@@ -12,7 +12,7 @@ from pytest_kcontroller.infra.proxy.client import ToxiproxyClient, ToxiproxyRefu
 from pytest_kcontroller.infra.proxy.server import in_thread
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
-from pytest_kcontroller.runtime.nursery import undisturbed
+from pytest_kcontroller.runtime.nursery import shielded
 
 
 class OnProxies:
@@ -25,7 +25,7 @@ class OnProxies:
     async def call(self, method: str, path: str, body: object | None = None) -> Any:
         """Cancelled, it ends with the request, whose thread goes on in any case: what was asked for is done then, or has
         failed, and whoever takes it back comes after it."""
-        return await undisturbed(self._call(method, path, body))
+        return await shielded(self._call(method, path, body))
 
     async def _call(self, method: str, path: str, body: object | None) -> Any:
         async with self._changes:

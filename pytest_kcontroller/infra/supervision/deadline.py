@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
-from pytest_kcontroller.runtime.starvation import OURSELVES, STARVED, starved_s
+from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION_FACTOR, starved_s
 
 
 class Patience:
@@ -18,7 +18,7 @@ class Patience:
     def __init__(self, limit_s: float, pid: int | None) -> None:
         self._limit_s, self._pid = limit_s, pid
         self._loop = asyncio.get_running_loop()
-        self._began_s, self._ours_s = self._loop.time(), starved_s(OURSELVES)
+        self._began_s, self._ours_s = self._loop.time(), starved_s(CURRENT_THREAD)
 
     @property
     def seconds(self) -> float:
@@ -31,5 +31,5 @@ class Patience:
         if (left_s := self._limit_s - self.seconds) > 0:
             return left_s
         tasks = () if self._pid is None else Path(f"/proc/{self._pid}/task").glob("*")
-        withheld_s = max([starved_s(OURSELVES) - self._ours_s, *map(starved_s, tasks)])
-        return max(0.0, min(self._limit_s + withheld_s, STARVED * self._limit_s) - self.seconds)
+        withheld_s = max([starved_s(CURRENT_THREAD) - self._ours_s, *map(starved_s, tasks)])
+        return max(0.0, min(self._limit_s + withheld_s, MAX_STARVATION_FACTOR * self._limit_s) - self.seconds)

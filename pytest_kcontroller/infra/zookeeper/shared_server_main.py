@@ -52,7 +52,7 @@ class NotKept:
     @classmethod
     def of(cls, failed: KControllerError) -> NotKept:
         if isinstance(failed, StartError):
-            return cls(failed.what, failed.way_out, failed.phase, failed.seconds, failed.command)
+            return cls(failed.what, failed.remedy, failed.phase, failed.seconds, failed.command)
         return cls(getattr(failed, "what", str(failed)), getattr(failed, "hint", ""))
 
     def error(self, log: Path) -> EnvironmentFailure:

@@ -4,6 +4,7 @@ Each module has those of one writer, or of one matter; what they have in common 
 ZooKeeper's own transactions (`zk.txn`) are declared where they are read: kcontroller_chaos.history.transactions.
 """
 
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.history.broker import (
     BrokerAnsweredClient,
     BrokerBecomeFollower,
@@ -32,7 +33,7 @@ from pytest_kcontroller.model.history.controller import (
     TopicDeletionComplete,
 )
 from pytest_kcontroller.model.history.engine import (
-    FALLEN,
+    PROCESS_EXITED,
     AdminFail,
     AdminInfo,
     AdminInvoke,
@@ -80,8 +81,10 @@ from pytest_kcontroller.model.history.node import (
 )
 from pytest_kcontroller.model.history.program import ProgramEnded, ProgramSaid
 
+add_former_names(__name__)
+
 __all__ = [
-    "FALLEN",
+    "PROCESS_EXITED",
     "AdminFail",
     "AdminInfo",
     "AdminInvoke",

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any
 
-from pytest_kcontroller.model.history.event import NOWHERE, About, Batch, Focus, HistoryEvent, Rank, event
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Batch, Focus, HistoryEvent, Rank, event
 from pytest_kcontroller.model.history.fields import BrokerEpoch, Columns, Epoch, ErrorName, Why
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 
 
 @event
@@ -15,7 +15,7 @@ class BrokerBecomeLeader(Batch):
     """It leads these partitions now, by one LeaderAndIsr request; `broker_epoch` is the registration that it named."""
 
     kind = "broker.become-leader"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     columns = ("partition", "leader", "leader_epoch")
     one = "it leads {tp} now (leader epoch {leader_epoch}, controller epoch {epoch})"
     text = "it leads {count} partitions now (controller epoch {epoch})"
@@ -29,7 +29,7 @@ class BrokerBecomeFollower(Batch):
     """It follows the leaders of these partitions now, by one LeaderAndIsr request."""
 
     kind = "broker.become-follower"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     columns = ("partition", "leader", "leader_epoch")
     one = "it follows {leader} for {tp} now (controller epoch {epoch})"
     text = "it follows the leaders of {count} partitions now (controller epoch {epoch})"
@@ -43,7 +43,7 @@ class BrokerStopReplica(Batch):
     """It was told to stop these replicas, by one StopReplica request, and to delete some; a refused one stays as it is."""
 
     kind = "broker.stop-replica"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     columns = ("partition", "leader_epoch", "delete", "refused")
     one = "it was told to stop {tp} (delete: {delete}, error {refused}, controller epoch {epoch})"
     text = "it was told to stop {count} replicas (controller epoch {epoch})"
@@ -88,11 +88,12 @@ class BrokerControlledShutdown(HistoryEvent):
     remaining: Annotated[list[str], About("the partitions (TOPIC-NUMBER) that it still leads")]
     why: Annotated[str | None, About("why it was not done; null: it leads nothing that others could")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         if self.done is True:
             return "it is about to stop: its controlled shutdown is done, and it leads nothing that others could"
-        return f"it is about to stop without a controlled shutdown ({in_words(self.why)}); it still leads " + in_words(
-            self.remaining
+        return (
+            f"it is about to stop without a controlled shutdown ({format_value(self.why)}); it still leads "
+            + format_value(self.remaining)
         )
 
 

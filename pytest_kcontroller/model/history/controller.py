@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Annotated
 
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.history.event import NOWHERE, About, Batch, Focus, HistoryEvent, Rank, by_topic, event
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Batch, Focus, HistoryEvent, Rank, by_topic, event
 from pytest_kcontroller.model.history.fields import (
     Broker,
     BrokerEpoch,
@@ -18,7 +18,7 @@ from pytest_kcontroller.model.history.fields import (
     Topic,
     Why,
 )
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 
 
 @event
@@ -79,8 +79,8 @@ class ControllerControlledShutdown(HistoryEvent):
     remaining: Annotated[list[str], About("the partitions (TOPIC-NUMBER) that the broker still leads")]
     zxid: Annotated[int, About("the newest transaction that its session knew of then")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
-        return f"broker {self.broker} is shutting down and still leads {in_words(self.remaining)}"
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
+        return f"broker {self.broker} is shutting down and still leads {format_value(self.remaining)}"
 
 
 @event
@@ -133,7 +133,7 @@ class LeaderAnswered(Batch):
     """A leader has answered LeaderAndIsr: for these partitions, which it leads, without an error."""
 
     kind = "leader.answered"
-    rank = Rank.ANSWER
+    rank = Rank.RESPONSE
     columns = ("partition", "leader_epoch")
     one = "leader {leader} of {tp} answered LeaderAndIsr (leader epoch {leader_epoch})"
     text = "leader {leader} of {count} partitions answered LeaderAndIsr"
@@ -147,7 +147,7 @@ class ReplicasDeleted(Batch):
     """A broker has answered StopReplica: it has deleted these replicas."""
 
     kind = "replicas.deleted"
-    rank = Rank.ANSWER
+    rank = Rank.RESPONSE
     columns = ("partition",)
     one = "broker {broker} answered that it has deleted its replica of {tp}"
     text = "broker {broker} answered that it has deleted {count} replicas"
@@ -175,7 +175,7 @@ class ReplicasReassigned(HistoryEvent):
             topic=tp.topic, partition=tp.partition, epoch=epoch, replicas=replicas, adding=adding, removing=removing
         )
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         if not self.adding and not self.removing:
             return f"the replicas of {self.topic}-{self.partition} are {self.replicas}: its reassignment has ended"
         changes = f"{self.adding} are added, {self.removing} are removed"

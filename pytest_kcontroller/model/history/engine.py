@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Annotated, Any, ClassVar
 
-from pytest_kcontroller.model.history.event import NOWHERE, About, Focus, HistoryEvent, Rank, Writer, event
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event
 from pytest_kcontroller.model.history.fields import (
     Epoch,
     Error,
@@ -16,7 +16,7 @@ from pytest_kcontroller.model.history.fields import (
     Topic,
     Why,
 )
-from pytest_kcontroller.model.text import in_words
+from pytest_kcontroller.model.text import format_value
 
 
 class EngineEvent(HistoryEvent):
@@ -34,7 +34,7 @@ class RunStarted(EngineEvent):
     """The cluster is there, and the schedule begins."""
 
     kind = "run.started"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     text = "the run starts"
 
 
@@ -66,7 +66,7 @@ class SessionGranted(EngineEvent):
     timeout_ms: Annotated[int, About("the session time-out as negotiated", unit="milliseconds")]
 
 
-FALLEN = "its process has ended by itself"
+PROCESS_EXITED = "its process has ended by itself"
 """Of `node.ready`: why a node is not that does not run."""
 
 
@@ -78,9 +78,9 @@ class NodeReady(EngineEvent):
     node: Node
     why: Annotated[str, About("why it is not ready; empty: it is")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
-        how = f"is not ready: {in_words(self.why)}" if self.why else "is ready"
-        return f"node {in_words(self.node)} {how}"
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
+        how = f"is not ready: {format_value(self.why)}" if self.why else "is ready"
+        return f"node {format_value(self.node)} {how}"
 
 
 @event
@@ -88,7 +88,7 @@ class ProgramPrinted(EngineEvent):
     """What the processes of a node have printed on stdout until the end besides JSON objects, if they have."""
 
     kind = "program.printed"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     text = "the program of node {node}: {otherwise}"
     node: Node
     otherwise: Annotated[str, About("how many lines were no JSON object, and the most telling of them, in words")]
@@ -135,11 +135,11 @@ class ClockStepped(EngineEvent):
     after_zxid: Annotated[int, About("the newest transaction in ZooKeeper's log at `since_us`; 0: none")]
     until_zxid: Annotated[int, About("the newest one at `until_us`")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
-        return clock_was_set(self.step_us)
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
+        return describe_clock_step(self.step_us)
 
 
-def clock_was_set(step_us: Any) -> str:
+def describe_clock_step(step_us: Any) -> str:
     if not isinstance(step_us, int):
         return "the wall clock was set"
     return f"the wall clock was set {abs(step_us) / 1e6:.3f} s {'ahead' if step_us > 0 else 'back'}"
@@ -202,7 +202,7 @@ class AdminEvent(EngineEvent):
         arguments = {name: value for name, value in line.items() if name not in known}
         return super().of({**line, "arguments": arguments})
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         error = getattr(self, "error", None)
         return f"admin {self.action} {self.op}: {self.stage}" + (f", {error}" if error else "")
 
@@ -276,14 +276,14 @@ class NodeStatus(EngineEvent):
     """What a node says of itself when asked, at the end."""
 
     kind = "node.status"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     node: Node
     active: Annotated[bool, About("it takes itself for the controller")]
     epoch: Epoch
     session: MaybeSession
     phase: Annotated[str, About("connecting, registering, follower, loading, active, expired ...")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         role = f"the controller, epoch {self.epoch}" if self.active is True else "not the controller"
         session = f"session {self.session}" if self.session else "no session"
         return f"node {self.node} says: {role}, {self.phase}, {session}"
@@ -294,11 +294,11 @@ class NodeMetadata(EngineEvent):
     """What UpdateMetadata had told a node at the end."""
 
     kind = "node.metadata"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     node: Node
     metadata: Annotated[Mapping[str, Any], About("`controller`, `brokers` and `partitions`, as the node knows them")]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         return f"node {self.node} knows {_known(self.metadata)}"
 
 
@@ -307,7 +307,7 @@ class ZkTree(EngineEvent):
     """What ZooKeeper holds at the end."""
 
     kind = "zk.tree"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     controller: Annotated[int | None, About("the node that `/controller` names; null: nobody")]
     controller_owner: Annotated[str | None, About("the session that owns `/controller`")]
     epoch: Epoch
@@ -325,11 +325,11 @@ class ZkTree(EngineEvent):
         Mapping[str, list[int]], About("partition -> the replicas that `/admin/reassign_partitions` still asks for")
     ]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         return f"ZooKeeper holds {_known({'controller': self.controller, 'brokers': self.brokers})}"
 
 
 def _known(held: Any) -> str:
     if not isinstance(held, Mapping):
-        return in_words(held)
-    return f"controller {in_words(held.get('controller'))}, brokers {in_words(held.get('brokers'))}"
+        return format_value(held)
+    return f"controller {format_value(held.get('controller'))}, brokers {format_value(held.get('brokers'))}"

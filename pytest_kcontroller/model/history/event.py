@@ -13,7 +13,8 @@ from dataclasses import MISSING, dataclass, fields
 from enum import Enum, IntEnum
 from typing import Any, ClassVar, NoReturn, Protocol, TypeVar, dataclass_transform
 
-from pytest_kcontroller.model.text import one_of_many, shown
+from pytest_kcontroller.compat.imports import with_former_names
+from pytest_kcontroller.model.text import format_item, safe_repr
 
 TOPICS = "topics"
 """The field of a batch: topic -> columns of the same length, one per field of a partition."""
@@ -38,11 +39,11 @@ class Rank(IntEnum):
     """Who leads."""
     WRITE = 3
     """Other writes of znodes."""
-    ANSWER = 4
+    RESPONSE = 4
     """That something was answered."""
     ROUTINE = 5
     """What is refused in everyday life."""
-    UNTOLD = 6
+    HIDDEN = 6
     """Never told, but as a witness: there are too many, or they are for programs."""
 
 
@@ -67,9 +68,10 @@ class Focus:
         return f" of node {self.nodes[session]}" if session in self.nodes else ""
 
 
-NOWHERE = Focus({})
+NO_FOCUS = Focus({})
 
 
+@with_former_names
 class HistoryEvent:
     """One thing that happened. `kind`, the fields and their order are docs/formats.md."""
 
@@ -82,14 +84,14 @@ class HistoryEvent:
 
     def fields(self) -> dict[str, object]:
         """As in the line of the file: JSON values in their order."""
-        return {name: getattr(self, name) for name in names_of(type(self))}
+        return {name: getattr(self, name) for name in field_names(type(self))}
 
     @classmethod
     def of(cls, line: Mapping[str, Any]) -> HistoryEvent:
         """From a line of a file. What a damaged one lacks is a question mark."""
         return cls(**{name: line.get(name, default) for name, default in _DEFAULTS[cls].items()})
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         """In plain words. Names from the system under test stay as they are: whoever shows them escapes them."""
         return self.text.format_map(_Words(self.fields()))
 
@@ -107,7 +109,7 @@ def line_of(event: HistoryEvent, writer: str, seq: int, t_us: int) -> dict[str, 
     return {"writer": writer, "seq": seq, "t_us": t_us, "kind": event.kind, **event.fields()}
 
 
-_encoder = json.JSONEncoder(separators=(",", ":"), default=shown)
+_encoder = json.JSONEncoder(separators=(",", ":"), default=safe_repr)
 
 
 def encoded(line: Mapping[str, Any]) -> str:
@@ -140,7 +142,7 @@ def event(cls: E) -> E:
     return made  # type: ignore[no-any-return]
 
 
-def names_of(kind: type[HistoryEvent]) -> tuple[str, ...]:
+def field_names(kind: type[HistoryEvent]) -> tuple[str, ...]:
     """The fields of a kind, in their order."""
     return _NAMES[kind]
 
@@ -182,7 +184,7 @@ class Batch(HistoryEvent):
     def concerns(self, partition: str) -> bool:
         return any(f"{row.get('topic')}-{row.get('partition')}" == partition for row in rows({TOPICS: self.topics}))
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         words = [_Words(row) for row in rows(self.fields())]
         if not words:
             return f"{self.kind} of partitions that cannot be read"
@@ -216,7 +218,7 @@ class _Words(dict[str, Any]):
     def __getitem__(self, name: str) -> str:
         if name == "tp":
             return f"{self['topic']}-{self['partition']}"
-        return one_of_many(self.get(name, _NOT_THERE))
+        return format_item(self.get(name, _NOT_THERE))
 
 
 def by_topic(

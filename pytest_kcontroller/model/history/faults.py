@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from typing import Annotated, Any, ClassVar
 
 from pytest_kcontroller.model.history.engine import EngineEvent
-from pytest_kcontroller.model.history.event import NOWHERE, About, Focus, event
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, event
 from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, Why
 
 
@@ -20,7 +20,7 @@ class FaultEvent(EngineEvent):
     node: int | None
     stage: ClassVar[str]
 
-    def sentence(self, focus: Focus = NOWHERE) -> str:
+    def describe(self, focus: Focus = NO_FOCUS) -> str:
         name = f"{self.fault} ({self.fault_kind}{f':{self.mode}' if self.mode else ''}"
         name += f" on node {self.node})" if self.node is not None else ")"
         why = getattr(self, "why", None)

@@ -81,7 +81,7 @@ class MutantCounts(HistoryEvent):
     """How often the code of a mutant has run (on `sim` the engine says it)."""
 
     kind = "mutant.counts"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     text = "code of the mutant {mutant} has run: {counts}"
     mutant: Annotated[str, About("the name of the mutant")]
     counts: Counts

@@ -36,7 +36,7 @@ class ProgramEnded(HistoryEvent):
     """A process of the node's program has ended."""
 
     kind = "program.ended"
-    rank = Rank.UNTOLD
+    rank = Rank.HIDDEN
     text = "the program of node {node} has ended; it printed last: {last}"
     node: Node
     last: Annotated[

@@ -2,7 +2,7 @@
 
 Both directions of a connection are a Pipe: in order, one item per turn of the receiver's loop, each `delay_us` after it
 was sent. A cut loses what has not arrived yet, except for so many of the oldest as are told or drawn: requests still have
-their effect and nobody hears of it; replies and events are still heard.
+their effect and nobody hears of it; replies and events are still delivered.
 """
 
 from __future__ import annotations
@@ -131,11 +131,11 @@ class Connection:
     def _breaks(self) -> bool:
         """Whether what is said breaks it."""
         if breaks := self.link.resets("upstream"):
-            self.break_off(heard=0)
+            self.break_off(delivered=0)
         return breaks
 
     def send(self, request: Request | None, xid: int) -> None:
-        """`None`: closes the session. On a broken connection whose client has not heard of it yet: nothing."""
+        """`None`: closes the session. On a broken connection whose client has not delivered of it yet: nothing."""
         if not self.open or self._breaks():
             return
         if request is not None and self.link.server.on_submit is not None:
@@ -183,16 +183,16 @@ class Connection:
 
     # --- whoever breaks it
 
-    def break_off(self, arriving: int | None = None, heard: int | None = None) -> None:
+    def break_off(self, arriving: int | None = None, delivered: int | None = None) -> None:
         """Of the requests on their way the `arriving` oldest still have their effect, and of the replies and events on their
-        way the `heard` oldest are heard; None: drawn. Nothing is heard over a link that is held."""
+        way the `delivered` oldest are delivered; None: drawn. Nothing is delivered over a link that is held."""
         if self.attached:
             inbox = self.client.inbox
             if inbox.held:
-                heard = 0
-            elif heard is None:
-                heard = self.link.drawn(inbox.on_the_way)
-            inbox.break_off(heard)
+                delivered = 0
+            elif delivered is None:
+                delivered = self.link.drawn(inbox.on_the_way)
+            inbox.break_off(delivered)
             inbox.send(0, self.client.on_loss, self)
         self.abandon(arriving)
 
@@ -222,12 +222,12 @@ class ZkLink:
         self._connections: list[Connection] = []
         self.grants: list[Connection] = []
         """The connections on which the server granted or resumed a session, oldest first."""
-        self.refused = False
+        self.rejected = False
         """Whether the last handshake on it was refused: its session is gone."""
 
     def answered(self, connection: Connection, *, refused: bool) -> None:
         """The server's answer to a handshake passes."""
-        self.refused = refused
+        self.rejected = refused
         if not refused:
             self.grants.append(connection)
 
@@ -245,26 +245,26 @@ class ZkLink:
         return connection
 
     @property
-    def flying(self) -> int:
+    def in_flight(self) -> int:
         """How many requests are on their way."""
         return sum(len(connection.up) for connection in self._connections if connection.open)
 
     @property
-    def unheard(self) -> int:
+    def undelivered_events(self) -> int:
         """How many watch events are on their way to the process, or would be if its follower did not lag behind."""
         behind = 0 if self.follower is None else self.follower.behind
         clients = [connection.client for connection in self._connections if connection.attached]
         return behind + sum(client.inbox.count(client.on_watch) for client in clients)
 
-    def cut(self, arriving: int | None = None, heard: int | None = None) -> None:
+    def cut(self, arriving: int | None = None, delivered: int | None = None) -> None:
         """Resets the connections and refuses new ones until `heal`. For the numbers see Connection.break_off. Idempotent."""
         self.is_cut = True
-        self.reset(arriving, heard)
+        self.reset(arriving, delivered)
 
-    def reset(self, arriving: int | None = None, heard: int | None = None) -> None:
+    def reset(self, arriving: int | None = None, delivered: int | None = None) -> None:
         """Resets the connections; the client may connect again."""
         for connection in self._connections:
-            connection.break_off(arriving, heard)
+            connection.break_off(arriving, delivered)
 
     def drawn(self, most: int) -> int:
         return self.draw.randint(0, most) if most else 0
@@ -282,7 +282,7 @@ class ZkLink:
         self._toxics.pop(toxic.name, None)
 
     @property
-    def cut_ways(self) -> tuple[Stream, ...]:
+    def cut_directions(self) -> tuple[Stream, ...]:
         """The directions that a toxic has cut."""
         return tuple(toxic.stream for toxic in self._toxics.values() if toxic.is_cut)
 

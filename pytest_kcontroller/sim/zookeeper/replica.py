@@ -154,7 +154,7 @@ class Follower:
                     self._server.serve(connection, request, xid)
 
     def _apply(self, txn: Txn) -> None:
-        if txn.refused:
+        if txn.rejected:
             return
         for op in txn.ops:
             self._change(op, txn)

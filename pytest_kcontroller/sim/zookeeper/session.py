@@ -70,7 +70,7 @@ class SimSession:
         """The handshake is done: requests can be sent."""
         self._xid = 0
         self._heard_us, self._unanswered_us = 0, -1
-        """When anything was heard last; when a ping was sent last whose answer comes after the next one is due, if ever."""
+        """When anything was delivered last; when a ping was sent last whose answer comes after the next one is due, if ever."""
         self._requests: deque[tuple[Request, asyncio.Future[object]]] = deque()
         """Without an answer, oldest first: on their way or, while there is no connection, waiting."""
         self._ping_timer: asyncio.TimerHandle | None = None
@@ -170,7 +170,7 @@ class SimSession:
         connection that is closed."""
         late_us = self._link.usual_us("upstream") + self._link.usual_us("downstream")
         if connection is self.connection and not self._ready and late_us >= self._asked_ms * 1000:
-            connection.break_off(arriving=0, heard=0)
+            connection.break_off(arriving=0, delivered=0)
 
     def _retry(self) -> None:
         self._loop.call_at((self._now.now_us + self._link.draw.randint(*RETRY_US)) / 1e6, self._connect)
@@ -190,12 +190,12 @@ class SimSession:
         if flows and there_us < 2 * period_us:
             self._link.server.touch(connection, now_us + there_us)
         if self._link.resets("upstream") or (flows and self._link.resets("downstream")):
-            connection.break_off(heard=0)  # by the ping, or by its answer
+            connection.break_off(delivered=0)  # by the ping, or by its answer
             return
         if flows and not self.inbox.held and back_us < period_us:
             self._heard_us = now_us + back_us
         elif self._heard_us <= self._unanswered_us:
-            connection.break_off(heard=0)
+            connection.break_off(delivered=0)
             return
         else:
             self._unanswered_us = now_us

@@ -17,7 +17,7 @@ from pytest_kcontroller.model.assignment import (
     RackMode,
     assignable_brokers,
 )
-from pytest_kcontroller.model.new_partitions import check_added_replicas, request_of_added
+from pytest_kcontroller.model.new_partitions import add_partitions_request, check_added_replicas
 from tests.fidelity.vectors import Vector
 
 Assigned = Mapping[int, tuple[int, ...]]
@@ -128,7 +128,7 @@ def _added(inputs: Mapping[str, Any]) -> dict[str, Any]:
     existing = existing or {partition: [0] for partition in range(inputs["existing_count"])}
     if (manual := inputs.get("manual")) is None:
         brokers = assignable_brokers(dict.fromkeys(inputs.get("brokers", [0])))
-        request = request_of_added(existing, inputs["total_partitions"], brokers)
+        request = add_partitions_request(existing, inputs["total_partitions"], brokers)
         start = {"start_index": request.start_index, "start_partition_id": request.first_partition}
         return _table(StripedStrategy().assign(request, min)) | start
     added = {int(number): replicas for number, replicas in manual.items() if int(number) not in existing}

@@ -285,7 +285,7 @@ def _replaced(inputs: Mapping[str, Any]) -> dict[str, Any]:
                 if step in _ACTIONS:
                     _ACTIONS[step](box)
             box.depose()
-        fenced, resigned = [txn for txn in box.txns() if txn.refused], box.events("controller.resigned")
+        fenced, resigned = [txn for txn in box.txns() if txn.rejected], box.events("controller.resigned")
         there = "ControllerMoved in the event, then resignation; no write lands"
         right = bool(fenced) and bool(resigned) and not box.written() and not box.controller.active
         return {"result": there if right else f"fenced: {fenced}, resigned: {resigned}, written: {box.written()}"}

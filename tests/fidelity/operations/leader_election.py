@@ -10,7 +10,7 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.controller.transitions import PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import NO_LEADER, Address, Assignment, Broker
-from pytest_kcontroller.model.election import ElectionReason, told
+from pytest_kcontroller.model.election import ElectionReason, default_recipients
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.zookeeper.config_znodes import (
@@ -60,7 +60,7 @@ def _decided(inputs: Mapping[str, Any]) -> dict[str, Any]:
     elections, reason = Elections(STOCK, STOCK, lambda event: None), REASONS[inputs["strategy"]]
     ((_, elected),) = elections.elect(context, {TP: state}, reason, [TP] if _unclean(inputs) else ())
     if elected is None:
-        recipients = told(_assignment(inputs), context.table({}), reason)
+        recipients = default_recipients(_assignment(inputs), context.table({}), reason)
         return {"leader": None, "recipients": list(recipients), "unclean_election_count_delta": 0}
     return {
         **(shown(elected.state) or {}),

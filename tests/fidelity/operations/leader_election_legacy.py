@@ -7,7 +7,7 @@ from typing import Any
 
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment
-from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView, told
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView, default_recipients
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.fidelity.vectors import Vector
 
@@ -31,7 +31,7 @@ def observe(vector: Vector) -> dict[str, Any]:
     if choice is None:
         first = next(iter(view.assignment.replicas), None)
         return {"error": _error(inputs["selector"], first == view.leader), "effect": "swallowed: no write, no request"}
-    recipients = choice.recipients or told(view.assignment, view.brokers, reason)
+    recipients = choice.recipients or default_recipients(view.assignment, view.brokers, reason)
     return {
         "leader": choice.leader,
         "isr": list(choice.isr),

@@ -158,7 +158,7 @@ def _shown(state: State) -> dict[str, Any]:
 def written(txns: Sequence[Txn]) -> dict[str, list[Any]]:
     """Path -> every value of a partition's state, in order, and of a topic once it has been created."""
     found: dict[str, list[Any]] = {}
-    for op in (op for txn in txns if not txn.refused for op in txn.ops):
+    for op in (op for txn in txns if not txn.rejected for op in txn.ops):
         path = op.path or ""
         if parse_state_path(path) is not None:
             if op.type == "delete":

@@ -18,7 +18,7 @@ import pytest
 
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 from tests.tools.programs import run_kcontroller
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
@@ -300,7 +300,7 @@ def test_a_hunt_in_which_no_run_ended_has_found_nothing_out(tmp_path: Path) -> N
 
 @pytest.mark.slow
 def test_after_the_last_seed_a_hunt_ends(tmp_path: Path) -> None:
-    done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--from-seed", MOST_SEED - 1, "--max-runs", 5)
+    done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--from-seed", MAX_SEED - 1, "--max-runs", 5)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 schedules, " in done.stdout
     assert "smoke.toml --from-seed 0\n" in done.stdout

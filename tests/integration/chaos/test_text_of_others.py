@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.text import LONGEST
+from pytest_kcontroller.model.text import MAX_LENGTH
 
 pytestmark = pytest.mark.slow
 
@@ -54,4 +54,4 @@ def test_an_exception_without_a_repr_is_named_by_its_type(tmp_path: Path) -> Non
 
     assert done.returncode == 1, done.stderr
     assert "it raised <MuteError whose repr raises RuntimeError>" in done.stdout.decode()
-    assert len(done.stdout) < 10 * LONGEST
+    assert len(done.stdout) < 10 * MAX_LENGTH

@@ -147,7 +147,7 @@ def test_what_was_answered_is_in_zookeepers_log(tmp_path: Path, seed: int) -> No
     writes = [
         (t_us, op.path, json.loads(op.data) if op.data else None)
         for t_us, txn in txns
-        if not txn.refused
+        if not txn.rejected
         for op in txn.ops
         if op.type in ("create", "create2", "set") and (op.path or "").startswith(("/brokers/", "/admin/", "/config/t"))
     ]

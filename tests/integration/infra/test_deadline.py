@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.infra.supervision.deadline import STARVED, Patience
+from pytest_kcontroller.infra.supervision.deadline import MAX_STARVATION_FACTOR, Patience
 
 LIMIT_S = 0.1
 
@@ -54,7 +54,7 @@ def test_a_process_that_had_no_core_has_as_much_longer() -> None:
 def test_nobody_waits_for_ever() -> None:
     async def main() -> None:
         patience = Patience(LIMIT_S, os.getpid())
-        patience._began_s -= STARVED * LIMIT_S
+        patience._began_s -= MAX_STARVATION_FACTOR * LIMIT_S
         assert patience.left_s == 0
 
     asyncio.run(main())

@@ -38,7 +38,7 @@ Body = Callable[[SocketTransport, Address, list[str]], Awaitable[None]]
 def with_server(handlers: dict[int, Handler], body: Body) -> None:
     async def main() -> None:
         transport, refused = SocketTransport(), list[str]()
-        service = Service(handlers=handlers, oldest=OLDEST, refused=refused.append)
+        service = Service(handlers=handlers, min_versions=OLDEST, on_rejected=refused.append)
 
         serving: list[Stream] = []
 

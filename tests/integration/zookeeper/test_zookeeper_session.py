@@ -86,7 +86,7 @@ async def session(
 
 def test_a_chroot_is_made_if_that_is_wanted(zookeeper: TestZooKeeper, zk: KazooClient) -> None:
     async def main() -> None:
-        connector = KazooConnector(f"{zookeeper.connect_string}/a/b:9", timeout_ms=TIMEOUT_MS, makes_chroot=True)
+        connector = KazooConnector(f"{zookeeper.connect_string}/a/b:9", timeout_ms=TIMEOUT_MS, create_chroot=True)
         for path in ("/one", "/two"):
             opened = await connector.open(lambda event: None)
             await opened.submit(Create(path))

@@ -131,7 +131,7 @@ def _campaigns() -> Iterator[str]:
     yield from (f"target {name}" for name in TARGETS)
     yield from (f"trigger {name}" for name in TRIGGERS)
     yield from (f"invariant {one.name}" for one in catalogue.invariants)
-    plugins = catalogue.plugins.also(MUTANTS)
+    plugins = catalogue.plugins.with_builtin(MUTANTS)
     for offers in (plugins.selectors, plugins.assignments, plugins.mutants):
         yield from (f"{offers.kind} {name}" for name in offers.names)
 

@@ -10,7 +10,7 @@ import pytest
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.broker.replicas import PendingIsr, Replica, Replicas
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.turns import MOST
+from pytest_kcontroller.model.turns import MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -326,7 +326,10 @@ def test_what_a_new_controller_or_registration_begins_with_is_all_that_there_is(
 
 def test_of_many_partitions_none_is_missing_while_a_new_controller_tells_them() -> None:
     """Full requests, and one that is not: only then it is known what has gone."""
-    first, rest = {TopicPartition("first", p): 1 for p in range(MOST)}, {TopicPartition("rest", p): 1 for p in range(3)}
+    first, rest = (
+        {TopicPartition("first", p): 1 for p in range(MAX_REQUEST_PARTITIONS)},
+        {TopicPartition("rest", p): 1 for p in range(3)},
+    )
     cache, gone = MetadataCache(), TopicPartition("gone", 0)
     cache.update(update(1, (1, 2), {**first, **rest, gone: 2}))
     cache.update(update(2, (1, 2), dict.fromkeys(first, 2), epoch=2))
@@ -336,7 +339,10 @@ def test_of_many_partitions_none_is_missing_while_a_new_controller_tells_them() 
         "rest": 1,
     }
     cache.update(update(2, (1, 2), {TopicPartition("rest", 0): 2}, epoch=2))
-    assert {topic: len(partitions) for topic, partitions in cache.topics.items()} == {"first": MOST, "rest": 1}
+    assert {topic: len(partitions) for topic, partitions in cache.topics.items()} == {
+        "first": MAX_REQUEST_PARTITIONS,
+        "rest": 1,
+    }
 
 
 def test_nobody_is_followed_who_is_not_known_to_live() -> None:

@@ -64,7 +64,7 @@ class Several:
     @property
     def where(self) -> dict[str, list[int]]:
         """Directory -> numbers of the partitions that its checkpoint names."""
-        kept = {each.name: self.disk.kept(f"{each.name}/{CHECKPOINT}") for each in self.dirs.live}
+        kept = {each.name: self.disk.read_durable(f"{each.name}/{CHECKPOINT}") for each in self.dirs.live}
         return {name: [tp.partition for tp in checkpointed(data or b"")] for name, data in kept.items()}
 
 
@@ -106,7 +106,7 @@ def test_the_only_directory_is_never_read_and_what_is_asked_for_is_made_in_it() 
     one = Several(1)
     one.disk.write(CHECKPOINT, b"0\n1\nt 5 0\n")
     assert one.start().create(new(0, is_new=False)) == []
-    assert one.disk.kept(CHECKPOINT) == b"0\n1\nt 5 0\n"  # until the next checkpoint
+    assert one.disk.read_durable(CHECKPOINT) == b"0\n1\nt 5 0\n"  # until the next checkpoint
 
 
 def test_a_new_replica_goes_where_the_fewest_are_and_is_written_down_at_once() -> None:
@@ -148,7 +148,7 @@ def test_who_is_started_with_a_failed_directory_has_what_is_in_the_others() -> N
     several.disk.fail_directory(SECOND)
     assert several.start().create(new(0, 1, is_new=False)) == of_t(1)
     assert several.offline == [[]]  # nobody had asked for it in this life
-    several.disk.mend()
+    several.disk.repair()
     assert several.start().create(new(0, 1, is_new=False)) == []
     assert several.where == {FIRST: [0], SECOND: [1]}
 

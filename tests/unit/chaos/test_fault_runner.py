@@ -13,7 +13,7 @@ from kcontroller_chaos.injection import Evidence, Injection
 from kcontroller_chaos.runner import fault_runner
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import FaultNotHealed, HistoryEvent
-from pytest_kcontroller.runtime.nursery import settled
+from pytest_kcontroller.runtime.nursery import wait_done
 
 FIELDS = {"fault": "f", "fault_kind": "slow", "mode": None, "target": "node:0", "node": 0, "session": None}
 
@@ -43,7 +43,7 @@ def test_once_it_is_cancelled_a_healing_has_its_plain_time(monkeypatch: pytest.M
         playing = asyncio.create_task(one.play())
         await waiting.wait()
         playing.cancel()
-        await settled(playing)
+        await wait_done(playing)
         return playing.cancelled()
 
     assert asyncio.run(cancelled())

@@ -11,7 +11,7 @@ from kcontroller_chaos.backends import backend
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
-from pytest_kcontroller.model.history import FALLEN
+from pytest_kcontroller.model.history import PROCESS_EXITED
 
 HEAD = '[campaign]\nname = "mine"\nduration_s = 20\n'
 SYSTEM = f"[system]\ncommand = '{sys.executable} -c pass --zk {{zk}} --id {{id}}'\n"
@@ -250,7 +250,7 @@ def test_rules_about_brokers_do_not_judge_a_program() -> None:
     stop = {"kind": "fault.asked", "fault": "s", "fault_kind": "graceful_stop", "node": 0, "ends_process": True}
     asked = {"writer": "engine", "seq": 6, "t_us": 2, **stop, "nodes": [0], "statuses": []}
     healed = {**asked, "seq": 7, "t_us": 6, "kind": "fault.healed"}
-    fallen = {**ready, "why": FALLEN}
+    fallen = {**ready, "why": PROCESS_EXITED}
     (entry,) = evaluate_history(build_history([asked, exited, again, healed, fallen, ended]), invariants=judged)[
         "invariants"
     ]

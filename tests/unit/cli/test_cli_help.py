@@ -57,7 +57,7 @@ def test_what_an_example_says_of_a_campaign_file_can_be_played(name: str) -> Non
             simulated = backends.simulated().name if name == "hunt" else None
             chosen = simulated or getattr(arguments, "backend", None) or backends.first_able(campaign).name
             assert chosen in [one.name for one in backends.able(campaign)], example
-            load_plugins(stock=[MUTANTS]).mutant(getattr(arguments, "mutant", None))
+            load_plugins(builtin=[MUTANTS]).mutant(getattr(arguments, "mutant", None))
 
 
 @pytest.mark.parametrize("name", COMMANDS)

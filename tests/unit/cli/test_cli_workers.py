@@ -10,7 +10,7 @@ import pytest
 from pytest_kcontroller.cli._worker import _failure
 from pytest_kcontroller.cli._workers import BATCH, endless, raise_failure
 from pytest_kcontroller.errors import KControllerError, UsageError
-from pytest_kcontroller.runtime.rng import MOST_SEED
+from pytest_kcontroller.runtime.rng import MAX_SEED
 
 
 class Speechless(Exception):
@@ -26,8 +26,8 @@ def test_no_seed_is_left_out_or_played_twice(jobs: int) -> None:
 
 @pytest.mark.parametrize("jobs", [1, 2, 5])
 def test_after_the_last_seed_there_is_none(jobs: int) -> None:
-    first = MOST_SEED - BATCH * jobs - 2
-    assert sorted(seed for batch in endless(first, jobs) for seed in batch) == list(range(first, MOST_SEED + 1))
+    first = MAX_SEED - BATCH * jobs - 2
+    assert sorted(seed for batch in endless(first, jobs) for seed in batch) == list(range(first, MAX_SEED + 1))
 
 
 @pytest.mark.parametrize(

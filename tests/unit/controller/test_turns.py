@@ -15,7 +15,7 @@ from pytest_kcontroller.controller.decide import leader
 from pytest_kcontroller.controller.events.leader_and_isr_response import LeaderAndIsrResponseReceived
 from pytest_kcontroller.controller.machines import replicas, states
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.model.turns import MOST, PIECE
+from pytest_kcontroller.model.turns import CHUNK_SIZE, MAX_REQUEST_PARTITIONS
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from tests.tools.controller_box import ControllerBox
 from tests.tools.recording_channels import Sent
@@ -50,7 +50,7 @@ def test_requests_are_cut_and_say_the_same_in_the_same_order(big: ControllerBox)
         for kind in ("LeaderAndIsr", "UpdateMetadata"):
             sent = [one for one in big.sent(kind, to=broker) if one.entries]
             assert len(sent) > 1
-            assert max(len(one.entries) for one in sent) == MOST
+            assert max(len(one.entries) for one in sent) == MAX_REQUEST_PARTITIONS
         assert told(big.sent("LeaderAndIsr", to=broker)) == all_partitions(broker)
         kinds = [one.kind for one in big.sent(to=broker) if one.entries]
         assert kinds == sorted(kinds)  # all of LeaderAndIsr, then all of UpdateMetadata
@@ -63,7 +63,7 @@ def test_stop_replica_is_cut_too(big: ControllerBox) -> None:
     big.forget()
     assert big.shut_down(1).result().error_code == 0
     stopped = big.sent("StopReplica", to=1)
-    assert max(len(one.entries) for one in stopped) <= MOST < len(told(stopped))
+    assert max(len(one.entries) for one in stopped) <= MAX_REQUEST_PARTITIONS < len(told(stopped))
     assert all(big.state(name).leader != 1 for name in ("t0-0", f"t{TOPICS - 1}-{PER_TOPIC - 1}"))
 
 
@@ -105,7 +105,7 @@ def test_no_turn_handles_two_pieces(big: ControllerBox, monkeypatch: pytest.Monk
     big.shut_down(1)
     big.remove_broker(2)
     for name, calls in turns.calls.items():
-        assert max(calls.values()) < min(2 * PIECE, calls.total()), (name, calls)
+        assert max(calls.values()) < min(2 * CHUNK_SIZE, calls.total()), (name, calls)
 
 
 def test_answers_that_wait_are_handled_in_many_turns(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -118,4 +118,4 @@ def test_answers_that_wait_are_handled_in_many_turns(big: ControllerBox, monkeyp
 
     monkeypatch.setattr(LeaderAndIsrResponseReceived, "act", counted)
     big.answer(*big.sent("LeaderAndIsr"))
-    assert max(handled.values()) < 2 * PIECE < handled.total()
+    assert max(handled.values()) < 2 * CHUNK_SIZE < handled.total()

@@ -49,7 +49,7 @@ def txn(t_us: int, zxid: int, **written: Any) -> dict[str, Any]:
 def test_a_refusal_is_told_in_words() -> None:
     one = {**txn(1, 2), "type": "error", "error": -110}
     both = {**txn(1, 2), "ops": [{"type": "error", "code": code} for code in (-2, -103)]}
-    assert [parsed(event).sentence() for event in (one, {**one, "error": -9}, both)] == [
+    assert [parsed(event).describe() for event in (one, {**one, "error": -9}, both)] == [
         "refuses a request of session 0xa: the znode is there already (-110); zxid 0x2",
         "refuses a request of session 0xa: error -9; zxid 0x2",
         "refuses a write of session 0xa: the version that it checks has moved on (-103); zxid 0x2",
@@ -93,6 +93,6 @@ def test_a_sentence_is_said_of_whatever_a_damaged_line_holds(kind: type[HistoryE
     for odd in ODD:
         for line in ({"kind": kind.kind}, *({"kind": kind.kind, name: odd} for name in (*names, "topics", "ops"))):
             value = parsed(line)
-            assert value is not None and isinstance(value.sentence(), str)
+            assert value is not None and isinstance(value.describe(), str)
             value.weight()
             value.concerns("t-0")

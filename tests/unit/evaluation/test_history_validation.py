@@ -14,7 +14,7 @@ from kcontroller_chaos.history.validation import event_problem
 from kcontroller_reports.scan import find_runs
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.history.event import kinds, names_of
+from pytest_kcontroller.model.history.event import field_names, kinds
 from tests.tools.stored_runs import CURRENT, LEGACY, RUNS
 
 HEADER = {"writer": "engine", "seq": 0, "t_us": 0}
@@ -88,7 +88,7 @@ def test_every_field_of_a_real_event_is_checked(stored):
 @pytest.mark.parametrize("kind", kinds(), ids=lambda kind: kind.kind)
 def test_every_declared_kind_can_be_checked(kind):
     problem = event_problem({**HEADER, "kind": kind.kind})
-    assert problem.endswith("is missing") if names_of(kind) else problem is None
+    assert problem.endswith("is missing") if field_names(kind) else problem is None
 
 
 def test_unknown_kinds_and_extra_fields_are_accepted():

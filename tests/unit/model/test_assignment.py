@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, rejection
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, rejection_reason
 
 REQUEST = AssignmentRequest(
     brokers=tuple(AssignableBroker(number) for number in (1, 2, 3)), partitions=2, replication_factor=2
@@ -31,4 +31,4 @@ REQUEST = AssignmentRequest(
     ],
 )
 def test_what_cannot_be_used_is_said(answer: object, why: str | None) -> None:
-    assert rejection(answer, REQUEST) == why
+    assert rejection_reason(answer, REQUEST) == why

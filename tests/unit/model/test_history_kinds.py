@@ -9,7 +9,7 @@ import pytest
 
 from pytest_kcontroller.model import history
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, event, kinds, names_of, parsed, rows
+from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, event, field_names, kinds, parsed, rows
 from pytest_kcontroller.model.history.fields import COLUMNS, Node
 
 KINDS = [pytest.param(kind, id=kind.kind) for kind in kinds()]
@@ -21,7 +21,7 @@ def test_a_class_is_named_after_its_kind_and_says_what_each_field_means(kind: ty
     assert kind.__name__ == "".join(word.capitalize() for word in words)
     assert kind.__doc__
     hints = get_type_hints(kind, include_extras=True)
-    for name in names_of(kind):
+    for name in field_names(kind):
         assert get_origin(hints[name]) is Annotated, name
         assert any(isinstance(said, About) and said.meaning for said in hints[name].__metadata__), name
 
@@ -29,10 +29,10 @@ def test_a_class_is_named_after_its_kind_and_says_what_each_field_means(kind: ty
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("value", [None, "?", [], {}, 7, [None], {"t": 1}])
 def test_a_damaged_line_has_a_sentence_all_the_same(kind: type[HistoryEvent], value: Any) -> None:
-    for line in ({}, dict.fromkeys(names_of(kind), value)):
+    for line in ({}, dict.fromkeys(field_names(kind), value)):
         said = parsed({"writer": "node-0", "seq": 0, "t_us": 0, "kind": kind.kind, **line})
         assert said is not None
-        assert said.sentence()
+        assert said.describe()
 
 
 def test_a_kind_of_a_newer_version_is_none() -> None:
@@ -94,22 +94,22 @@ def test_a_batch_is_read_partition_by_partition() -> None:
     ]
     for kind in kinds():
         if issubclass(kind, Batch):
-            assert set(names_of(kind)) >= {"topics"}, kind
+            assert set(field_names(kind)) >= {"topics"}, kind
             assert COLUMNS.keys() >= set(kind.columns), kind
 
 
 def test_sentences_are_words() -> None:
     elected = history.LeaderElected.of_states(STATES, epoch=3, reason="offline")
-    assert elected.sentence() == (
+    assert elected.describe() == (
         "it elected leaders for 3 partitions (controller epoch 3, offline): 2 for u-0, 1 for t-0, 2 for t-1"
     )
     one = history.BrokerIsrChanged(topics={"t": {"partition": [0], "isr": [[1, 2]], "partition_epoch": [4]}})
-    assert one.sentence() == "the ISR of t-0 became [1, 2]"
+    assert one.describe() == "the ISR of t-0 became [1, 2]"
     stopping = history.ControllerControlledShutdown(
         broker=1, broker_epoch=9, epoch=2, relieved={}, remaining=[], zxid=1
     )
-    assert stopping.sentence() == "broker 1 is shutting down and still leads nothing"
+    assert stopping.describe() == "broker 1 is shutting down and still leads nothing"
     skipped = history.FaultSkipped(
         fault="f", fault_kind="session_expiry", mode="natural", target="any", node=1, session=None, why="nobody"
     )
-    assert skipped.sentence() == "fault f (session_expiry:natural on node 1): skipped, nobody"
+    assert skipped.describe() == "fault f (session_expiry:natural on node 1): skipped, nobody"

@@ -12,7 +12,7 @@ import pytest_kcontroller
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
 from pytest_kcontroller.cluster.admin.configs import check_dynamic
 from pytest_kcontroller.model import kafka_config
-from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, MOST, KafkaSetting, find_wrong
+from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, MAX_INT, KafkaSetting, find_invalid
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 
 PACKAGE = Path(pytest_kcontroller.__file__).parent
@@ -63,7 +63,7 @@ def test_no_other_place_names_a_setting_in_its_code() -> None:
         ({"controlled.shutdown.enable": 1}, "= 1 is not true or false", "hands its leaders over first"),
         ({"controlled.shutdown.max.retries": True}, "= True is not a whole number, 0 or more", "how often"),
         ({"controlled.shutdown.max.retries": -1}, "= -1 is not a whole number, 0 or more", "how often"),
-        ({"controlled.shutdown.max.retries": MOST + 1}, f"(at most {MOST})", "how often"),
+        ({"controlled.shutdown.max.retries": MAX_INT + 1}, f"(at most {MAX_INT})", "how often"),
         ({"num.partitions": "0"}, "= '0' is not a whole number above 0", "how many"),
         ({"controller.socket.timeout.ms": "1s"}, "= '1s' is not a whole number of milliseconds above 0", "how long"),
         ({"delete.topic.enable": "1"}, "= '1' is not true or false", "topics are deleted"),
@@ -72,7 +72,7 @@ def test_no_other_place_names_a_setting_in_its_code() -> None:
     ],
 )
 def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) -> None:
-    found = find_wrong(config)
+    found = find_invalid(config)
     assert found is not None
     assert found.name == next(iter(config))
     assert what in found.what
@@ -80,7 +80,7 @@ def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) ->
 
 
 def test_defaults_are_accepted_and_are_what_is_read() -> None:
-    assert find_wrong({setting.name: setting.default for setting in KAFKA_CONFIG}) is None
+    assert find_invalid({setting.name: setting.default for setting in KAFKA_CONFIG}) is None
     assert [setting.of({}) for setting in KAFKA_CONFIG] == [setting.default for setting in KAFKA_CONFIG]
 
 
@@ -97,7 +97,7 @@ def test_defaults_are_accepted_and_are_what_is_read() -> None:
     ],
 )
 def test_values_are_read_as_kafka_reads_them(name: str, written: object, value: object) -> None:
-    assert find_wrong({name: written}) is None
+    assert find_invalid({name: written}) is None
     read = next(setting for setting in KAFKA_CONFIG if setting.name == name).of({name: written})
     assert (read, type(read)) == (value, type(value))
 
@@ -110,7 +110,7 @@ def test_no_real_kafka_setting_gets_a_spelling_suggestion() -> None:
     supported = {setting.name for setting in KAFKA_CONFIG}
     assert supported | {"auto.create.topics.enable", "retention.ms"} < set(KAFKA_NAMES)
     for name in sorted(set(KAFKA_NAMES) - supported):
-        found = find_wrong({name: 1})
+        found = find_invalid({name: 1})
         assert found is not None
         assert "is a Kafka setting that nodes do not have" in found.what
         assert "did you mean" not in found.hint

@@ -6,10 +6,10 @@ import pytest
 
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentError
 from pytest_kcontroller.model.new_partitions import (
+    add_partitions_request,
     check_added_replicas,
     check_new_topic,
     check_replicas,
-    request_of_added,
 )
 
 BROKERS = tuple(map(AssignableBroker, (1, 2, 3)))
@@ -43,7 +43,7 @@ def test_replicas_of_a_new_topic(assignment: dict[int, list[int]], said: str) ->
 
 
 def test_partitions_cannot_be_added_without_partition_0() -> None:
-    assert refused(request_of_added, {1: [1]}, 3, BROKERS)[0] == "AdminOperation"
+    assert refused(add_partitions_request, {1: [1]}, 3, BROKERS)[0] == "AdminOperation"
 
 
 def test_added_replicas_must_be_on_registered_brokers_and_as_many_as_partition_0_has() -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pytest_kcontroller.model.text import in_words, printable, printable_lines, shown
+from pytest_kcontroller.model.text import format_value, printable, printable_lines, safe_repr
 
 
 @pytest.mark.parametrize(
@@ -38,9 +38,9 @@ def test_an_object_is_shown_whatever_its_repr_does() -> None:
         def __repr__(self) -> str:
             return 7  # type: ignore[return-value]
 
-    assert shown(ValueError("a\x00")) == r"ValueError('a\x00')"
-    assert shown(Mute()) == "<Mute whose repr raises KeyError>"
-    assert shown(Wrong()) == "<Wrong whose repr raises TypeError>"
+    assert safe_repr(ValueError("a\x00")) == r"ValueError('a\x00')"
+    assert safe_repr(Mute()) == "<Mute whose repr raises KeyError>"
+    assert safe_repr(Wrong()) == "<Wrong whose repr raises TypeError>"
 
 
 @pytest.mark.parametrize(
@@ -54,4 +54,4 @@ def test_an_object_is_shown_whatever_its_repr_does() -> None:
     ],
 )
 def test_values_are_said_in_words(value: object, said: str) -> None:
-    assert in_words(value) == said
+    assert format_value(value) == said

@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable, Iterable
 
 import pytest
 
-from pytest_kcontroller.model.turns import Breather, Pieces
+from pytest_kcontroller.model.turns import Chunks, Yielder
 
 
 def turns_of(work: Callable[[], Awaitable[object]]) -> int:
@@ -23,7 +23,7 @@ def turns_of(work: Callable[[], Awaitable[object]]) -> int:
 
 
 async def in_pieces(items: Iterable[int], size: int) -> list[list[int]]:
-    return [piece async for piece in Pieces(items, size)]
+    return [piece async for piece in Chunks(items, size)]
 
 
 @pytest.mark.parametrize(
@@ -38,7 +38,7 @@ def test_pieces_are_all_items_in_order_with_a_turn_between_two(count: int, piece
 @pytest.mark.parametrize(("items", "breaths"), [([], 0), ([4], 0), ([5], 1), ([2, 2, 1, 4], 1), ([99, 99], 2)])
 def test_a_breather_counts_items(items: list[int], breaths: int) -> None:
     async def work() -> None:
-        breather = Breather(every=5)
+        breather = Yielder(every=5)
         for done in items:
             await breather.after(done)
 

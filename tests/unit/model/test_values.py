@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from pytest_kcontroller.model.cluster import LeaderAndIsr, make_state
-from pytest_kcontroller.model.values import maker
+from pytest_kcontroller.model.values import fast_constructor
 from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import StopReplicaPartitionState
 
@@ -21,7 +21,7 @@ def test_it_equals_what_the_class_makes() -> None:
 
 
 def test_a_field_that_is_not_given_has_its_default() -> None:
-    entry = maker(StopReplicaPartitionState)(partition_index=1, leader_epoch=2, delete_partition=False)
+    entry = fast_constructor(StopReplicaPartitionState)(partition_index=1, leader_epoch=2, delete_partition=False)
     assert entry.encoded is None
     assert encode_once(entry).encoded
 
@@ -39,4 +39,4 @@ def test_a_class_that_does_more_than_that_is_refused() -> None:
         items: list[int] = field(default_factory=list)
 
     with pytest.raises(TypeError, match="Listed does more"):
-        maker(Listed)
+        fast_constructor(Listed)

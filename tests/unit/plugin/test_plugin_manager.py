@@ -14,7 +14,7 @@ import pytest
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.plugin.manager import _environment_for, load_plugins, typed
+from pytest_kcontroller.plugin.manager import _environment_for, load_plugins, shell_command
 
 Offer = Callable[..., str]
 
@@ -72,11 +72,11 @@ def test_a_mutant_comes_with_its_plugin_only() -> None:
 
 def test_only_what_kafka_does_can_be_chosen_as_such() -> None:
     plugins = load_plugins(("kcontroller_chaos.mutants",), installed=False)
-    chosen = plugins.kafkas(["KAFKA-14424", "KAFKA-9478", "KAFKA-14424"])
+    chosen = plugins.compat_mutants(["KAFKA-14424", "KAFKA-9478", "KAFKA-14424"])
     assert [mutant.name for mutant in chosen] == ["KAFKA-14424", "KAFKA-9478"]
     for name in ("KAFKA-1188", "KAFKA-14425"):
         with pytest.raises(UsageError, match=f"'{name}' is nothing that Kafka 3.9 does") as refused:
-            plugins.kafkas([name], where="setting `kafka_compat`")
+            plugins.compat_mutants([name], where="setting `kafka_compat`")
         assert "kafka_compat" in str(refused.value)
 
 
@@ -209,7 +209,7 @@ def test_what_is_typed_says_where_a_plugin_is(tmp_path: Path, monkeypatch: pytes
     monkeypatch.syspath_prepend(str(tmp_path))
     monkeypatch.delenv("PYTHONPATH", raising=False)
     _environment_for.cache_clear()
-    assert typed(["kcontroller", "doctor"], ["kct_space.inner"]) == f"PYTHONPATH={tmp_path} kcontroller doctor"
+    assert shell_command(["kcontroller", "doctor"], ["kct_space.inner"]) == f"PYTHONPATH={tmp_path} kcontroller doctor"
     _environment_for.cache_clear()
 
 

@@ -11,7 +11,7 @@ from pytest_kcontroller.model.election import (
     ElectionReason,
     LeaderChoice,
     PartitionView,
-    told,
+    default_recipients,
 )
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.controller_box import ControllerBox
@@ -67,4 +67,4 @@ def test_an_older_rule_decides_in_a_running_controller_where_it_is_safe() -> Non
 def test_who_is_told_by_the_rule_of_each_reason(reason: ElectionReason, brokers: tuple[int, ...]) -> None:
     """2 is shutting down, 1 is dead and on its way out."""
     table = BrokerTable({3: BrokerView(id=3), 2: BrokerView(id=2, shutting_down=True)})
-    assert told(Assignment((3, 2, 1), removing=(1,)), table, reason) == brokers
+    assert default_recipients(Assignment((3, 2, 1), removing=(1,)), table, reason) == brokers

@@ -15,18 +15,18 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from pytest_kcontroller.runtime.plugin_guard import (
-    DeafError,
-    GivenUp,
-    NoAnswerError,
-    OwnThread,
-    RaisedError,
-    answer_within,
-    awaited_without_power,
-    done_apart,
-    freed_when_held_up,
-    parts,
+    CallAborted,
+    CallTimeoutError,
+    CancellationIgnoredError,
+    ContainedError,
+    ThreadedCall,
+    await_guarded,
+    call_with_timeout,
+    loop_watchdog,
+    run_in_thread,
+    wait_slices,
 )
-from pytest_kcontroller.runtime.starvation import OURSELVES, STARVED
+from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION_FACTOR
 from pytest_kcontroller.runtime.timeouts import within
 
 LONG_S = 60.0
@@ -35,13 +35,13 @@ SHORT_S = 0.05
 
 
 def test_what_it_returns_and_raises_is_what_the_caller_gets() -> None:
-    assert answer_within(LONG_S, lambda: 7) == 7
+    assert call_with_timeout(LONG_S, lambda: 7) == 7
 
     def leave() -> None:
         raise SystemExit(3)
 
     with pytest.raises(SystemExit):
-        answer_within(LONG_S, leave)
+        call_with_timeout(LONG_S, leave)
 
 
 @pytest.mark.parametrize("kind", [asyncio.CancelledError, KeyboardInterrupt, GeneratorExit, pytest.fail.Exception])
@@ -50,7 +50,7 @@ def test_what_would_end_the_caller_is_an_exception_like_any_other(kind: type[Bas
         raise kind
 
     with pytest.raises(RuntimeError, match=kind.__name__):
-        answer_within(LONG_S, end)
+        call_with_timeout(LONG_S, end)
 
 
 @pytest.mark.parametrize("kind", [asyncio.CancelledError, KeyboardInterrupt, GeneratorExit, pytest.fail.Exception])
@@ -59,8 +59,8 @@ def test_so_it_is_for_a_coroutine(kind: type[BaseException]) -> None:
         await asyncio.sleep(0)
         raise kind
 
-    with pytest.raises(RaisedError, match=kind.__name__):
-        asyncio.run(awaited_without_power(end))
+    with pytest.raises(ContainedError, match=kind.__name__):
+        asyncio.run(await_guarded(end))
 
 
 def test_a_coroutine_is_cancelled_and_closed_as_ever() -> None:
@@ -74,15 +74,15 @@ def test_a_coroutine_is_cancelled_and_closed_as_ever() -> None:
             raise
 
     async def cancel() -> None:
-        task = asyncio.ensure_future(awaited_without_power(wait))
+        task = asyncio.ensure_future(await_guarded(wait))
         await asyncio.sleep(0)
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task
         with pytest.raises(TimeoutError):
             async with within(SHORT_S):
-                await awaited_without_power(wait)
-        closed = awaited_without_power(wait)
+                await await_guarded(wait)
+        closed = await_guarded(wait)
         closed.send(None)
         closed.close()
 
@@ -103,8 +103,8 @@ def test_a_coroutine_that_swallows_its_cancellation_is_left_where_it_stands(swal
 
     async def limited() -> None:
         async with within(SHORT_S) as limit:
-            with pytest.raises(DeafError, match=rf"went on for {SHORT_S:g} s after it was cancelled"):
-                await awaited_without_power(go_on, deaf_s=SHORT_S)
+            with pytest.raises(CancellationIgnoredError, match=rf"went on for {SHORT_S:g} s after it was cancelled"):
+                await await_guarded(go_on, grace_s=SHORT_S)
         assert limit.expired()
         task = asyncio.current_task()
         assert task is not None
@@ -127,7 +127,7 @@ def test_what_a_cancelled_coroutine_has_to_do_it_may_do() -> None:
     async def limited() -> None:
         with pytest.raises(TimeoutError):
             async with within(SHORT_S):
-                await awaited_without_power(clean_up, deaf_s=LONG_S)
+                await await_guarded(clean_up, grace_s=LONG_S)
 
     asyncio.run(limited())
     assert done == ["it has"]
@@ -145,7 +145,7 @@ def test_a_time_limit_of_its_own_is_no_cancellation() -> None:
 
 
 async def _awaited(work: Callable[[], Awaitable[str]]) -> str:
-    return await awaited_without_power(work, deaf_s=SHORT_S)
+    return await await_guarded(work, grace_s=SHORT_S)
 
 
 def spin() -> None:
@@ -155,22 +155,24 @@ def spin() -> None:
 
 def test_time_without_a_core_is_granted_in_addition_and_not_for_ever() -> None:
     starved = iter([3.0, 3.5, 3.5])  # half a second by the end of the limit, nothing more by the end of that
-    assert sum(parts(1.0, lambda: next(starved), nothing)) == pytest.approx(1.5, abs=0.1)
-    assert sum(parts(1.0, itertools.count().__next__, nothing)) == pytest.approx(STARVED, abs=0.1)
-    assert sum(parts(1.0, nothing, nothing)) == pytest.approx(1.0, abs=0.1)  # the kernel does not count it
+    assert sum(wait_slices(1.0, lambda: next(starved), nothing)) == pytest.approx(1.5, abs=0.1)
+    assert sum(wait_slices(1.0, itertools.count().__next__, nothing)) == pytest.approx(MAX_STARVATION_FACTOR, abs=0.1)
+    assert sum(wait_slices(1.0, nothing, nothing)) == pytest.approx(1.0, abs=0.1)  # the kernel does not count it
 
 
 def test_who_had_a_core_for_the_limit_is_granted_nothing_more() -> None:
     """However long it had none besides: a loop without end would hold up its caller ten times as long."""
     had = iter([5.0, 5.9, 5.95, 6.0])
-    assert sum(parts(1.0, itertools.count().__next__, lambda: next(had))) == pytest.approx(1.1, abs=0.01)
+    assert sum(wait_slices(1.0, itertools.count().__next__, lambda: next(had))) == pytest.approx(1.1, abs=0.01)
 
 
 def nothing() -> float:
     return 0.0
 
 
-@pytest.mark.skipif(not (OURSELVES / "schedstat").exists(), reason="this kernel does not count what threads wait for")
+@pytest.mark.skipif(
+    not (CURRENT_THREAD / "schedstat").exists(), reason="this kernel does not count what threads wait for"
+)
 def test_a_call_that_had_no_core_is_not_late() -> None:
     """It needs most of its limit, on a core that it shares with two that never rest."""
     (core, *_) = os.sched_getaffinity(0)
@@ -184,7 +186,7 @@ def test_a_call_that_had_no_core_is_not_late() -> None:
     limit_s, busy = 0.5, [sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{core}])\nwhile True: pass"]
     with subprocess.Popen(busy) as first, subprocess.Popen(busy) as second:
         try:
-            assert answer_within(limit_s, work)
+            assert call_with_timeout(limit_s, work)
         finally:
             first.kill()
             second.kill()
@@ -192,13 +194,13 @@ def test_a_call_that_had_no_core_is_not_late() -> None:
 
 @pytest.mark.parametrize("call", [spin, lambda: threading.Event().wait(LONG_S)], ids=["Python", "a lock"])
 def test_one_that_never_returns_is_given_up_with_the_place_where_it_stood(call: Callable[[], object]) -> None:
-    with pytest.raises(NoAnswerError, match=r"it gave no answer within 0\.05 s, and stood at \w+\.py:\d+"):
-        answer_within(SHORT_S, call)
+    with pytest.raises(CallTimeoutError, match=r"it gave no answer within 0\.05 s, and stood at \w+\.py:\d+"):
+        call_with_timeout(SHORT_S, call)
 
 
 def test_it_says_whether_it_could_be_ended() -> None:
-    with pytest.raises(NoAnswerError, match=r"stood at test_foreign\.py:\d+$"):
-        answer_within(SHORT_S, spin)
+    with pytest.raises(CallTimeoutError, match=r"stood at test_foreign\.py:\d+$"):
+        call_with_timeout(SHORT_S, spin)
     over = threading.Event()
 
     def spin_whatever_is_raised() -> None:
@@ -208,8 +210,8 @@ def test_it_says_whether_it_could_be_ended() -> None:
                     pass
 
     try:
-        with pytest.raises(NoAnswerError, match="it cannot be ended, and goes on in a thread of its own"):
-            answer_within(SHORT_S, spin_whatever_is_raised)
+        with pytest.raises(CallTimeoutError, match="it cannot be ended, and goes on in a thread of its own"):
+            call_with_timeout(SHORT_S, spin_whatever_is_raised)
     finally:
         over.set()  # else all other tests would share their core with it
 
@@ -221,16 +223,16 @@ def test_who_waits_is_told_of_a_call_that_was_given_up_when_it_had_just_ended() 
         def set(self) -> None:
             if not self.hit:
                 self.hit = True
-                raise GivenUp
+                raise CallAborted
             super().set()
 
     told = threading.Event()
-    running = OwnThread(lambda: 7, at_end=told.set)
+    running = ThreadedCall(lambda: 7, on_done=told.set)
     running._done = GivenUpOnce()
-    running.begin()
+    running.start()
     assert running.wait(LONG_S)
     assert told.wait(LONG_S)
-    assert running.answer() == 7
+    assert running.result() == 7
 
 
 def test_what_is_done_apart_is_done_to_its_end_and_then_the_caller_is_cancelled() -> None:
@@ -243,7 +245,7 @@ def test_what_is_done_apart_is_done_to_its_end_and_then_the_caller_is_cancelled(
         return 7
 
     async def live() -> None:
-        done.append(f"the answer is {await done_apart(work)}")
+        done.append(f"the answer is {await run_in_thread(work)}")
         await asyncio.sleep(LONG_S)
         done.append("never")
 
@@ -271,7 +273,7 @@ def test_what_is_not_done_long_after_a_cancellation_is_given_up() -> None:
             ended.set()
 
     async def main() -> None:
-        task = asyncio.ensure_future(done_apart(work, patience_s=SHORT_S))
+        task = asyncio.ensure_future(run_in_thread(work, grace_s=SHORT_S))
         await asyncio.sleep(0)
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -288,9 +290,9 @@ def test_a_loop_that_is_held_up_is_freed() -> None:
         spin()
 
     async def live() -> None:
-        with freed_when_held_up(SHORT_S):
+        with loop_watchdog(SHORT_S):
             task = asyncio.ensure_future(hold_up())
-            with pytest.raises(GivenUp):
+            with pytest.raises(CallAborted):
                 await task
         turns.append("the others go on")
 

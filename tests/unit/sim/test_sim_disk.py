@@ -58,7 +58,7 @@ def test_a_full_disk_takes_no_write_a_failed_one_gives_nothing_back_and_both_hav
     for used in (lambda: disk.write("a", b"2"), lambda: disk.read("a")):
         with pytest.raises(OSError, match="Input/output error: 'a'"):
             used()
-    disk.mend()
+    disk.repair()
     assert disk.read("a") == b"1"
     disk.write("a", b"2")
     assert disk.read("a") == b"2"
@@ -69,7 +69,7 @@ def test_a_power_failure_takes_back_the_newest_write_to_any_file_that_shows_it()
         disk = SimDisk(NamedRng(seed), "node-1")
         for name, data in (("a", b"1"), ("a", b"12"), ("b", b"long"), ("a", b"34"), ("b", b"long")):
             disk.write(name, data)
-        return disk.take_back(torn=torn), disk.read("a"), disk.read("b")
+        return disk.lose_last_write(torn=torn), disk.read("a"), disk.read("b")
 
     assert {after(seed, torn=False) for seed in range(20)} == {("a", b"1", b"long"), ("b", b"34", None)}
     torn = {after(seed, torn=True) for seed in range(60)}

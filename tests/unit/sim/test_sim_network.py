@@ -23,7 +23,7 @@ from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, SimRuntime, StuckError
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.disk import SimDisk
-from pytest_kcontroller.sim.link import LEAST_US, MOST_US, Direction, Link
+from pytest_kcontroller.sim.link import MAX_DELAY_US, MIN_DELAY_US, Direction, Link
 from pytest_kcontroller.sim.network import SimListening, SimNetwork, SimTransport
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
@@ -125,8 +125,8 @@ def test_bytes_are_late_by_a_drawn_delay() -> None:
             said_us = world.now_us
             world.pass_us(10_000)
             delays.append(heard(world, said_us, "server")[-1])
-    assert LEAST_US <= min(delays) < 75
-    assert 475 < max(delays) <= MOST_US
+    assert MIN_DELAY_US <= min(delays) < 75
+    assert 475 < max(delays) <= MAX_DELAY_US
     assert len(set(delays)) > 100
 
 
@@ -197,7 +197,7 @@ def test_a_link_cut_in_one_direction_passes_the_other_and_heals_without_loss() -
         healed_us = world.now_us
         world.pass_us()
         assert (world.what("server"), world.what("client")) == (["a", "b", "c"], ["a", "b", "c"])
-        assert min(heard(world, healed_us)) >= -LONG_US + LEAST_US
+        assert min(heard(world, healed_us)) >= -LONG_US + MIN_DELAY_US
 
 
 def test_a_cut_stops_what_is_on_its_way_and_healing_delays_it_anew() -> None:
@@ -215,7 +215,7 @@ def test_a_cut_stops_what_is_on_its_way_and_healing_delays_it_anew() -> None:
         world.pass_us()
         ((at_us, who, what), _) = world.seen
         assert (who, what) == ("server", "a")
-        assert LEAST_US <= at_us - healed_us <= MOST_US
+        assert MIN_DELAY_US <= at_us - healed_us <= MAX_DELAY_US
 
 
 def test_a_cut_that_is_healed_before_the_arrival_changes_nothing() -> None:
@@ -379,7 +379,7 @@ def test_healing_takes_every_fault_of_every_link_back() -> None:
         world.connect().write(b"x")
         world.pass_us()
         assert world.what("client") == ["x"]
-        assert max(heard(world, began_us)) <= 4 * MOST_US
+        assert max(heard(world, began_us)) <= 4 * MAX_DELAY_US
 
 
 # --- processes that end or stop ---------------------------------------------------------------------------------------
@@ -408,7 +408,7 @@ def test_a_kill_ends_the_streams_of_its_peers_after_what_it_had_said() -> None:
             "b",
             "end: connection with server:9092 ended: the other end closed it",
         ]
-        assert LEAST_US <= heard(world, killed_us)[-1] <= MOST_US
+        assert MIN_DELAY_US <= heard(world, killed_us)[-1] <= MAX_DELAY_US
         stream.write(b"y")  # does nothing
         with pytest.raises(ConnectionClosedError):
             world.do(stream.drain())
@@ -483,7 +483,7 @@ def test_nobody_listens() -> None:
         began_us = world.now_us
         with pytest.raises(ConnectionClosedError, match="no connection to nowhere:1: connection refused"):
             world.do(world.transports["client"].connect(Address("nowhere", 1)))
-        assert 2 * LEAST_US <= world.now_us - began_us <= 2 * MOST_US
+        assert 2 * MIN_DELAY_US <= world.now_us - began_us <= 2 * MAX_DELAY_US
 
 
 def test_a_port_is_taken_once_and_port_0_gives_a_free_one() -> None:

@@ -197,7 +197,7 @@ def test_a_reply_on_its_way_is_lost_with_the_connection_but_the_write_is_done(wo
     lost = session.submit(Create("/x"))
     world.scheduler.run(world.scheduler.now_us + 300)
     assert world.data("/x") == b""
-    world.server.link("a").reset(heard=0)
+    world.server.link("a").reset(delivered=0)
     world.after(1)
     assert isinstance(lost.exception(), ConnectionLossError)
 
@@ -212,7 +212,7 @@ def test_a_cut_tells_how_much_of_what_the_server_has_sent_is_heard(world: World,
     session.submit(Create("/x")).add_done_callback(lambda future: told.append(future.exception() is None))
     world.scheduler.run(world.scheduler.now_us + 300)
     assert told == []
-    world.server.link("a").reset(heard=heard)
+    world.server.link("a").reset(delivered=heard)
     world.after(1)
     all_of_it = [True, WatchEvent(WatchKind.CREATED, "/x"), True]
     lost = [False] * (heard < 1) + [False] * (heard < 3)

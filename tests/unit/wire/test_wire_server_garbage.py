@@ -16,12 +16,12 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.generate.schema import SCHEMAS
 from pytest_kcontroller.wire.headers import framed_request
 from pytest_kcontroller.wire.messages import APIS
-from pytest_kcontroller.wire.rejections import refusal
+from pytest_kcontroller.wire.rejections import error_response
 from pytest_kcontroller.wire.server import Service, serve
 from tests.tools.wire_messages import random_message, whole
 
 CONTENTS = {key: whole(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text())) for key, api in APIS.items()}
-ANSWERS = {key: refusal(api.response, ErrorCode.NONE) for key, api in APIS.items()}
+ANSWERS = {key: error_response(api.response, ErrorCode.NONE) for key, api in APIS.items()}
 
 
 class SaidStream:
@@ -61,7 +61,7 @@ def served(data: bytes) -> tuple[SaidStream, list[str]]:
         return handle
 
     stream, refused = SaidStream(data), list[str]()
-    service = Service(handlers={key: handler(key) for key in APIS}, refused=refused.append)
+    service = Service(handlers={key: handler(key) for key in APIS}, on_rejected=refused.append)
     asyncio.run(serve(stream, service))
     return stream, refused
 

@@ -22,7 +22,7 @@ from typing import Any, BinaryIO, NoReturn
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProgramEnded, ProgramSaid, encoded, line_of
-from pytest_kcontroller.model.text import printable, whole_number
+from pytest_kcontroller.model.text import int_or_none, printable
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 POLL_S = 0.005
@@ -117,7 +117,7 @@ class Output:
 
     def run_time_us(self, at_ns: Any, until_us: int) -> int | None:
         """Of a reading of this machine's monotonic clock in this run, until then; None: it is none."""
-        if (number := whole_number(at_ns)) is None:
+        if (number := int_or_none(at_ns)) is None:
             return None
         at_us = (number - self._start.monotonic_ns) // 1000
         return at_us if 0 <= at_us <= until_us else None

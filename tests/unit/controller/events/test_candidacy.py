@@ -245,7 +245,7 @@ def test_every_write_carries_the_check_of_the_epoch(box: ControllerBox) -> None:
     box.remove_broker(2)
     written = [txn for txn in box.txns() if any(op.path and op.path.startswith("/brokers") for op in txn.ops)]
     assert len(written) > 5
-    assert {(txn.ops[0].type, txn.ops[0].path) for txn in written if not txn.refused} == {("check", CONTROLLER_EPOCH)}
+    assert {(txn.ops[0].type, txn.ops[0].path) for txn in written if not txn.rejected} == {("check", CONTROLLER_EPOCH)}
 
 
 class Bug(Exception):
