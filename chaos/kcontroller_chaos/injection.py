@@ -9,7 +9,7 @@ from typing import Any, Protocol, Self
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
-from pytest_kcontroller.compat.imports import add_former_names
+from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
 from pytest_kcontroller.runtime.ports import Clock
@@ -17,11 +17,11 @@ from pytest_kcontroller.runtime.ports import Clock
 add_former_names(__name__)
 
 Evidence = dict[str, Any]
-NOBODY = -1
+NO_NODE = -1
 """The node of a fault that is on no node."""
-HEALING_S = 15.0
+PROGRAM_READY_TIMEOUT_S = 15.0
 """What comes after the healing (`when = "healed:..."`) waits so long, unscaled, for a program of a user's to be ready."""
-Wrong = tuple[str, str, str]
+KeyProblem = tuple[str, str, str]
 """A key of a fault's table, what is wrong with its value, and what to write instead."""
 
 
@@ -70,7 +70,7 @@ class Injection:
             feed=feed,
             clock=clock,
             fault=fault,
-            node=NOBODY,
+            node=NO_NODE,
             session=0,
             since=feed.position,
             duration_s=duration_s,
@@ -119,7 +119,7 @@ class Injection:
         if cluster.process_state(node) == "T":
             raise EnvironmentFailure(f"node {node} is paused already, so nothing can be observed of a fault on it")
         feed.poll()
-        why = without_session(session, feed, node)
+        why = session_problem(session, feed, node)
         if session is None or why is not None:
             raise EnvironmentFailure(str(why))
         return cls(
@@ -139,7 +139,7 @@ class Injection:
         return {"zxid": event["zxid"], "session": event["session"], "cxid": event["cxid"], "t_us": event["t_us"]}
 
 
-def asked(
+def asked_event(
     fields: Mapping[str, Any],
     members: Sequence[Injection],
     feed: Feed,
@@ -152,8 +152,8 @@ def asked(
     `statuses`: how their processes may end by it; empty: anyhow, None: they may not."""
     return FaultAsked(
         **fields,
-        nodes=[member.node for member in members if member.node != NOBODY],
-        sessions=[hex(member.session) for member in members if member.node != NOBODY],
+        nodes=[member.node for member in members if member.node != NO_NODE],
+        sessions=[hex(member.session) for member in members if member.node != NO_NODE],
         zxid=feed.zxid,
         ends_process=statuses is not None,
         statuses=list(statuses or ()),
@@ -161,7 +161,7 @@ def asked(
     )
 
 
-def without_session(session: NodeSession | None, feed: Feed, node: int) -> str | None:
+def session_problem(session: NodeSession | None, feed: Feed, node: int) -> str | None:
     """That the node, whose `session` is known from its link, has none which a fault could be observed on; None: it has one.
 
     So it is for a moment when a node goes on that was paused or cut off for long: ZooKeeper has ended its session, and the
@@ -181,14 +181,15 @@ EVERYTHING = "everything"
 CLAIMS = (TASKS, SESSION, PROCESS, NETWORK, EVERYTHING)
 
 
-def whom(members: Sequence[Injection]) -> dict[str, Any]:
+def target_fields(members: Sequence[Injection]) -> dict[str, Any]:
     """Whom a fault hits, in each of its events: None for several, and for nobody."""
     on = members[0]
-    single = len(members) == 1 and on.node != NOBODY
+    single = len(members) == 1 and on.node != NO_NODE
     return {"node": on.node if single else None, "session": hex(on.session) if single else None}
 
 
-class Playable(Protocol):
+@with_former_names
+class Injectable(Protocol):
     """What is played: a fault, or one in a wrapper. They use different means: `observe` never looks at what `inject`
     did itself."""
 
@@ -200,7 +201,7 @@ class Playable(Protocol):
         """Waits for the evidence; the engine limits the time to `within_s`."""
         ...
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """Just before it is healed, once it has been observed. Raises EnvironmentFailure: it is not in force any more."""
         ...
 

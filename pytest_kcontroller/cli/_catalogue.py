@@ -111,12 +111,12 @@ def options(offer: Any) -> tuple[Option, ...]:
 
 
 def _option(name: str, default: object) -> Option:
-    from kcontroller_chaos.campaign.toml_writer import value_text
+    from kcontroller_chaos.campaign.toml_writer import format_value
 
     if default is inspect.Parameter.empty:
         return Option(name, None, "...")
     try:
-        text = value_text(default)
+        text = format_value(default)
     except TypeError:
         return Option(name, safe_repr(default), "")
     return Option(name, text, text)

@@ -59,7 +59,7 @@ def _kinds() -> Iterator[Entry]:
     """What a campaign file asks for by `[[invariants]]`."""
     from kcontroller_chaos.catalogue.invariants import keys_of
     from kcontroller_chaos.catalogue.key import REQUIRED
-    from kcontroller_chaos.catalogue.kind import sentence
+    from kcontroller_chaos.catalogue.kind import docstring_summary
     from kcontroller_chaos.znode_invariants import EXAMPLES, KINDS
 
     for kind, classes in KINDS.items():
@@ -69,7 +69,7 @@ def _kinds() -> Iterator[Entry]:
         holds = "; ".join(one.expected for one in classes)
         yield Entry(
             name=kind,
-            what=" ".join(sentence(one) for one in classes),
+            what=" ".join(docstring_summary(one) for one in classes),
             facts=(("kind", classes[0].kind), ("must hold", holds), ("source", classes[0].source), ("keys", keys)),
             example=EXAMPLES[kind],
             data={"kind": classes[0].kind, "expected": holds, "source": classes[0].source, "plugin": _OF_FILES},

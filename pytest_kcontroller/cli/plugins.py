@@ -33,11 +33,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.catalogue.loading import MUTANTS, STOCK, offers
+    from kcontroller_chaos.catalogue.loading import BUILTIN_PLUGINS, MUTANTS, offers
     from pytest_kcontroller.errors import UsageError
     from pytest_kcontroller.plugin.survey import survey
 
-    found = survey(args.plugin, builtin=(*STOCK, MUTANTS), more=offers)
+    found = survey(args.plugin, builtin=(*BUILTIN_PLUGINS, MUTANTS), more=offers)
     broken = sum(bool(plugin.problem) for plugin in found)
     if args.json:
         print_json({"plugins": [_record(plugin) for plugin in found], "broken": broken})

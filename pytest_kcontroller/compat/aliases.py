@@ -20,7 +20,7 @@ MODULES = {
 
 NAMES = {
     "pytest_kcontroller.errors:EnvironmentError_": "pytest_kcontroller.errors:EnvironmentFailure",
-    "kcontroller_chaos.injection:FaultWork": "kcontroller_chaos.injection:Playable",
+    "kcontroller_chaos.injection:FaultWork": "kcontroller_chaos.injection:Injectable",
     "kcontroller_chaos.checking:is_answered": "kcontroller_chaos.checking:is_request_znode",
     "kcontroller_chaos.checking:controller_named": "kcontroller_chaos.checking:controller_id",
     "kcontroller_chaos.checking:ENDING": "kcontroller_chaos.checking:TERMINATING_ACTIONS",
@@ -51,6 +51,13 @@ NAMES = {
     "pytest_kcontroller.model.turns:MOST": "pytest_kcontroller.model.turns:MAX_REQUEST_PARTITIONS",
     "pytest_kcontroller.model.values:maker": "pytest_kcontroller.model.values:fast_constructor",
     "pytest_kcontroller.model.history:FALLEN": "pytest_kcontroller.model.history:PROCESS_EXITED",
+    "kcontroller_chaos.injection:Playable": "kcontroller_chaos.injection:Injectable",
+    "kcontroller_chaos.injection:NOBODY": "kcontroller_chaos.injection:NO_NODE",
+    "kcontroller_chaos.injection:Wrong": "kcontroller_chaos.injection:KeyProblem",
+    "kcontroller_chaos.injection:HEALING_S": "kcontroller_chaos.injection:PROGRAM_READY_TIMEOUT_S",
+    "kcontroller_chaos.injection:asked": "kcontroller_chaos.injection:asked_event",
+    "kcontroller_chaos.injection:whom": "kcontroller_chaos.injection:target_fields",
+    "kcontroller_chaos.injection:without_session": "kcontroller_chaos.injection:session_problem",
 }
 """Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
 
@@ -60,6 +67,17 @@ ATTRIBUTES: dict[str, str] = {
     "ZnodeInvariant.patience_s": "min_wait_s",
     "HistoryEvent.sentence": "describe",
     "StartError.way_out": "remedy",
+    "Fault.look_again": "verify_active",
+    "Fault.wrong_at": "check_placement",
+    "Fault.also_named": "mode_aliases",
+    "Fault.least_nodes": "min_cluster_nodes",
+    "Fault.least_zookeepers": "min_zookeeper_servers",
+    "Fault.of_controller": "targets_controller_only",
+    "Fault.awaits_work": "needs_workload",
+    "Fault.costs_session": "may_end_session",
+    "Fault.drawn": "generate_random",
+    "Fault.statuses": "allowed_exit_statuses",
+    "Injectable.look_again": "verify_active",
 }
 """Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 

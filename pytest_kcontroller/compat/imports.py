@@ -90,8 +90,10 @@ def _mirror(cls: type, pairs: list[tuple[str, str]]) -> None:
         if not definitions:  # an instance attribute
             setattr(cls, former, _Forward(current))
         elif not isinstance(definitions[0], _Forward):
-            setattr(cls, former, definitions[0])
-            setattr(cls, current, definitions[0])
+            for name in (former, current):
+                # A copy of an inherited definition would hide the override in a later base of a subclass.
+                if next((vars(base)[name] for base in cls.__mro__ if name in vars(base)), None) is not definitions[0]:
+                    setattr(cls, name, definitions[0])
 
 
 class _Forward:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cache
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.kind import sentence
+from kcontroller_chaos.catalogue.kind import docstring_summary
 from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.summary import Summary
 
@@ -45,7 +45,7 @@ def _known() -> dict[str, dict[str, Meaning]]:
             one.rule: _meaning(
                 "invariant",
                 one.rule,
-                sentence(one),
+                docstring_summary(one),
                 ("must hold", one.expected),
                 ("kind", one.kind),
                 ("source", one.source),

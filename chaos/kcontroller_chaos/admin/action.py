@@ -55,7 +55,7 @@ class AdminAction(ABC):
     """So many nodes more there are when it has been done."""
 
     @abstractmethod
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         """Asks for it as Kafka's tools do, and does not wait until it has come about. Returns what the history records
         besides (`admin.ok` with the parameters is recorded by whoever plays it).
 
@@ -63,11 +63,11 @@ class AdminAction(ABC):
         (`admin.fail`); any other KControllerError: nobody knows whether it was done (`admin.info`).
         """
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         """Why it has not come about yet, by what ZooKeeper holds, and who is waited for; None: it has."""
         return None
 
-    def wrong_on(self, nodes: int) -> tuple[str, str, str] | None:
+    def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         """What of it can never be done on so many nodes (ids from 0): the parameter, a sentence, a hint."""
         return None
 
@@ -82,7 +82,7 @@ class AdminAction(ABC):
 
     @classmethod
     @abstractmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         """One that the generator makes, when it is `possible`."""
 
     @property

@@ -23,7 +23,7 @@ class AddNode(AdminAction):
     needs = ()
     nodes_added = 1
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         await cluster.add_node()
         return ()
 
@@ -32,5 +32,5 @@ class AddNode(AdminAction):
         return sum(isinstance(action, cls) for action in at.before) < MOST_DRAWN
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         return cls()

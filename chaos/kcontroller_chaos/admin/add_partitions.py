@@ -26,11 +26,11 @@ class AddPartitions(AdminAction):
     topic: str = parameter(help="its name")
     partitions: int = parameter(1, "so many more", least=1, most=10_000)
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         bad_answer = await cluster.add_partitions(self.topic, partitions=self.partitions)
         return () if bad_answer is None else (bad_answer,)
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)
 
     def topics_after(self, topics: Mapping[str, int]) -> dict[str, int]:
@@ -41,5 +41,5 @@ class AddPartitions(AdminAction):
         return bool(at.all_topics)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         return cls(topic=draw.choice(sorted(at.all_topics)), partitions=draw.randint(1, MOST_ADDED))

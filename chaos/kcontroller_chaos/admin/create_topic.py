@@ -34,7 +34,7 @@ class CreateTopic(AdminAction):
         default=True, help="false, as by a tool before Kafka 2.8, and the controller gives the topic its id"
     )
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         bad_answer = await cluster.create_topic(
             self.topic,
             partitions=self.partitions,
@@ -43,10 +43,10 @@ class CreateTopic(AdminAction):
         )
         return () if bad_answer is None else (bad_answer,)
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)
 
-    def wrong_on(self, nodes: int) -> tuple[str, str, str] | None:
+    def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         if self.replication_factor <= nodes:
             return None
         return "replication_factor", f"{self.replication_factor} replicas do not fit on {nodes} nodes", ""
@@ -55,7 +55,7 @@ class CreateTopic(AdminAction):
         return {self.topic: self.partitions} | dict(topics)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         """A topic of more replicas than nodes that are up would be refused for sure."""
         return cls(
             partitions=draw.randint(1, MOST_PARTITIONS),

@@ -24,12 +24,12 @@ class DeleteTopic(AdminAction):
 
     topic: str = parameter(help="its name")
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         what = f"the topic {self.topic!r} was marked for deletion"
         await cluster.write(what, partial(mark_deleted, name=self.topic))
         return ()
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         return tree.undeleted(self.topic)
 
     def topics_after(self, topics: Mapping[str, int]) -> dict[str, int]:
@@ -40,5 +40,5 @@ class DeleteTopic(AdminAction):
         return bool(at.topics)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         return cls(topic=draw.choice(sorted(at.topics)))

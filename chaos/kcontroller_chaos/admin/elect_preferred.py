@@ -24,14 +24,14 @@ class ElectPreferred(AdminAction):
 
     topic: str = parameter("", "of this topic; empty: of all topics that there are then")
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         partitions = meant(await cluster.tree(), self.topic)
         await cluster.write("a preferred election was asked for", partial(ask_for_preferred, partitions=partitions))
         return ()
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         return tree.unelected()
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         return cls(topic=draw.choice(["", *sorted(at.all_topics)]))

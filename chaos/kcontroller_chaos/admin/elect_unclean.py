@@ -22,10 +22,10 @@ class ElectUnclean(AdminAction):
 
     topic: str = parameter("", "of this topic; empty: of all topics that there are then")
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         await ask_for_unclean(cluster, meant(await cluster.tree(), self.topic))
         return ()
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         return cls(topic=draw.choice(["", *sorted(at.all_topics)]))

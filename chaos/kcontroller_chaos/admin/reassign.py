@@ -53,7 +53,7 @@ class Reassign(_OfPartitions):
 
     replicas: tuple[int, ...] = parameter(help="the nodes that shall have replicas, the preferred leader first")
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         if (why := why_no_replicas(self.replicas, cluster.nodes)) is not None:
             raise UsageError(f"replicas of {self.topic!r}: {why}", hint="ids of nodes, each once")
         targets = dict.fromkeys(partitions_of(await cluster.tree(), self.topic, self._number), self.replicas)
@@ -64,11 +64,11 @@ class Reassign(_OfPartitions):
             await cluster.write(what, partial(request_reassignment, targets=targets))
         return ()
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         tps = partitions_of(tree, self.topic, self._number)
         return next((why for tp in tps if (why := tree.not_reassigned(tp, self.replicas)) is not None), None)
 
-    def wrong_on(self, nodes: int) -> tuple[str, str, str] | None:
+    def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         if (why := why_no_replicas(self.replicas, range(nodes))) is None:
             return None
         return "replicas", why, f"ids of nodes, 0 to {nodes - 1}, each once"
@@ -78,7 +78,7 @@ class Reassign(_OfPartitions):
         return bool(at.all_topics)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Any nodes, dead ones too: the reassignment waits for them."""
         nodes: Sequence[int] = range(at.nodes)
         before = [action for action in at.before if isinstance(action, cls) and action.topic in at.all_topics]
@@ -100,7 +100,7 @@ class CancelReassignment(_OfPartitions):
 
     kind = "cancel_reassignment"
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         tree = await cluster.tree()
         targets = origins(tree, partitions_of(tree, self.topic, self._number))
         if self.by_request:
@@ -110,7 +110,7 @@ class CancelReassignment(_OfPartitions):
             await cluster.write(what, partial(request_reassignment, targets=targets))
         return ()
 
-    def undone(self, tree: Tree) -> str | None:
+    def pending_reason(self, tree: Tree) -> str | None:
         tps = partitions_of(tree, self.topic, self._number)
         return next((why for tp in tps if (why := tree.being_reassigned(tp)) is not None), None)
 
@@ -119,7 +119,7 @@ class CancelReassignment(_OfPartitions):
         return any(isinstance(action, Reassign) and action.topic in at.all_topics for action in at.before)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Most often of the last one, which may not have ended yet."""
         before = [action for action in at.before if isinstance(action, Reassign) and action.topic in at.all_topics]
         chosen = before[-1] if draw.random() < 0.7 else draw.choice(before)

@@ -27,16 +27,16 @@ class SetConfig(AdminAction):
     value: str = parameter(help="its value as a text; empty: what the nodes were started with")
     topic: str = parameter("", "for this topic; empty: for all topics that have no value of their own")
 
-    async def carry_out(self, cluster: Cluster) -> Sequence[HistoryEvent]:
+    async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         kind, name = (TOPIC_CONFIGS, self.topic) if self.topic else (BROKER_CONFIGS, DEFAULT)
         written = partial(configure, kind=kind, name=name, setting=self.setting, value=self.value)
         await cluster.write(f"{self.setting} was changed", written)
         return ()
 
-    def wrong_on(self, nodes: int) -> tuple[str, str, str] | None:
+    def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         return check_dynamic(self.setting, self.value)
 
     @classmethod
-    def drawn(cls, at: Situation, draw: Random) -> Self:
+    def generate_random(cls, at: Situation, draw: Random) -> Self:
         topic = draw.choice(["", *sorted(at.all_topics)])
         return cls(setting=draw.choice(DYNAMIC).name, value=draw.choice(["true", "false", ""]), topic=topic)

@@ -37,7 +37,7 @@ from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.invariants import invariants_of
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
 from kcontroller_chaos.catalogue.kind import WrongKeyError
-from kcontroller_chaos.catalogue.observable import wrong_at
+from kcontroller_chaos.catalogue.observable import check_placement
 from kcontroller_chaos.catalogue.placement import EVENTS, FAULT_KEYS, POINTS, STEPS, TRIGGERS
 from kcontroller_chaos.catalogue.zookeeper import default_target, wrong_target
 from kcontroller_chaos.compat.names import with_current_expected
@@ -346,7 +346,7 @@ class _Reader:
         return row
 
     def _check(self, section: str, index: int, key: Key, value: Any) -> None:
-        if found := key.wrong(value):
+        if found := key.check(value):
             self._fail(section, index, key.name, *found)
 
     def _generator(
@@ -403,7 +403,7 @@ class _Reader:
 
     def _possible(self, rows: list[dict[str, Any]], nodes: int) -> None:
         for index, row in enumerate(rows):
-            if row["does"] is not None and (wrong := row["does"].wrong_on(nodes)) is not None:
+            if row["does"] is not None and (wrong := row["does"].check_cluster_size(nodes)) is not None:
                 self._fail("workload", index, *wrong)
 
     def _workload(self, rows: list[dict[str, Any]], duration_s: float) -> tuple[AdminSpec, ...]:
@@ -459,7 +459,7 @@ class _Reader:
 
     def _observable(self, index: int, row: dict[str, Any], at: Placement) -> None:
         """A fault that must happen can be observed where it stands."""
-        if not row["if_possible"] and (wrong := wrong_at(row["fault"], at)) is not None:
+        if not row["if_possible"] and (wrong := check_placement(row["fault"], at)) is not None:
             self._fail("faults", index, *wrong)
 
     def _trigger(self, index: int, name: str, row: dict[str, Any], ids: Mapping[str, str]) -> None:

@@ -168,7 +168,7 @@ class _Admin:
         )
         if not (possible := [kind for kind in self._kinds if ACTIONS[kind].possible(at)]):
             return None
-        action = ACTIONS[draw.choice(possible)].drawn(at, draw)
+        action = ACTIONS[draw.choice(possible)].generate_random(at, draw)
         self._topics = action.topics_after(self._topics)
         self._made |= dict.fromkeys(self._topics)
         self._drawn.append(action)
@@ -201,7 +201,7 @@ def _fault(
         still_us = _between(draw, STILL_S)
         within_us = min(max(0, end_us - at_us - duration_us - still_us), LONGEST_WAIT_US)
     kind = campaign.catalogue.named(name)
-    if kind.on_zookeeper or kind.of_controller:
+    if kind.on_zookeeper or kind.targets_controller_only:
         target = default_target(kind)
     return Action(
         id=f"drawn-{number}",
@@ -222,7 +222,7 @@ def _drawn(campaign: Campaign, name: str, draw: random.Random) -> Fault:
     kind = campaign.catalogue.named(name)
     plugin = campaign.catalogue.kind(kind.kind).plugin
     try:
-        fault = load_with_timeout(kind.__module__, lambda: kind.drawn(draw))
+        fault = load_with_timeout(kind.__module__, lambda: kind.generate_random(draw))
     except INTERRUPTS:
         raise
     except BaseException as failed:

@@ -48,7 +48,7 @@ def during(campaign: Campaign) -> Mapping[str, _Ids]:
     def armed(at_s: float) -> _Ids:
         last_s = max((spec.at_s for spec in campaign.workload if spec.at_s < at_s), default=0)
         since = [spec for spec, from_s in timed if last_s <= from_s <= at_s]
-        return tuple(dict.fromkeys(spec.id for spec in (*active(at_s), *since) if spec.fault.awaits_work))
+        return tuple(dict.fromkeys(spec.id for spec in (*active(at_s), *since) if spec.fault.needs_workload))
 
     of_faults = {spec.id: partial(active_ids, at_s) for spec, at_s in timed}
     return _Lazy(of_faults | {admin_id(n): partial(armed, spec.at_s) for n, spec in enumerate(campaign.workload)})

@@ -11,7 +11,7 @@ from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import keys_of
 from kcontroller_chaos.catalogue.invariants import keys_of as invariants_of
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, typed
-from kcontroller_chaos.catalogue.kind import Kind, sentence
+from kcontroller_chaos.catalogue.kind import Kind, docstring_summary
 from kcontroller_chaos.znode_invariants import KINDS
 
 _SEEDS = r"^\s*\d+(\.\.\d+)?\s*(,\s*\d+(\.\.\d+)?\s*)*$"
@@ -92,7 +92,7 @@ def actions_table() -> str:
     lines = ["| action | keys | what it does |", "|---|---|---|"]
     for kind, action in ACTIONS.items():
         named = ", ".join(f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in keys_of(kind))
-        lines.append(f"| `{kind}` | {named} | {sentence(action)} |")
+        lines.append(f"| `{kind}` | {named} | {docstring_summary(action)} |")
     return "\n".join(lines)
 
 
@@ -103,7 +103,7 @@ def invariants_table() -> str:
         keys = ", ".join(
             f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in invariants_of(kind)
         )
-        verdicts = "<br>".join(f"`{one.rule}(...)`, {one.kind}: {sentence(one)}" for one in classes)
+        verdicts = "<br>".join(f"`{one.rule}(...)`, {one.kind}: {docstring_summary(one)}" for one in classes)
         lines.append(f"| `{kind}` | {keys} | {verdicts} |")
     return "\n".join(lines)
 

@@ -20,7 +20,7 @@ def no_target(target: str, *, programs: bool) -> tuple[str, str] | None:
     nodes of ours. None: it can be somebody."""
     name, colon, argument = target.partition(":")
     if name == "owner-of" and colon:
-        why = why_no_owner(argument)
+        why = owner_path_problem(argument)
         return None if why is None else (f"{target!r} names no znode: {why}", "write owner-of:/a/znode")
     plain = target in [one for one in TARGETS if ":" not in one]
     topic, _, partition = argument.rpartition("-")
@@ -30,7 +30,7 @@ def no_target(target: str, *, programs: bool) -> tuple[str, str] | None:
     return f"{target!r} is no target", nearest(target, OF_PROGRAMS if programs else TARGETS, before=":")
 
 
-def why_no_owner(path: str) -> str | None:
+def owner_path_problem(path: str) -> str | None:
     """Why nobody can own it: what is no path by ZooKeeper's rules, or would be that of many. None: somebody can."""
     if not path.startswith("/"):
         return "a path begins with /"

@@ -76,19 +76,19 @@ def _sections(told: Mapping[str, Any]) -> Iterator[str]:
         ):
             yield ""
             yield head
-            yield from (f"{_key(key)} = {value_text(one)}" for key, one in table.items())
+            yield from (f"{_key(key)} = {format_value(one)}" for key, one in table.items())
 
 
 def _key(name: str) -> str:
     return name if _BARE.fullmatch(name) else json.dumps(name)
 
 
-def value_text(value: object) -> str:
+def format_value(value: object) -> str:
     """As TOML has it; its texts are written as those of JSON are. Raises TypeError: TOML has no form for it."""
     if isinstance(value, Mapping):
-        return f"{{ {', '.join(f'{_key(name)} = {value_text(one)}' for name, one in value.items())} }}"
+        return f"{{ {', '.join(f'{_key(name)} = {format_value(one)}' for name, one in value.items())} }}"
     if isinstance(value, list | tuple):
-        return f"[{', '.join(map(value_text, value))}]"
+        return f"[{', '.join(map(format_value, value))}]"
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):

@@ -24,7 +24,7 @@ def action_of(kind: str, given: Mapping[str, Any]) -> AdminAction:
     for name, value in given.items():
         if name not in keys:
             raise WrongKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, keys))
-        if found := keys[name].wrong(value):
+        if found := keys[name].check(value):
             raise WrongKeyError(kind, name, *found)
     for name, key in keys.items():
         if key.default is REQUIRED and name not in given:

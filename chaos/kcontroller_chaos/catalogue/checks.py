@@ -68,7 +68,7 @@ def fault_problem(offer: Any) -> str | None:
 
 def _attribute_problem(offer: type[Fault]) -> str | None:
     """Each is of the type of its default: `(-9)` is soon written for `(-9,)`."""
-    for name, members in (("also_named", str), ("exit_statuses", int), ("needs", Capability)):
+    for name, members in (("mode_aliases", str), ("exit_statuses", int), ("needs", Capability)):
         value = getattr(offer, name)
         if not isinstance(value, tuple | list) or not all(isinstance(one, members) for one in value):
             return f"has `{name}` = {safe_repr(value)}, which is no tuple of {members.__name__}"
@@ -80,7 +80,7 @@ def _attribute_problem(offer: type[Fault]) -> str | None:
 
 
 def _method_problem(offer: type[Fault]) -> str | None:
-    for name in ("inject", "observe", "look_again", "heal", "within_s"):
+    for name in ("inject", "observe", "verify_active", "heal", "within_s"):
         method = getattr(offer, name)
         if name in ("inject", "observe") and method is getattr(Fault, name):
             return f"has no method `{name}`"

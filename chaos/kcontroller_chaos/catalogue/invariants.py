@@ -26,7 +26,7 @@ def invariants_of(kind: str, given: Mapping[str, Any]) -> tuple[ZnodeInvariant, 
     for name, value in given.items():
         if name not in keys:
             raise WrongKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, (KIND, *keys)))
-        if found := keys[name].wrong(value):
+        if found := keys[name].check(value):
             raise WrongKeyError(kind, name, *found)
     for name, key in keys.items():
         if key.default is REQUIRED and name not in given:

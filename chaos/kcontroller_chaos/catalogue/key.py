@@ -68,7 +68,7 @@ class Key:
     least: float | None = None
     most: float | None = None
 
-    def wrong(self, value: Any) -> tuple[str, str] | None:
+    def check(self, value: Any) -> tuple[str, str] | None:
         """What is wrong with this value, and a hint; None: it can be used."""
         odd = self.type == "names" and isinstance(value, list) and not all(isinstance(name, str) for name in value)
         odd = odd or (isinstance(value, bool) and self.type != "boolean") or isinstance(value, datetime.datetime)
@@ -135,7 +135,7 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     )
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
-    if default is not REQUIRED and (found := key.wrong(list(default) if key.type == "nodes" else default)):
+    if default is not REQUIRED and (found := key.check(list(default) if key.type == "nodes" else default)):
         raise TypeError(f"the default of {field.name}: {found[0]}")
     return key
 

@@ -45,19 +45,19 @@ class Kind:
     @property
     def names(self) -> tuple[str, ...]:
         """Every name that a file may use: KIND, and KIND:MODE by each name of a mode."""
-        modes = [name for one in self.classes if one.mode is not None for name in (one.mode, *one.also_named)]
+        modes = [name for one in self.classes if one.mode is not None for name in (one.mode, *one.mode_aliases)]
         return (self.name, *(f"{self.name}:{mode}" for mode in (*modes, *self.former_modes)))
 
     @property
     def summary(self) -> str:
         """What it does: the first paragraph of the docstring where `kind` is said."""
         said = next(one for one in self.classes[0].__mro__ if "kind" in vars(one))
-        return sentence(said)
+        return docstring_summary(said)
 
     @property
     def mode_help(self) -> dict[str, str]:
         """Mode -> what it does."""
-        return {str(one.mode): sentence(one) for one in self.classes if one.mode is not None}
+        return {str(one.mode): docstring_summary(one) for one in self.classes if one.mode is not None}
 
     @property
     def example(self) -> str:
@@ -71,7 +71,7 @@ class Kind:
     def of(self, mode: str | None) -> type[Fault]:
         """The class of this mode; None: of the default. Raises WrongKeyError."""
         for one in self.classes:
-            if mode in (None, one.mode, *one.also_named):
+            if mode in (None, one.mode, *one.mode_aliases):
                 return one
         if mode is not None and mode in self.former_modes:
             return self.former_modes[mode]
@@ -96,7 +96,7 @@ class Kind:
                 raise WrongKeyError(
                     self.name, name, f"a fault of the kind {self.name} has no key `{name}`", nearest(name, known)
                 )
-            if found := keys[name].wrong(value):
+            if found := keys[name].check(value):
                 raise WrongKeyError(self.name, name, *found)
         values = {name: float(value) if keys[name].type == "number" else value for name, value in given.items()}
         try:
@@ -108,7 +108,7 @@ class Kind:
             raise WrongKeyError(self.name, next(iter(given), "kind"), what, "") from refused
 
 
-def sentence(declared: type) -> str:
+def docstring_summary(declared: type) -> str:
     """The first paragraph of its docstring. (A dataclass without one gets its signature as docstring: that says nothing.)"""
     text = inspect.cleandoc(vars(declared).get("__doc__") or "").partition("\n\n")[0]
     generated = text.startswith(f"{declared.__name__}(")

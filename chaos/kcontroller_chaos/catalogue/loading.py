@@ -21,7 +21,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 
-STOCK = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants")
+BUILTIN_PLUGINS = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants")
 """The plugins that offer what this project brings."""
 MUTANTS = "kcontroller_chaos.mutants"
 """The one that has the mutants: loaded when one is named."""
@@ -64,7 +64,7 @@ class Catalogue:
 
 def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Catalogue:
     """What the stock plugins, the installed ones and `modules` offer. Raises UsageError as load_plugins does."""
-    return catalogue_of(load_plugins(modules, installed=installed, builtin=STOCK))
+    return catalogue_of(load_plugins(modules, installed=installed, builtin=BUILTIN_PLUGINS))
 
 
 def catalogue_of(plugins: Plugins) -> Catalogue:

@@ -22,6 +22,6 @@ def wrong_target(fault: Fault, target: str) -> tuple[str, str] | None:
 
 def too_few(fault: Fault | type[Fault], servers: int) -> tuple[str, str] | None:
     """The same where ZooKeeper has too few servers for it."""
-    if servers >= fault.least_zookeepers:
+    if servers >= fault.min_zookeeper_servers:
         return None
     return f"{fault.kind} needs an ensemble, and ZooKeeper has one server", "say zookeeper = 3 of the cluster"

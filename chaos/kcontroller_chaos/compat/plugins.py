@@ -102,7 +102,7 @@ class _Delegating:
         return self._call("within_s", on)
 
     @classmethod
-    def drawn(cls: Any, draw: Any) -> Any:
+    def generate_random(cls: Any, draw: Any) -> Any:
         """The former `drawn` also took the mode, and returned the parameters."""
-        former = super().drawn  # type: ignore[misc]
+        former = super().generate_random  # type: ignore[misc]
         return cls(**former(draw, cls.mode)) if former.__code__.co_argcount == 3 else cls()

@@ -14,9 +14,10 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from types import ModuleType
 from typing import Any, ClassVar, Self
 
-from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 
 __all__ = ["Fault", "parameter"]
@@ -37,6 +38,7 @@ def parameter(
     return field(default=default, metadata=metadata)
 
 
+@with_former_names
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault(ABC):
     """One fault, as it stands in a campaign: its fields are its parameters (str, int, float or bool; see `parameter`).
@@ -50,7 +52,7 @@ class Fault(ABC):
     """Its name in campaign files: small letters, digits, underscores."""
     mode: ClassVar[str | None] = None
     """A way to do it, of several. The one that a plugin offers first is the kind's default."""
-    also_named: ClassVar[tuple[str, ...]] = ()
+    mode_aliases: ClassVar[tuple[str, ...]] = ()
     """Other names of the mode, as others call it: a campaign may say them, all else says `mode`."""
     example: ClassVar[str] = ""
     """One such fault as it stands in a campaign file; the catalogue shows it. Empty: one that is at the controller."""
@@ -63,29 +65,29 @@ class Fault(ABC):
     anyhow. Any other end violates `nodes-stay-up` too."""
     on_zookeeper: ClassVar[bool] = False
     """Whether it is on ZooKeeper's own servers, and so on no node: its target is `zookeeper`, and it needs ZOOKEEPERS."""
-    of_controller: ClassVar[bool] = False
+    targets_controller_only: ClassVar[bool] = False
     """Whether there is nothing to be done to a node that is not the controller: the generator gives it no other target."""
-    least_zookeepers: ClassVar[int] = 1
+    min_zookeeper_servers: ClassVar[int] = 1
     """So many servers ZooKeeper must have."""
     claims: ClassVar[tuple[str, ...]] = ()
     """What of its node nobody else may touch meanwhile (injection.py): a drawn fault that meets one is skipped."""
     may_miss: ClassVar[bool] = False
     """Whether it lies in wait for something that need not come; a drawn fault that missed is skipped."""
-    awaits_work: ClassVar[bool] = False
+    needs_workload: ClassVar[bool] = False
     """Whether it is seen only once the cluster has something to do: a later admin action waits until it is in place."""
     needs: ClassVar[tuple[Capability[object], ...]] = ()
     """What a backend must have so that this can be done, besides what every one has (cluster/capabilities.py)."""
 
-    least_nodes: ClassVar[int] = 1
+    min_cluster_nodes: ClassVar[int] = 1
     """So many must there be: a fault on links between nodes has nothing to hit on one."""
     keeps_session: ClassVar[bool] = False
     """Its evidence is of a session that goes on, or that its client closes: a node that stands still for longer loses it."""
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         """Why it can never be observed there; None: it can. Asked of what a file or a test says that it must happen."""
         called = self.kind if self.mode is None else f"{self.kind}:{self.mode}"
-        if at.nodes < self.least_nodes:
-            what = f"{called} has nothing to hit on fewer than {self.least_nodes} nodes, and the cluster has {at.nodes}"
+        if at.nodes < self.min_cluster_nodes:
+            what = f"{called} has nothing to hit on fewer than {self.min_cluster_nodes} nodes, and the cluster has {at.nodes}"
             return "kind", what, "give it more `nodes`, or leave the fault out"
         if self.keeps_session and at.still_ms > at.session_timeout_ms:
             what = (
@@ -102,7 +104,7 @@ class Fault(ABC):
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the evidence, by other means than `inject` used; its time is limited to `within_s`."""
 
-    async def look_again(self, on: Injection) -> None:  # noqa: B027 - what is over by itself need not last
+    async def verify_active(self, on: Injection) -> None:  # noqa: B027 - what is over by itself need not last
         """Just before it is healed, once it has been observed: raises EnvironmentFailure if it is not in force any more,
         with what was found. Of several nodes that are hit, one may not have shown it yet: that is none."""
 
@@ -114,11 +116,11 @@ class Fault(ABC):
         return 2.0
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         """One that the generator makes: with the defaults, unless the kind draws some."""
         return cls()
 
-    def statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
+    def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
         """How the processes that it hits may end by it; empty: anyhow, as a program of a user's that is asked to; None: they
         may not."""
         if not self.ends_process:
@@ -128,7 +130,7 @@ class Fault(ABC):
         orderly = cluster.stop_statuses
         return (*orderly, *(status for status in self.exit_statuses if status != 0)) if orderly else ()
 
-    def costs_session(self, cluster: Cluster) -> bool:
+    def may_end_session(self, cluster: Cluster) -> bool:
         """Whether it may, on this cluster, end the session of a node whose process lives."""
         return self.ends_session
 

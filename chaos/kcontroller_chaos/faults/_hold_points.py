@@ -28,7 +28,7 @@ class Inside(Fault):
 
     claims = (TASKS,)
     may_miss = True
-    awaits_work = True
+    needs_workload = True
     needs = (HOLDS, REPORTS)
 
     @property
@@ -43,7 +43,7 @@ class Inside(Fault):
         """The node's own record that something waits there."""
         return said(await on.feed.wait(lambda e: is_said(e, HoldReached.kind, self.armed, on.node), since=on.since))
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """By the node's answer."""
         if is_gone(on):
             return

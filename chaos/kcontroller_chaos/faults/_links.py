@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
@@ -54,7 +54,7 @@ def peer_parameter() -> Any:
     return parameter(EVERYBODY, "the id of the other node; -1: all others", least=EVERYBODY)
 
 
-def wrong_peer(peer: int, at: Placement) -> Wrong | None:
+def wrong_peer(peer: int, at: Placement) -> KeyProblem | None:
     """What is wrong with the parameter of a fault that stands there; None: there is such a node, or it is all."""
     if peer >= at.nodes:
         return "peer", f"there is no node {peer}", f"0 to {at.nodes - 1}, or {EVERYBODY} for all others"

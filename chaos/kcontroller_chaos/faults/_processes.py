@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import HEALING_S, Evidence, Injection
+from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
@@ -27,7 +27,7 @@ POLL_US = 10_000
 class Down(Fault):
     """A node whose process has ended stays so until it is healed."""
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
         if on.has_ended() and on.node in on.cluster.running:
             raise EnvironmentFailure(f"node {on.node}, whose process had ended, runs again")
@@ -80,7 +80,7 @@ async def wait_ready(on: Injection) -> None:
         await on.cluster.wait_ready(on.node)
         return
     with suppress(StartError, WaitTimeoutError, TimeoutError):
-        async with within(scaled(HEALING_S)):
+        async with within(scaled(PROGRAM_READY_TIMEOUT_S)):
             await on.cluster.wait_ready(on.node)
 
 

@@ -28,7 +28,7 @@ from kcontroller_chaos.faults._links import (
     wrong_peer,
 )
 from kcontroller_chaos.faults._probes import Line
-from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS, ZOOKEEPER_BYTES, Capability
 from pytest_kcontroller.model.toxics import Stream, Toxic
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -94,7 +94,7 @@ class ToxicFault(Fault):
                     continue
             await line.on.clock.sleep_us(RETRY_US)
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         await must_still_have(on, self.ways(on), self.toxic)
 
     async def heal(self, on: Injection) -> None:
@@ -106,14 +106,14 @@ class OnControl(ToxicFault):
     """on its connections to the other nodes and theirs to it"""
 
     mode = "control"
-    least_nodes = 2
+    min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs: ClassVar[tuple[Capability[object], ...]] = (PEERS,)
 
     peer: int = peer_parameter()
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
-        return ToxicFault.wrong_at(self, at) or wrong_peer(self.peer, at)
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        return ToxicFault.check_placement(self, at) or wrong_peer(self.peer, at)
 
     def ways(self, on: Injection) -> list[Way]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))

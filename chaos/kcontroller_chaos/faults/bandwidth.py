@@ -52,7 +52,7 @@ duration_s = 3
         return {"bytes": size, "took_us": took_us}
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(rate_kb_s=draw.randint(1, 10))
 
     def within_s(self, on: Injection) -> float:

@@ -26,7 +26,7 @@ at_s = 2
     exit_statuses = (SIGKILLED,)
     claims = (PROCESS, SESSION, TASKS)
 
-    def statuses(self, cluster: Cluster) -> tuple[int, ...]:
+    def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...]:
         return (*self.exit_statuses, *cluster.refused_statuses)
 
     async def inject(self, on: Injection) -> None:

@@ -8,7 +8,7 @@ from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import is_gone
-from kcontroller_chaos.injection import PROCESS, Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import PROCESS, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import CLOCKS
 from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -37,11 +37,11 @@ duration_s = 3
 
     by_s: int = parameter(3600, "so much later it is for the node, or earlier", unit="s", least=-DAY_S, most=DAY_S)
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         if abs(self.by_s) < LEAST_S:
             what = f"a jump by {self.by_s} s could not be told from an answer that is late"
             return "by_s", what, f"{LEAST_S} or more, or -{LEAST_S} or less"
-        return Fault.wrong_at(self, at)
+        return Fault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(CLOCKS).jump(on.node, self.by_s * 1000)
@@ -53,7 +53,7 @@ duration_s = 3
             raise EnvironmentFailure(f"the clock of node {on.node} is {apart_s:g} s ahead of ours, not {self.by_s} s")
         return {"ahead_s": apart_s, "t_us": on.clock.now_us()}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         if not is_gone(on):
             await self.observe(on)
 
@@ -73,5 +73,5 @@ duration_s = 3
         return (said_ms - before_ms) / 1000
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(by_s=draw.choice((-1, 1)) * draw.randint(LEAST_S, DAY_S))

@@ -25,7 +25,7 @@ kind = "depose"
 target = "controller"
 at_s = 2
 """
-    keeps_session = of_controller = True
+    keeps_session = targets_controller_only = True
     claims = (SESSION,)
     needs = (BROKERS,)
 

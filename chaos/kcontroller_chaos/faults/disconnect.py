@@ -43,7 +43,7 @@ duration_s = 3
             return alone
         return {**alone, **await on.wait_closed(by_client=False)}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """Another container in its place, of a program that is started again, was never disconnected."""
         found = on.cluster.capability(CONTAINERS).interfaces(on.node)
         if found and not is_gone(on):

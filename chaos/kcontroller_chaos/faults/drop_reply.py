@@ -42,9 +42,9 @@ duration_s = 2
         """The node's own record that an answer was lost."""
         return said(await on.feed.wait(lambda e: is_said(e, AnswerLost.kind, self.armed, on.node), since=on.since))
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """It is over when so many answers are lost."""
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(request=draw.choice(REQUESTS), count=draw.randint(1, 3))

@@ -66,7 +66,7 @@ duration_s = 2
         granted = [hex(one.session_id) for one in on.cluster.sessions(on.node)]
         return granted[granted.index(hex(on.session)) + 1 :] if hex(on.session) in granted else []
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         _repeated.must_go_on(on)
 
     async def heal(self, on: Injection) -> None:

@@ -24,7 +24,7 @@ from kcontroller_chaos.faults._links import (
     with_peer,
     wrong_peer,
 )
-from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS
 from pytest_kcontroller.infra.timing import withheld_s
 
@@ -94,7 +94,7 @@ duration_s = 5
             await on.clock.sleep_us(RETRY_US)  # where no link can be looked at, nobody else would go on
         return on.clock.now_us()
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         _repeated.must_go_on(on)
 
     async def heal(self, on: Injection) -> None:
@@ -111,14 +111,14 @@ class FlapControl(Flap):
     """those to and from all other nodes, or one of them"""
 
     mode = "control"
-    least_nodes = 2
+    min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs = (PEERS,)
 
     peer: int = peer_parameter()
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
-        return Flap.wrong_at(self, at) or wrong_peer(self.peer, at)
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        return Flap.check_placement(self, at) or wrong_peer(self.peer, at)
 
     def ways(self, on: Injection) -> list[Way]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))

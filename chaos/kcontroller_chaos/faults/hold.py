@@ -37,7 +37,7 @@ at_s = 2
 """
     claims = (TASKS,)
     may_miss = True
-    awaits_work = True
+    needs_workload = True
     needs = (HOLDS,)
 
     point: str = parameter(BEFORE_STATE_WRITE, "the hold point", choices=POINTS)
@@ -53,7 +53,7 @@ at_s = 2
         )
         return {"writer": event["writer"], "seq": event["seq"], "point": event["point"], "t_us": event["t_us"]}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
         both = (HoldReached.kind, HoldReleased.kind)
         said = [
@@ -71,5 +71,5 @@ at_s = 2
         return 5.0
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(point=draw.choice(POINTS))

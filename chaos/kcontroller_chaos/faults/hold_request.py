@@ -32,5 +32,5 @@ duration_s = 2
         return f"{REQUEST}:{self.request}"
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(request=draw.choice(REQUESTS))

@@ -30,7 +30,7 @@ duration_s = 2
     ends_session = True
     claims = (PROCESS, SESSION)
     may_miss = True
-    awaits_work = True
+    needs_workload = True
     needs = (POWERS,)
 
     lag_ms: int = parameter(300, "how late it has a transaction", unit="ms", least=1, most=60_000)
@@ -46,7 +46,7 @@ duration_s = 2
                 return {"behind": behind, "zxid": on.feed.zxid, "t_us": on.clock.now_us()}
             await on.clock.sleep_us(POLL_US)
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         lag_ms, _ = on.cluster.capability(POWERS).lag_of(on.node)
         if lag_ms < self.lag_ms:
             raise EnvironmentFailure(
@@ -60,5 +60,5 @@ duration_s = 2
         return self.lag_ms / 1000 + 5
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(lag_ms=draw.randint(20, 300))

@@ -46,5 +46,5 @@ class LateEphemerals(Fault):
         return self.delay_ms / 1000 + 3
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(delay_ms=draw.randint(100, 2000))

@@ -9,7 +9,7 @@ from typing import ClassVar, Self
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
-from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.model.toxics import LATENCY, Stream, Toxic
 
 ANSWER_US = 1_000_000
@@ -60,20 +60,20 @@ duration_s = 3
             return None
         return {"round_trip_us": min(trips)} | ({"longest_us": max(trips)} if count > 1 else {})
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.delay_ms == 0 and self.jitter_ms == 0:
             return "delay_ms", "what is late by 0 ms is not late: nothing could be observed", "at least 1"
         if self.jitter_ms and (late_ms := self.delay_ms + self.jitter_ms) > LONGEST_WITH_JITTER_MS:
             what = f"delay and jitter add up to {late_ms} ms; more than {LONGEST_WITH_JITTER_MS} ms cannot be observed"
             return "delay_ms", what, "lower one of them"
-        return super(Latency, self).wrong_at(at)  # that of the mode; a class with slots has no other super
+        return super(Latency, self).check_placement(at)  # that of the mode; a class with slots has no other super
 
     def within_s(self, on: Injection) -> float:
         # A connection and a question take four delays; other faults may end the node at the other end meanwhile, and again.
         return (TRIPS_WITH_JITTER if self.jitter_ms else 2) * 8 * (self.delay_ms + self.jitter_ms) / 1000 + 3
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(delay_ms=draw.randint(*cls.drawn_ms))
 
 

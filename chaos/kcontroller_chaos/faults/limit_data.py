@@ -36,7 +36,7 @@ duration_s = 3
         return Toxic(LIMIT_DATA, stream, {"bytes": self.bytes})
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(bytes=draw.randint(5, 2000))
 
     def within_s(self, on: Injection) -> float:

@@ -10,7 +10,7 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._halting import HALTED, Halting, halted
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster.capabilities import DISKS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
@@ -54,11 +54,11 @@ at_s = 2
         most=MAX_LOG_DIRS - 1,
     )
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.directory >= at.log_dirs:
             what = f"the cluster's nodes have log_dirs = {at.log_dirs}, numbered from 0"
             return "directory", what, "give them more `log_dirs`, or name another"
-        return Halting.wrong_at(self, at)
+        return Halting.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
         """Keeps the name of the directory, and whether it is the last one that lives."""
@@ -97,11 +97,11 @@ at_s = 2
         told = await on.feed.wait(lambda event: _is_told(event, on), since=on.since)
         return {**found, "zxid": told["zxid"], "session": told["session"], "t_us": told["t_us"]}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         if on.cluster.log_dirs > 1 and on.kept and on.kept[0] in on.cluster.capability(DISKS).log_dirs_of(on.node):
             raise EnvironmentFailure(f"{on.kept[0]} of node {on.node}, which had failed, is there again")
         if on.cluster.log_dirs == 1 or on.kept[1:] == [True]:
-            await Halting.look_again(self, on)
+            await Halting.verify_active(self, on)
         elif not on.cluster.has(REPORTS):
             _must_live(on)
 
@@ -124,11 +124,11 @@ at_s = 2
         else:
             self.mend(on)
 
-    def statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
+    def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
         """By the healing, if it has others."""
         return (HALTED,) if cluster.log_dirs == 1 else (HALTED, *cluster.stop_statuses)
 
-    def costs_session(self, cluster: Cluster) -> bool:
+    def may_end_session(self, cluster: Cluster) -> bool:
         """A node with others keeps it, until it is healed; with the last one its process ends."""
         return cluster.log_dirs == 1
 

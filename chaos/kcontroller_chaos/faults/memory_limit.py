@@ -53,7 +53,7 @@ duration_s = 3
                 return {"limit_bytes": limit, "used_bytes": used, "t_us": on.clock.now_us()}
             await on.clock.sleep_us(POLL_US)
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """Another container in its place, of a program that is started again, never had the limit."""
         found = await on.cluster.capability(CONTAINERS).memory(on.node)
         if found is not None and found[0] > self.mb * MB and not is_gone(on):

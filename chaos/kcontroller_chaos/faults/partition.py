@@ -27,7 +27,7 @@ from kcontroller_chaos.faults._links import (
     wrong_peer,
 )
 from kcontroller_chaos.feed import writer_is
-from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS, Capability
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import ZkState
@@ -98,7 +98,7 @@ duration_s = 3
             "t_us": event["t_us"],
         }
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         await must_still_have(on, self.ways(on), cut)
 
     async def heal(self, on: Injection) -> None:
@@ -113,13 +113,13 @@ class Control(Partition):
     """between the node and all other nodes, or one of them; ZooKeeper hears of nothing"""
 
     mode = "control"
-    also_named = ("one",)
-    least_nodes = 2
+    mode_aliases = ("one",)
+    min_cluster_nodes = 2
 
     peer: int = peer_parameter()
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
-        return Partition.wrong_at(self, at) or wrong_peer(self.peer, at)
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        return Partition.check_placement(self, at) or wrong_peer(self.peer, at)
 
     def opened(self, on: Injection) -> list[Pair]:
         return with_peer(on, outbound(on), self.peer)
@@ -133,7 +133,7 @@ class Outbound(Partition):
     """on the connections that the node makes to others: it can be reached and reaches nobody"""
 
     mode = "outbound"
-    least_nodes = 2
+    min_cluster_nodes = 2
 
     def opened(self, on: Injection) -> list[Pair]:
         return outbound(on)
@@ -144,7 +144,7 @@ class Inbound(Partition):
     """on the connections that others make to the node: it reaches everybody and cannot be reached"""
 
     mode = "inbound"
-    least_nodes = 2
+    min_cluster_nodes = 2
 
     def accepted(self, on: Injection) -> list[Pair]:
         return inbound(on)
@@ -155,7 +155,7 @@ class ZooKeeper(Partition):
     """between the node and ZooKeeper; shorter than the session time-out, its session lives on"""
 
     mode = "zookeeper"
-    also_named = ("from-zookeeper",)
+    mode_aliases = ("from-zookeeper",)
     needs = ()
     to_zookeeper = ends_session = True
     claims = (PROCESS, SESSION)
@@ -166,7 +166,7 @@ class All(Partition):
     """between the node and everybody"""
 
     mode = "all"
-    least_nodes = 2
+    min_cluster_nodes = 2
     to_nodes = to_zookeeper = ends_session = True
     claims = (PROCESS, SESSION, NETWORK)
 
@@ -196,7 +196,7 @@ class Halves(Shape):
     """between two halves; the node is in the first, the smaller one of an odd number"""
 
     mode = "halves"
-    least_nodes = 2
+    min_cluster_nodes = 2
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.halves(on.node, on.others)
@@ -207,7 +207,7 @@ class Majority(Shape):
     """between the smallest majority, which the node is in, and the rest; of three nodes or more"""
 
     mode = "majority"
-    least_nodes = 3
+    min_cluster_nodes = 3
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.majority(on.node, on.others)
@@ -218,7 +218,7 @@ class Minority(Shape):
     """between the largest minority, which the node is in, and the majority"""
 
     mode = "minority"
-    least_nodes = 3
+    min_cluster_nodes = 3
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.minority(on.node, on.others)
@@ -229,7 +229,7 @@ class MajoritiesRing(Shape):
     """so that every node hears a majority, and no two the same one: its nearest on a ring; of four nodes or more"""
 
     mode = "majorities-ring"
-    least_nodes = 4
+    min_cluster_nodes = 4
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.majorities_ring(on.node, on.others)
@@ -240,7 +240,7 @@ class Bridge(Shape):
     """between two halves of the others, while the node hears both; of three nodes or more"""
 
     mode = "bridge"
-    least_nodes = 3
+    min_cluster_nodes = 3
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.bridge(on.node, on.others)

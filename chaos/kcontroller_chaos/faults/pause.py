@@ -38,7 +38,7 @@ duration_s = 3
             return stopped
         return {**stopped, **await on.wait_closed(by_client=False)}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         if (state := on.cluster.process_state(on.node)) != "T":
             found = "has ended" if state is None else f"goes on (its state is {state})"
             raise EnvironmentFailure(f"the process of node {on.node}, which was stopped, {found}")

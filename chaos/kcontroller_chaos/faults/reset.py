@@ -16,7 +16,7 @@ from kcontroller_chaos.faults._links import (
     wrong_peer,
 )
 from kcontroller_chaos.feed import Event, writer_is
-from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
@@ -93,14 +93,14 @@ class ResetControl(Reset):
     """
 
     mode = "control"
-    least_nodes = 2
+    min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs = (PEERS,)
 
     peer: int = peer_parameter()
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
-        return Reset.wrong_at(self, at) or wrong_peer(self.peer, at)
+    def check_placement(self, at: Placement) -> KeyProblem | None:
+        return Reset.check_placement(self, at) or wrong_peer(self.peer, at)
 
     async def inject(self, on: Injection) -> None:
         pairs = with_peer(on, outbound(on) + inbound(on), self.peer)

@@ -39,7 +39,7 @@ class Natural(SessionExpiry):
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=False)
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         await must_still_have(on, ways_to_zookeeper(on), cut)
 
     async def heal(self, on: Injection) -> None:

@@ -61,7 +61,7 @@ duration_s = 6
                 seen.append(hex(found.session_id))
         return {"sessions": seen, "outlived": seen[-1] == hex(on.session), "t_us": on.clock.now_us()}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         _repeated.must_go_on(on)
 
     async def heal(self, on: Injection) -> None:

@@ -10,7 +10,7 @@ from typing import Self
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import LEAST_HEARD, Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
-from kcontroller_chaos.injection import Evidence, Injection, Placement, Wrong
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import SLICER, Stream, Toxic
 
@@ -87,17 +87,17 @@ duration_s = 3
         pieces = 5 * (size + QUESTION) // self.longest + size // ANSWER + 3
         return pieces * self.delay_us / 1e6 + 1
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         if (pauses_us := self._pauses_us(LEAST_HEARD)) < SHORTEST_US:
             what = (
                 f"{LEAST_HEARD} bytes in pieces of up to {self.longest} have pauses of {pauses_us / 1000:g} ms together"
             )
             least = f"too little to be observed: {SHORTEST_US // 1000} ms are needed"
             return "average_size", f"{what}, {least}", "smaller pieces, or a longer `delay_us`"
-        return super(Slicer, self).wrong_at(at)  # that of the mode; a class with slots has no other super
+        return super(Slicer, self).check_placement(at)  # that of the mode; a class with slots has no other super
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(average_size=draw.randint(8, 200), delay_us=draw.randint(2500, 50_000))
 
     def within_s(self, on: Injection) -> float:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
-from kcontroller_chaos.injection import Placement, Wrong
+from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 
 EVERY = -1
@@ -46,10 +46,10 @@ class Sender(Stall):
 
     broker: int = parameter(EVERY, "whose requests do not leave; -1: all brokers'", least=EVERY)
 
-    def wrong_at(self, at: Placement) -> Wrong | None:
+    def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.broker >= at.nodes:
             return "broker", f"there is no node {self.broker}", f"0 to {at.nodes - 1}, or {EVERY} for all"
-        return Inside.wrong_at(self, at)
+        return Inside.check_placement(self, at)
 
     @property
     def armed(self) -> str:

@@ -43,7 +43,7 @@ duration_s = 3
         return {"ended_us": seen.ended_us}
 
     @classmethod
-    def drawn(cls, draw: Random) -> Self:
+    def generate_random(cls, draw: Random) -> Self:
         return cls(timeout_ms=draw.randint(100, 2000))
 
     def within_s(self, on: Injection) -> float:

@@ -45,7 +45,7 @@ duration_s = 8
         _must_live(on)
         return {"session": hex(on.session), "unanswered_us": ended_us - began_us, "t_us": ended_us}
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         await must_still_have(on, ways_to_zookeeper(on, TO_NODE), _deaf)
         _must_live(on)
 

@@ -31,7 +31,7 @@ kind = "zookeeper_kill_leader"
 at_s = 2
 duration_s = 3
 """
-    least_zookeepers = 3
+    min_zookeeper_servers = 3
 
     async def chosen(self, on: Injection) -> Sequence[int]:
         return (await who_is(on, LEADER))[:1]
@@ -44,5 +44,5 @@ duration_s = 3
         others = [server for server, mode in (await modes(on)).items() if mode == LEADER and server not in on.kept]
         return {"leader": others[0]} if others and have_ended(on) else None
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         must_have_ended(on)

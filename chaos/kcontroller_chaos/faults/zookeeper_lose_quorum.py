@@ -34,7 +34,7 @@ kind = "zookeeper_lose_quorum"
 at_s = 2
 duration_s = 2
 """
-    least_zookeepers = 3
+    min_zookeeper_servers = 3
 
     async def chosen(self, on: Injection) -> Sequence[int]:
         everybody, followers = await who_is(on, ALL), await who_is(on, FOLLOWER)
@@ -48,7 +48,7 @@ duration_s = 2
         """Their processes have ended, and none of those that are left serves a client that asks."""
         return {"serving": 0} if have_ended(on) and not any((await modes(on)).values()) else None
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         must_have_ended(on)
         if any((said := await modes(on)).values()):
             raise EnvironmentFailure(f"ZooKeeper, which had no majority, serves again ({told(said)})")

@@ -44,7 +44,7 @@ duration_s = 4
         said = await modes(on)
         return {"state": STOPPED, "answers": False} if not any(said[server] for server in on.kept) else None
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         for server in on.kept:
             if (state := servers_of(on).zookeeper_state(server)) != STOPPED:
                 found = "has ended" if state is None else f"goes on (its state is {state})"

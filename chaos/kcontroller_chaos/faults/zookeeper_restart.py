@@ -47,7 +47,7 @@ duration_s = 1
         said = await modes(on)
         return {"answers": False} if have_ended(on) and not any(said[server] for server in on.kept) else None
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         must_have_ended(on)
 
     def within_s(self, on: Injection) -> float:

@@ -21,19 +21,19 @@ from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import (
     EVERYTHING,
-    HEALING_S,
-    NOBODY,
+    NO_NODE,
     PROCESS,
+    PROGRAM_READY_TIMEOUT_S,
     SESSION,
+    Injectable,
     Injection,
-    Playable,
-    asked,
-    whom,
+    asked_event,
+    target_fields,
 )
 from kcontroller_chaos.runner.claims import Claims
 from kcontroller_chaos.runner.fault_runner import FaultPlayer, healing_s
 from kcontroller_chaos.runner.order import POLL_US, Order
-from kcontroller_chaos.runner.targets import TARGET_S, nobody_is, resolve, session_meant
+from kcontroller_chaos.runner.targets import TARGET_S, explain_missing_target, resolve, session_meant
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.wrappers import AtPoint, Group, Noop
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
@@ -100,7 +100,7 @@ class Engine:
     """What is said of znodes at the end gets as long to come about as the cluster has to converge."""
     _order: Order = field(init=False)
 
-    async def play(self, schedule: Schedule) -> None:
+    async def run(self, schedule: Schedule) -> None:
         """Every action in a task of its own; cancelled, it heals and raises."""
         self.record(RunStarted())
         async with Nursery() as tasks:
@@ -153,7 +153,7 @@ class Engine:
     def _asked(
         self, fields: Mapping[str, Any], action: Action, members: Sequence[Injection], statuses: Sequence[int] | None
     ) -> None:
-        self.record(asked(fields, members, self.feed, statuses=statuses, parameters=action.parameters))
+        self.record(asked_event(fields, members, self.feed, statuses=statuses, parameters=action.parameters))
 
     async def _play_admin(self, action: Action, asked: AdminAction) -> None:
         fields: dict[str, Any] = {"op": action.id, "action": asked.kind, "arguments": asked.parameters}
@@ -181,7 +181,7 @@ class Engine:
             raise EnvironmentFailure(what, hint=hint if strategy else "") from None
 
     async def _carry_out(self, asked: AdminAction) -> None:
-        for event in await asked.carry_out(self.cluster):
+        for event in await asked.execute(self.cluster):
             self.record(event)
 
     async def _play_fault(self, action: Action, fault: Fault, schedule: Schedule) -> None:
@@ -298,11 +298,11 @@ class Engine:
             return
         if late_us := self._order.begin(action):
             self.record(ScheduleDelayed(action=action.id, waited_s=round(late_us / 1e6, 3)))
-        costs_session = fault.costs_session(self.cluster)
-        if costs_session or action.still_us:  # who stands still does not ping
+        may_end_session = fault.may_end_session(self.cluster)
+        if may_end_session or action.still_us:  # who stands still does not ping
             self.excused += [member.session for member in members]
-        fields = _identity(action) | whom(members)
-        self._asked(fields, action, members, fault.statuses(self.cluster))
+        fields = _identity(action) | target_fields(members)
+        self._asked(fields, action, members, fault.allowed_exit_statuses(self.cluster))
         self.claims.take(self.claims.of(fault.claims, members, self.cluster.running), action.id)
         noop = not {action.kind, f"{action.kind}:{action.mode}"}.isdisjoint((self.noop or "").split(","))
         player = FaultPlayer(
@@ -321,7 +321,7 @@ class Engine:
             await player.play()
         finally:
             self.claims.give_back(action.id)
-            if costs_session:  # and those that were granted meanwhile
+            if may_end_session:  # and those that were granted meanwhile
                 self.excused += [session for session in self._granted(nodes) if session not in known]
             if fault.on_zookeeper:
                 self.excused += self._granted(self.cluster.nodes)
@@ -367,7 +367,7 @@ class Engine:
         draw = schedule.rng(action).randrange
         while not (nodes := await resolve(self.cluster, str(action.target), draw)):
             if self.clock.now_us() > deadline_us:
-                why = await nobody_is(self.cluster, str(action.target))
+                why = await explain_missing_target(self.cluster, str(action.target))
                 raise EnvironmentFailure(f"for {limit_s:g} s no node was {action.target!r}{why}")
             await self.clock.sleep_us(POLL_US)
         return nodes
@@ -424,7 +424,7 @@ class Engine:
         """Waits for it, within limits; gives the reason why not."""
         try:
             # Of a program's own time, what comes after the healing has waited for HEALING_S already.
-            limit_s = max(CONVERGE_S, self.cluster.ready_s - HEALING_S)
+            limit_s = max(CONVERGE_S, self.cluster.ready_s - PROGRAM_READY_TIMEOUT_S)
             await self.cluster.wait_until_converged(timeout_s=scaled(limit_s))
         except KControllerError as not_converged:
             return str(not_converged)
@@ -452,7 +452,7 @@ def apart(events: Sequence[Event], node: int, session: int) -> bool:
 
 
 def _held(on: Injection, other: str) -> str:
-    whose = "something of ZooKeeper's" if on.node == NOBODY else f"node {on.node}"
+    whose = "something of ZooKeeper's" if on.node == NO_NODE else f"node {on.node}"
     return f"{whose} is in the hands of {other}"
 
 
@@ -465,8 +465,8 @@ def _identity(action: Action) -> dict[str, Any]:
     return {"fault": action.id, "fault_kind": action.kind, "mode": action.mode, "target": action.target}
 
 
-def _wrapped(fault: Fault, members: Sequence[Injection], *, still_us: int | None, noop: bool) -> Playable:
+def _wrapped(fault: Fault, members: Sequence[Injection], *, still_us: int | None, noop: bool) -> Injectable:
     """`still_us` None: not at a crash point."""
-    played: Playable = fault if still_us is None else AtPoint(fault, still_us)
+    played: Injectable = fault if still_us is None else AtPoint(fault, still_us)
     played = played if len(members) == 1 else Group(played, members)
     return Noop(played) if noop else played

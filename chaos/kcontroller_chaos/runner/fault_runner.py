@@ -15,7 +15,7 @@ from traceback import extract_tb
 from typing import Any, TypeVar
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.injection import Evidence, Injection, Playable
+from kcontroller_chaos.injection import Evidence, Injectable, Injection
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
@@ -52,7 +52,7 @@ LONGEST_S = 3600.0
 LATE = {
     "inject": "injecting took longer than",
     "observe": "no evidence within",
-    "look_again": "looking again took longer than",
+    "verify_active": "looking again took longer than",
     "heal": "healing took longer than",
 }
 
@@ -61,7 +61,7 @@ T = TypeVar("T")
 
 def healing_s(fault: Fault, members: Sequence[Injection]) -> float:
     """How long its healing may take on all of them, one after the other; unscaled."""
-    restarts = fault.on_zookeeper or fault.statuses(members[0].cluster) is not None
+    restarts = fault.on_zookeeper or fault.allowed_exit_statuses(members[0].cluster) is not None
     return HEAL_S + (RESTART_S * len(members) if restarts else 0)
 
 
@@ -70,7 +70,7 @@ class FaultPlayer:
     """`fields` identify the fault in every one of its events: fault, fault_kind, mode, node, session."""
 
     record: Record
-    fault: Playable
+    fault: Injectable
     on: Injection
     fields: Mapping[str, Any]
     until: Callable[[], Awaitable[object]] | None
@@ -123,7 +123,7 @@ class FaultPlayer:
     async def _look_again(self) -> None:
         """Evidence is of a moment: nobody knows since when it is over, if it is."""
         try:
-            await _limited("look_again", scaled(LOOK_S), lambda: self.fault.look_again(self.on))
+            await _limited("verify_active", scaled(LOOK_S), lambda: self.fault.verify_active(self.on))
         except _StepFailedError as failed:
             when = ", before it was healed; since when, nobody knows" if failed.refused else ""
             self._record(FaultNotLasting, why=f"{failed.why}{when}")

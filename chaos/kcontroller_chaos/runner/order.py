@@ -52,7 +52,7 @@ class Order:
 
     def apply(self, fault: str) -> None:
         self._applied.add(fault)
-        if isinstance(does := self._played[fault].does, Fault) and does.awaits_work:
+        if isinstance(does := self._played[fault].does, Fault) and does.needs_workload:
             self._work_due_us[fault] = self._clock.now_us() + round(scaled(WORK_DUE_S) * 1e6)
 
     def observe(self, fault: str) -> None:
@@ -141,7 +141,7 @@ class Order:
             if self._is_before(one, action.id) and not self._begun[one].is_set():
                 its = self._played[one].does
                 # What awaits work would miss it: that gives way only where it has to.
-                if not fault.awaits_work or (isinstance(its, Fault) and {*its.claims} & {*fault.claims, EVERYTHING}):
+                if not fault.needs_workload or (isinstance(its, Fault) and {*its.claims} & {*fault.claims, EVERYTHING}):
                     return one
         return None
 

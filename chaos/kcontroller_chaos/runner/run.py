@@ -236,7 +236,7 @@ async def play_schedule(
 ) -> None:
     """On a run that is open; `noop`, `duration_s` and `awaited` as in Engine."""
     engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s=duration_s, awaited=awaited)
-    await engine.play(schedule)
+    await engine.run(schedule)
 
 
 @cache

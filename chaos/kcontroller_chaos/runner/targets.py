@@ -69,7 +69,7 @@ async def session_meant(cluster: Cluster, target: str, node: int) -> NodeSession
     return next((each for each in cluster.sessions(node) if each.session_id == owner), newest)
 
 
-async def nobody_is(cluster: Cluster, target: str) -> str:
+async def explain_missing_target(cluster: Cluster, target: str) -> str:
     """Why `target` is no node at this moment, where that can be seen; else empty. Begins with a colon."""
     name, _, path = target.partition(":")
     if name != "owner-of":

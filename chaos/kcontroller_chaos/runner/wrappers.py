@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import Sequence
 from functools import partial
 
-from kcontroller_chaos.injection import Evidence, Injection, Playable
+from kcontroller_chaos.injection import Evidence, Injectable, Injection
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -19,7 +19,7 @@ from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, CallAborted,
 class Group:
     """One fault on several nodes (`target = "others"`): injected and healed on each, observed when one of them shows it."""
 
-    def __init__(self, fault: Playable, members: Sequence[Injection]) -> None:
+    def __init__(self, fault: Injectable, members: Sequence[Injection]) -> None:
         self._fault, self._members = fault, members
 
     async def inject(self, on: Injection) -> None:
@@ -42,10 +42,10 @@ class Group:
             await first
         return first.result()
 
-    async def look_again(self, on: Injection) -> None:
+    async def verify_active(self, on: Injection) -> None:
         """At each: one that has not shown it yet has nothing that could have been taken back."""
         for member in self._members:
-            await self._fault.look_again(member)
+            await self._fault.verify_active(member)
 
     async def heal(self, on: Injection) -> None:
         """Every member, whatever happens at another; the first failure is raised at the end."""
@@ -68,10 +68,10 @@ class AtPoint:
     """A fault on a node that stands at a crash point: once it is injected, and `still_us` later, the node goes on as far as
     it still can."""
 
-    def __init__(self, fault: Playable, still_us: int) -> None:
+    def __init__(self, fault: Injectable, still_us: int) -> None:
         self._fault, self._still_us = fault, still_us
         self.observe, self.within_s = fault.observe, fault.within_s
-        self.look_again, self.heal = fault.look_again, fault.heal
+        self.verify_active, self.heal = fault.verify_active, fault.heal
 
     async def inject(self, on: Injection) -> None:
         try:
@@ -84,9 +84,9 @@ class AtPoint:
 class Noop:
     """Takes the place of a fault's inject (`--noop-fault`): the test of observation."""
 
-    def __init__(self, fault: Playable) -> None:
+    def __init__(self, fault: Injectable) -> None:
         self._fault = fault
-        self.observe, self.within_s, self.look_again = fault.observe, fault.within_s, fault.look_again
+        self.observe, self.within_s, self.verify_active = fault.observe, fault.within_s, fault.verify_active
 
     async def inject(self, on: Injection) -> None:
         """Nothing happens, but whoever stands at a crash point goes on."""

@@ -146,14 +146,14 @@ def test_a_replica_that_was_moved_away_may_come_back_although_its_directory_has_
 
     async def script(cluster: SimCluster) -> None:
         await cluster.stop_node(1)
-        await Reassign(topic="t", partition=0, replicas=(0, 2)).carry_out(cluster)
+        await Reassign(topic="t", partition=0, replicas=(0, 2)).execute(cluster)
         await wait_led(cluster, T0, 0, {0, 2})
         await cluster.restart(1)
         await cluster.wait_until_converged(timeout_s=10)
         assert list(cluster.log_dirs_of(1)[FIRST]) == ["t-0"]
         cluster.fail_log_dir(1, FIRST)
         await cluster.create_topic("finds-it", assignment={0: (1,)})
-        await Reassign(topic="t", partition=0, replicas=(0, 1)).carry_out(cluster)
+        await Reassign(topic="t", partition=0, replicas=(0, 1)).execute(cluster)
         await wait_led(cluster, T0, 0, {0, 1})
 
     history = in_world(tmp_path, script)

@@ -65,7 +65,7 @@ def written(fault: type[Fault], directory: Path) -> Path:
     mode = "" if fault.mode is None else f'mode = "{fault.mode}"'
     more = GIVEN.get(name_of(fault), GIVEN.get(fault.kind, "duration_s = 1"))
     target = "zookeeper" if fault.on_zookeeper else "controller"
-    servers = 1 if fault.least_zookeepers == 1 else 3
+    servers = 1 if fault.min_zookeeper_servers == 1 else 3
     text = CAMPAIGN.format(kind=fault.kind, mode=mode, target=target, servers=servers, more=more)
     file = directory / "one.toml"
     file.write_text(text)

@@ -46,12 +46,12 @@ def on_cluster(directory: Path, script: Callable[[SimCluster], Awaitable[None]])
         scheduler.run_until_complete(loop.create_task(played(), name="test"))
 
 
-async def carry_out(cluster: SimCluster, action: AdminAction) -> None:
+async def execute(cluster: SimCluster, action: AdminAction) -> None:
     """Until it has come about."""
-    await action.carry_out(cluster)
+    await action.execute(cluster)
 
     async def check() -> str | None:
-        return action.undone(await cluster.tree())
+        return action.pending_reason(await cluster.tree())
 
     await cluster.wait_until(f"{action} has come about", check, timeout_s=LIMIT_S)
 
@@ -76,10 +76,10 @@ def test_elect_preferred_gives_the_partitions_back(tmp_path: Path) -> None:
         await wait_for(cluster, lambda now: now.leader == 1)
         await cluster.restart(0)
         await cluster.wait_until_converged(timeout_s=LIMIT_S)
-        await carry_out(cluster, ElectPreferred(topic="t"))
+        await execute(cluster, ElectPreferred(topic="t"))
         assert (await state(cluster)).leader == 0
         with pytest.raises(UsageError, match="there is no topic 'u'"):
-            await carry_out(cluster, ElectPreferred(topic="u"))
+            await execute(cluster, ElectPreferred(topic="u"))
 
     on_cluster(tmp_path, script)
 
@@ -96,18 +96,18 @@ def test_set_config_lets_a_replica_lead_that_is_out_of_sync(tmp_path: Path) -> N
 
     async def script(cluster: SimCluster) -> None:
         with pytest.raises(UsageError, match="there is no topic 'u'"):
-            await carry_out(cluster, SetConfig(setting=UNCLEAN, value="true", topic="u"))
+            await execute(cluster, SetConfig(setting=UNCLEAN, value="true", topic="u"))
         await lose_all_in_sync(cluster)
-        await carry_out(cluster, SetConfig(setting=UNCLEAN, value="true", topic="t"))
+        await execute(cluster, SetConfig(setting=UNCLEAN, value="true", topic="t"))
         await wait_for(cluster, lambda now: now.leader == 1)
         await cluster.restart(0)
         await cluster.wait_until_converged(timeout_s=LIMIT_S)
-        await carry_out(cluster, SetConfig(setting=UNCLEAN, value="", topic="t"))
-        await carry_out(cluster, ElectPreferred())
+        await execute(cluster, SetConfig(setting=UNCLEAN, value="", topic="t"))
+        await execute(cluster, ElectPreferred())
         await lose_all_in_sync(cluster)
         await asyncio.sleep(LIMIT_S)  # of virtual time: the controller has seen node 1 long before
         assert (await state(cluster)).leader == NO_LEADER
-        await carry_out(cluster, SetConfig(setting=UNCLEAN, value="true"))
+        await execute(cluster, SetConfig(setting=UNCLEAN, value="true"))
         await wait_for(cluster, lambda now: now.leader == 1)
 
     on_cluster(tmp_path, script)
@@ -115,16 +115,16 @@ def test_set_config_lets_a_replica_lead_that_is_out_of_sync(tmp_path: Path) -> N
 
 def test_elect_unclean_gives_a_leader_to_what_has_none(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        await carry_out(cluster, ElectUnclean())
+        await execute(cluster, ElectUnclean())
         assert (await state(cluster)).leader == 0  # somebody live leads
         await cluster.kill(1)
         await wait_for(cluster, lambda now: now.isr == (0,))
         await cluster.kill(0)
         await wait_for(cluster, lambda now: now.leader == NO_LEADER)
         with pytest.raises(UsageError, match="t-0 gets no leader: t-0: no replica may lead it"):
-            await carry_out(cluster, ElectUnclean(topic="t"))
+            await execute(cluster, ElectUnclean(topic="t"))
         await cluster.restart(1)
-        await carry_out(cluster, ElectUnclean(topic="t"))
+        await execute(cluster, ElectUnclean(topic="t"))
         found = await state(cluster)
         assert (found.leader, found.isr, found.recovering) == (1, (1,), True)
 
@@ -133,7 +133,7 @@ def test_elect_unclean_gives_a_leader_to_what_has_none(tmp_path: Path) -> None:
 
 def test_add_partitions_are_led_and_placed_as_the_first_ones_are(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        await carry_out(cluster, AddPartitions(topic="t", partitions=3))
+        await execute(cluster, AddPartitions(topic="t", partitions=3))
         placed = {tp.partition: now.assignment.replicas for tp, now in (await cluster.tree()).partitions.items()}
         assert placed == {0: (0, 1), 1: (1, 2), 2: (2, 3), 3: (3, 0)}  # ring of four, from broker 0 on
         assert [(await state(cluster, number)).leader for number in range(4)] == [0, 1, 2, 3]
@@ -155,7 +155,7 @@ def test_add_partitions_refuses_what_kafka_refuses(tmp_path: Path) -> None:
         with pytest.raises(UsageError, match="there is no topic 'u'"):
             await cluster.add_partitions("u")
         await cluster.kill(1)
-        await DeleteTopic(topic="t").carry_out(cluster)
+        await DeleteTopic(topic="t").execute(cluster)
         with pytest.raises(UsageError, match="the topic 't' is being deleted"):
             await cluster.add_partitions("t")
 
@@ -165,14 +165,14 @@ def test_add_partitions_refuses_what_kafka_refuses(tmp_path: Path) -> None:
 def test_a_deletion_says_whom_it_waits_for(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         with pytest.raises(UsageError, match="there is no topic 'u'"):
-            await DeleteTopic(topic="u").carry_out(cluster)
+            await DeleteTopic(topic="u").execute(cluster)
         await cluster.kill(1)
-        await DeleteTopic(topic="t").carry_out(cluster)
+        await DeleteTopic(topic="t").execute(cluster)
         waits = "the deletion of 't' waits for node 1: replicas of it are there, and it is not registered"
         with pytest.raises(WaitTimeoutError, match=waits):
             await cluster.wait_until_converged(timeout_s=5)
-        assert DeleteTopic(topic="t").undone(await cluster.tree()) == waits
-        for refused in (DeleteTopic(topic="t").carry_out(cluster), cluster.create_topic("t")):
+        assert DeleteTopic(topic="t").pending_reason(await cluster.tree()) == waits
+        for refused in (DeleteTopic(topic="t").execute(cluster), cluster.create_topic("t")):
             with pytest.raises(UsageError, match="the topic 't' is being deleted"):
                 await refused
         await cluster.restart(1)
@@ -187,7 +187,7 @@ def test_a_deletion_says_whom_it_waits_for(tmp_path: Path) -> None:
 
 def test_add_node_makes_a_node_that_leads_and_can_be_the_controller(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        await carry_out(cluster, AddNode())
+        await execute(cluster, AddNode())
         assert cluster.nodes == cluster.running == (0, 1, 2, 3, 4)
         await cluster.wait_until_converged(timeout_s=LIMIT_S)
         await cluster.add_partitions("t", assignment={1: (4, 0)})
@@ -206,12 +206,12 @@ def test_add_node_needs_all_who_are_to_be_told(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await cluster.pause(2)
         with pytest.raises(UsageError, match="node 2 is paused, so it cannot be told of a new node"):
-            await carry_out(cluster, AddNode())
+            await execute(cluster, AddNode())
         await cluster.resume(2)
         for _ in range(MOST_ADDED):
-            await carry_out(cluster, AddNode())
+            await execute(cluster, AddNode())
         with pytest.raises(UsageError, match="8 nodes have joined already"):
-            await carry_out(cluster, AddNode())
+            await execute(cluster, AddNode())
 
     on_cluster(tmp_path, script)
 
@@ -225,6 +225,6 @@ def test_add_node_needs_all_who_are_to_be_told(tmp_path: Path) -> None:
     ],
 )
 def test_what_cannot_be_configured_is_wrong_in_the_file_already(setting: str, value: str, says: str) -> None:
-    wrong = SetConfig(setting=setting, value=value).wrong_on(3)
+    wrong = SetConfig(setting=setting, value=value).check_cluster_size(3)
     assert wrong is not None
     assert says in wrong[1]

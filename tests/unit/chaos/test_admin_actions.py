@@ -33,7 +33,7 @@ SEEDS = range(50)
 
 
 def drawn(kind: str, at: Situation = SOME) -> list[AdminAction]:
-    return [ACTIONS[kind].drawn(at, random.Random(seed)) for seed in SEEDS]
+    return [ACTIONS[kind].generate_random(at, random.Random(seed)) for seed in SEEDS]
 
 
 @pytest.mark.parametrize("kind", ACTIONS)
@@ -43,7 +43,7 @@ def test_what_is_drawn_can_be_saved_written_and_asked_of_a_kcluster(kind: str) -
     for does in drawn(kind):
         action = Action(id="one", does=does, stream="s", at_us=5)
         assert Action.of_entry(json.loads(json.dumps(action.entry)), load_catalogue()) == action
-        assert does.wrong_on(SOME.nodes) is None
+        assert does.check_cluster_size(SOME.nodes) is None
     assert callable(getattr(KCluster, kind))
 
 
@@ -86,7 +86,9 @@ def test_partitions_of_all_topics_are_reassigned_and_the_last_is_cancelled_most_
     assert {one.whole_topic for one in asked} == {True, False}
     assert {node for one in asked for node in one.replicas} == {0, 1, 2}, "dead ones too"
     last = asked[0]
-    cancelled = [CancelReassignment.drawn(replace(SOME, before=(*SOME.before, last)), random.Random(s)) for s in SEEDS]
+    cancelled = [
+        CancelReassignment.generate_random(replace(SOME, before=(*SOME.before, last)), random.Random(s)) for s in SEEDS
+    ]
     of_last = [(one.topic, one.partition) == (last.topic, last.partition) for one in cancelled]
     assert len(SEEDS) > sum(of_last) > len(SEEDS) / 2
     assert not CancelReassignment.possible(replace(SOME, before=()))

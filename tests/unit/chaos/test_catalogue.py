@@ -195,8 +195,12 @@ def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
             "`exit_statuses` = -9, which is no tuple of int",
         ),
         ('kind = "flood"', 'kind = "flood"\n    needs = ("boat",)', "which is no tuple of Capability"),
-        ('kind = "flood"', 'kind = "flood"\n    least_nodes = "2"', "`least_nodes` = '2', which is no int"),
-        ('kind = "flood"', 'kind = "flood"\n    def look_again(self, on): pass', "`look_again` that is no `async def`"),
+        ('kind = "flood"', 'kind = "flood"\n    min_cluster_nodes = "2"', "`min_cluster_nodes` = '2', which is no int"),
+        (
+            'kind = "flood"',
+            'kind = "flood"\n    def verify_active(self, on): pass',
+            "`verify_active` that is no `async def`",
+        ),
         ("async def observe", "def observe", "has a method `observe` that is no `async def`"),
         (
             "observe(self, on)",

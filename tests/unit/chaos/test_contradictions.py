@@ -92,8 +92,8 @@ class Unspeakable(Exception):
 @pytest.mark.parametrize(
     ("answer", "says"),
     [
-        (lambda: True, "`faults.kind`: kill cannot say whether it can be observed: its wrong_at gave True"),
-        (lambda: ("kind", "never"), "its wrong_at gave ('kind', 'never')"),
+        (lambda: True, "`faults.kind`: kill cannot say whether it can be observed: its check_placement gave True"),
+        (lambda: ("kind", "never"), "its check_placement gave ('kind', 'never')"),
         (lambda: 1 // 0, "kill cannot say whether it can be observed: ZeroDivisionError("),
         (lambda: Unspeakable().__repr__(), "observed: <Unspeakable whose repr raises Unspeakable>"),
     ],
@@ -101,7 +101,7 @@ class Unspeakable(Exception):
 def test_what_is_wrong_with_the_answer_of_a_plugins_fault_is_said(
     answer: Any, says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(Kill, "wrong_at", lambda fault, at: answer())
+    monkeypatch.setattr(Kill, "check_placement", lambda fault, at: answer())
     with pytest.raises(UsageError) as raised:
         loaded(tmp_path, "kill", "at_s = 1\n")
     assert says in str(raised.value)

@@ -17,7 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.observable import wrong_at
+from kcontroller_chaos.catalogue.observable import check_placement
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._probes import PATIENCE_MS
 from kcontroller_chaos.faults._toxics import ToxicFault
@@ -179,7 +179,7 @@ def possible(one: type[Fault], given: Mapping[str, Any]) -> Fault | None:
         return None
     if called(one) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > PATIENCE_MS:
         return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/faults.md)
-    return fault if wrong_at(fault, AT) is None else None
+    return fault if check_placement(fault, AT) is None else None
 
 
 def at_the_ends(one: type[Fault]) -> Iterator[Fault]:
@@ -217,8 +217,8 @@ def test_what_a_file_may_ask_for_is_seen(one: type[Fault], data: st.DataObject) 
 @pytest.mark.parametrize("one", LINKS, ids=called)
 def test_what_a_seed_draws_is_seen(one: type[Fault]) -> None:
     for seed in range(40):
-        fault = one.drawn(Random(seed))
-        assert wrong_at(fault, AT) is None
+        fault = one.generate_random(Random(seed))
+        assert check_placement(fault, AT) is None
         seen_after_s(fault, seed)
 
 

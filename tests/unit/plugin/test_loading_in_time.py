@@ -38,7 +38,7 @@ class Dry(Invariant):
 class Flood(Fault):
     kind = "flood"
     def __post_init__(self): at("fault")
-    def wrong_at(self, placement): at("wrong_at")
+    def check_placement(self, placement): at("check_placement")
     @classmethod
     def drawn(cls, draw): return at("drawn") or cls()
     async def inject(self, on): pass
@@ -61,7 +61,7 @@ cluster = { selectors = { offline = "mine" } }
 faults = [{ kind = "flood", at_s = 1 }]
 generator = { faults = ["flood"] }
 """
-STEPS = ("import", "hook", "selector", "invariant", "fault", "wrong_at", "drawn")
+STEPS = ("import", "hook", "selector", "invariant", "fault", "check_placement", "drawn")
 TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
 Plan = Callable[[str, str], int]
 
