@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import importlib.util
+import inspect
 import sys
 from importlib.machinery import ModuleSpec
 from types import CodeType, ModuleType
@@ -12,6 +13,7 @@ from typing import Any, TypeVar
 from pytest_kcontroller.compat.aliases import ATTRIBUTES, MODULES, NAMES
 
 C = TypeVar("C", bound=type)
+_MISSING = object()
 
 
 def _current_module(name: str) -> str | None:
@@ -92,7 +94,7 @@ def _mirror(cls: type, pairs: list[tuple[str, str]]) -> None:
         elif not isinstance(definitions[0], _Forward):
             for name in (former, current):
                 # A copy of an inherited definition would hide the override in a later base of a subclass.
-                if next((vars(base)[name] for base in cls.__mro__ if name in vars(base)), None) is not definitions[0]:
+                if inspect.getattr_static(cls, name, _MISSING) is not definitions[0]:
                     setattr(cls, name, definitions[0])
 
 
