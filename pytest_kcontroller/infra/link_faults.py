@@ -20,7 +20,7 @@ def bandwidth_toxic(stream: Stream, kb_per_s: int) -> Toxic:
 
 
 def min_delay_us(streams: int, delay_ms: int, jitter_ms: int) -> int:
-    """Returns the round-trip delay that proves latency on `streams` directions: each adds the delay minus half the jitter."""
+    """Returns the round-trip delay that proves a latency toxic: the delay minus half the jitter, per direction."""
     return streams * (delay_ms * 1000 - jitter_ms * 500)
 
 

@@ -1,9 +1,10 @@
-"""Other people's clients of toxiproxy, and what each of their calls gives: programs of ours in tests/data/toxiproxy_clients.
+"""Builds and runs the programs in tests/data/toxiproxy_clients, which exercise third-party toxiproxy clients.
 
-`python -m tests.tools.toxiproxy_clients` records what they say of the real server, KCONTROLLER_TOXIPROXY_SERVER (a binary).
+`python -m tests.tools.toxiproxy_clients` records their output on the real server, the binary in
+KCONTROLLER_TOXIPROXY_SERVER.
 
-What a client needs is got by its language's own tool and compiled once, into KC_TEST_CACHE, else the person's own cache: a
-directory there that appears whole, named after what it was made from.
+Each client is fetched with its language's package manager and built once, in KC_TEST_CACHE or else the user's cache.
+The build directory appears atomically and is named after a hash of its sources.
 """
 
 from __future__ import annotations
@@ -30,15 +31,16 @@ MODULE = "github.com/Shopify/toxiproxy/v2"
 FETCH_S = 600.0
 RUN_S = 60.0
 JAVA = ("java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
-"""Of a program that is over at once."""
+"""JVM options for a short-lived program."""
 STRING = re.compile(r'"(?:[^"\\\n]|\\.)*"|`[^`]*`')
-"""Of Go's."""
+"""Matches a Go string literal."""
 
 
 @dataclass(frozen=True, slots=True)
 class Client:
-    """`tools`: programs that must be on the path. `make` fills a directory, in which the sources are already. `command`
-    calls everything, of that directory, on the server that the environment names: SERVER=HOST:PORT."""
+    """A client program. `tools` must be on the path. `make` builds it in a directory that holds its sources. `command`
+    runs that build against the server in the environment variable SERVER (HOST:PORT).
+    """
 
     name: str
     tools: tuple[str, ...]
@@ -47,7 +49,7 @@ class Client:
 
     @property
     def missing(self) -> str:
-        """What is not on the path; empty: all is there."""
+        """The tools that are not on the path, or an empty string."""
         return ", ".join(tool for tool in self.tools if shutil.which(tool) is None)
 
     @property
@@ -55,13 +57,13 @@ class Client:
         return PROGRAMS / self.name / "recorded.txt"
 
     def run(self, server: Server) -> str:
-        """What the program says, without what each server chooses itself."""
-        made = _made(self)
-        places = {"SERVER": f"{server.host}:{server.port}", "HOST": _host(), "NODE_PATH": str(made / "node_modules")}
+        """Returns the program's output, with ports and versions normalized."""
+        build_dir = _build(self)
+        env = {"SERVER": f"{server.host}:{server.port}", "HOST": _host(), "NODE_PATH": str(build_dir / "node_modules")}
         version = server.call("GET", "/version").json()["version"]
         done = subprocess.run(
-            [str(part) for part in self.command(made)],
-            env=os.environ | places | {"VERSION": version},
+            [str(part) for part in self.command(build_dir)],
+            env=os.environ | env | {"VERSION": version},
             capture_output=True,
             text=True,
             timeout=scaled(RUN_S),
@@ -70,33 +72,33 @@ class Client:
         return comparable(done.stdout)
 
 
-def comparable(said: str) -> str:
-    said = re.sub(r"127\.0\.0\.1:\d{4,5}\b", "127.0.0.1:PORT", said)
-    return re.sub(r'(version"?\\?": ?\\?")[^"\\]*', r"\1VERSION", said)
+def comparable(output: str) -> str:
+    output = re.sub(r"127\.0\.0\.1:\d{4,5}\b", "127.0.0.1:PORT", output)
+    return re.sub(r'(version"?\\?": ?\\?")[^"\\]*', r"\1VERSION", output)
 
 
-def _made(client: Client) -> Path:
-    """Its directory. Whoever needs it first makes it, and others wait for that."""
+def _build(client: Client) -> Path:
+    """Returns the client's build directory. The first caller builds it while the others wait."""
     sources = sorted(path for path in (PROGRAMS / client.name).iterdir() if path != client.recorded)
     digest = hashlib.sha256(b"\0".join(path.read_bytes() for path in [*sources, Path(__file__)])).hexdigest()[:12]
-    kept = os.environ.get("KC_TEST_CACHE") or (cache_directory() or Path(tempfile.gettempdir())) / "test-clients"
-    made = Path(kept).absolute() / f"{client.name}-{digest}"
-    made.parent.mkdir(parents=True, exist_ok=True)
-    with (made.parent / f".{client.name}.lock").open("a") as lock:
+    cache = os.environ.get("KC_TEST_CACHE") or (cache_directory() or Path(tempfile.gettempdir())) / "test-clients"
+    build_dir = Path(cache).absolute() / f"{client.name}-{digest}"
+    build_dir.parent.mkdir(parents=True, exist_ok=True)
+    with (build_dir.parent / f".{client.name}.lock").open("a") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not made.is_dir():
-            with tempfile.TemporaryDirectory(prefix=f".{client.name}-", dir=made.parent) as temporary:
+        if not build_dir.is_dir():
+            with tempfile.TemporaryDirectory(prefix=f".{client.name}-", dir=build_dir.parent) as temporary:
                 part = Path(temporary) / "part"
                 part.mkdir()
                 for source in sources:
                     shutil.copy(source, part)
                 client.make(part)
-                part.rename(made)
-    return made
+                part.rename(build_dir)
+    return build_dir
 
 
 def _host() -> str:
-    """An address of the loopback for listeners on fixed ports, which Go's tests have: of this process alone."""
+    """Returns a loopback address unique to this process, because the Go tests listen on fixed ports."""
     return f"127.{100 + os.getpid() % 100}.{os.getpid() // 100 % 250}.{1 + os.getpid() // 25_000 % 250}"
 
 
@@ -116,9 +118,9 @@ def _make_java(folder: Path) -> None:
 
 
 def _make_go(folder: Path) -> None:
-    """The module's own API tests, on a server that runs already."""
-    theirs = Path(json.loads(_tool(folder, "go", "mod", "download", "-json", MODULE))["Dir"])
-    text = (theirs / "api_test.go").read_text()
+    """Builds the Go module's API tests so that they use a running server."""
+    module_dir = Path(json.loads(_tool(folder, "go", "mod", "download", "-json", MODULE))["Dir"])
+    text = (module_dir / "api_test.go").read_text()
     text, cut = re.subn(r"func WithServer\(.*?\n}\n", "", text, flags=re.DOTALL)
     assert cut == 1
     text = STRING.sub(_placed, text)
@@ -144,19 +146,19 @@ def _placed(literal: re.Match[str]) -> str:
 CLIENTS = {
     client.name: client
     for client in (
-        Client("python", (), lambda _: None, lambda made: [sys.executable, made / "calls.py"]),
-        Client("node", ("node", "npm"), _make_node, lambda made: ["node", made / "calls.cjs"]),
+        Client("python", (), lambda _: None, lambda build_dir: [sys.executable, build_dir / "calls.py"]),
+        Client("node", ("node", "npm"), _make_node, lambda build_dir: ["node", build_dir / "calls.cjs"]),
         Client(
             "java",
             ("java", "javac", "mvn"),
             _make_java,
-            lambda made: [*JAVA, "-cp", f"{made / 'jars'}/*:{made / 'classes'}", "Calls"],
+            lambda build_dir: [*JAVA, "-cp", f"{build_dir / 'jars'}/*:{build_dir / 'classes'}", "Calls"],
         ),
-        Client("go", ("go",), _make_go, lambda made: [made / "api.test", "-test.v"]),
+        Client("go", ("go",), _make_go, lambda build_dir: [build_dir / "api.test", "-test.v"]),
     )
 }
 PROGRAMMED = tuple(name for name in CLIENTS if name != "go")
-"""Those whose calls are in a program of ours; Go's are tests of their own."""
+"""The clients that run a program of this repository. Go runs toxiproxy's own tests."""
 
 
 def main() -> None:

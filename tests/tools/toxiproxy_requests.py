@@ -1,7 +1,7 @@
-"""Requests to a toxiproxy server, and what of its answers must be equal on all servers.
+"""Request sequences for a toxiproxy server, and the parts of the responses that must match on all servers.
 
-`python -m tests.tools.toxiproxy_requests` records what the real server (KCONTROLLER_TOXIPROXY_SERVER: its binary) answers
-to SEQUENCES in tests/data/toxiproxy_answers.json.
+`python -m tests.tools.toxiproxy_requests` records the real server's responses to SEQUENCES in
+tests/data/toxiproxy_answers.json. KCONTROLLER_TOXIPROXY_SERVER names its binary.
 """
 
 from __future__ import annotations
@@ -20,8 +20,9 @@ HEADERS = ("Content-Type", "X-Content-Type-Options")
 REQUEST_ID = "X-Toxiproxy-Request-Id"
 
 Request = tuple[str, str, object]
-"""Method, path, body: None is none, a str is sent as it is, everything else as JSON. `<p>` in a body is where proxy p
-listens, `<p:port>` its port."""
+"""Method, path and body. A str body is sent as is, None is no body, and anything else is sent as JSON. In a body, `<p>`
+stands for the listen address of proxy p and `<p:port>` for its port.
+"""
 
 VALUES = (None, 7, -1, 1.5, 1e40, 0.123456789, "", "x", True, [], [1], {}, {"a": 1}, {"latency": "x"})
 BROKEN = (
@@ -47,14 +48,14 @@ def _fields() -> Iterator[tuple[str, list[Request]]]:
     toxic_fields = ("name", "type", "stream", "toxicity", "attributes", "unknown")
     for field in proxy_fields:
         entries = [P | {"name": "q", field: value} for value in VALUES]
-        yield f"create {field}", [step for entry in entries for step in _made("POST", "/proxies", entry)]
-        yield f"populate {field}", [step for entry in entries for step in _made("POST", "/populate", [entry])]
+        yield f"create {field}", [step for entry in entries for step in _then_delete("POST", "/proxies", entry)]
+        yield f"populate {field}", [step for entry in entries for step in _then_delete("POST", "/populate", [entry])]
         yield f"update {field}", [PROXY, *(("POST", "/proxies/p", {field: value}) for value in VALUES), ALL]
     for field in toxic_fields:
         toxics = [{"type": "latency", "name": "t", field: value} for value in VALUES]
-        added = [step for toxic in toxics for step in _made("POST", TOXICS, toxic, drop=f"{TOXICS}/t")]
+        added = [step for toxic in toxics for step in _then_delete("POST", TOXICS, toxic, drop=f"{TOXICS}/t")]
         yield f"add toxic {field}", [PROXY, *added, ALL]
-        # After an attribute that is wrong the real server keeps those before it.
+        # The real server keeps the attributes that precede an invalid one.
         changes: list[Request] = [("PATCH", f"{TOXICS}/l", {field: value}) for value in VALUES]
         yield f"update toxic {field}", [PROXY, LATENCY, *changes, ALL]
     kinds = {
@@ -70,7 +71,7 @@ def _fields() -> Iterator[tuple[str, list[Request]]]:
         ]
         yield (
             f"attribute {kind}",
-            [PROXY] + [step for toxic in toxics for step in _made("POST", TOXICS, toxic, drop=f"{TOXICS}/t")],
+            [PROXY] + [step for toxic in toxics for step in _then_delete("POST", TOXICS, toxic, drop=f"{TOXICS}/t")],
         )
     slicers = [
         {"average_size": 10, attribute: value} for attribute in ("size_variation", "delay") for value in VALUES[:8]
@@ -81,25 +82,27 @@ def _fields() -> Iterator[tuple[str, list[Request]]]:
         + [
             step
             for each in slicers
-            for step in _made("POST", TOXICS, {"type": "slicer", "name": "t", "attributes": each}, drop=f"{TOXICS}/t")
+            for step in _then_delete(
+                "POST", TOXICS, {"type": "slicer", "name": "t", "attributes": each}, drop=f"{TOXICS}/t"
+            )
         ],
     )
 
 
-def _made(method: str, path: str, body: object, *, drop: str = "/proxies/q") -> list[Request]:
+def _then_delete(method: str, path: str, body: object, *, drop: str = "/proxies/q") -> list[Request]:
     return [(method, path, body), ("DELETE", drop, None)]
 
 
 def _listens() -> Iterator[tuple[str, list[Request]]]:
-    """Every form of an address: when a proxy is made, when it is made without listening, and when it moves."""
+    """Every form of listen address, on create, on create while disabled, and on update."""
     for listen in LISTEN:
-        wanted = P | {"listen": listen}
+        config = P | {"listen": listen}
         yield f"listen {listen}", [
-            ("POST", "/proxies", wanted), ("DELETE", "/proxies/p", None),
-            ("POST", "/proxies", wanted | {"enabled": False}), ("PATCH", "/proxies/p", {"upstream": "other:1"}),
+            ("POST", "/proxies", config), ("DELETE", "/proxies/p", None),
+            ("POST", "/proxies", config | {"enabled": False}), ("PATCH", "/proxies/p", {"upstream": "other:1"}),
             ("PATCH", "/proxies/p", {"enabled": True}), ("DELETE", "/proxies/p", None),
             PROXY, LATENCY, ("PATCH", "/proxies/p", {"listen": listen}), ALL,
-            ("POST", "/populate", [wanted]), ALL,
+            ("POST", "/populate", [config]), ALL,
         ]  # fmt: skip
 
 
@@ -159,24 +162,27 @@ def _others() -> Iterator[tuple[str, list[Request]]]:
 SEQUENCES: dict[str, list[Request]] = {**dict(_fields()), **dict(_listens()), **dict(_others())}
 
 
-def play(server: Server, requests: Sequence[Request]) -> list[list[Any]]:
-    """What is comparable of the answers: status, HEADERS, whether there is an id, and the body without what each server
-    chooses itself (ports, version, Go's names of nameless types). Proxies that are left at the end are deleted."""
+def send_all(server: Server, requests: Sequence[Request]) -> list[list[Any]]:
+    """Sends the requests, then deletes any remaining proxies. Returns for each response its status, HEADERS, whether it
+    has a request id, and its body with ports, version and anonymous Go types normalized.
+    """
     ports: dict[str, str] = {}
-    answers = []
+    responses = []
     for method, path, body in requests:
         text = body if isinstance(body, str) or body is None else json.dumps(body)
         for name, port in ports.items():
             text = text and text.replace(f"<{name}>", f"127.0.0.1:{port}").replace(f"<{name}:port>", port)
         data = None if text is None else text.encode()
-        answer = server.http.request(method, f"http://{server.host}:{server.port}{path}", data=data, timeout=scaled(30))
-        for name, port in re.findall(r'"name":"(\w+)","listen":"[^"]*:(\d{4,5})"', answer.text):
+        response = server.http.request(
+            method, f"http://{server.host}:{server.port}{path}", data=data, timeout=scaled(30)
+        )
+        for name, port in re.findall(r'"name":"(\w+)","listen":"[^"]*:(\d{4,5})"', response.text):
             ports.setdefault(name, port)
-        headers = [answer.headers.get(name, "") for name in HEADERS]
-        answers.append([answer.status_code, *headers, REQUEST_ID in answer.headers, _comparable(answer.text)])
+        headers = [response.headers.get(name, "") for name in HEADERS]
+        responses.append([response.status_code, *headers, REQUEST_ID in response.headers, _comparable(response.text)])
     for name in server.call("GET", "/proxies").json():
         server.call("DELETE", f"/proxies/{name}")
-    return answers
+    return responses
 
 
 def _comparable(text: str) -> Any:
@@ -195,7 +201,7 @@ def main() -> None:
     with real() as server:
         lines = [
             f"{json.dumps(name)}: [\n"
-            + ",\n".join(json.dumps(answer, separators=(",", ":")) for answer in play(server, requests))
+            + ",\n".join(json.dumps(response, separators=(",", ":")) for response in send_all(server, requests))
             + "\n]"
             for name, requests in SEQUENCES.items()
         ]

@@ -23,11 +23,11 @@ from pytest_kcontroller.runtime.timeouts import within
 REAL = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
 LIMIT_S = 10.0
 QUIET_S = 0.3
-"""So long nothing may arrive through a black hole."""
+"""How long to wait before concluding that no data arrives."""
 
 
 class Server:
-    """A toxiproxy server and raw HTTP to it."""
+    """A toxiproxy server with a raw HTTP client."""
 
     def __init__(self, host: str, port: int, process: subprocess.Popen[bytes]) -> None:
         self.host, self.port, self.process = host, port, process
@@ -39,9 +39,9 @@ class Server:
         return self.http.request(method, url, json=body, timeout=scaled(LIMIT_S), **more)
 
     def fails(self, status: int, message: str, method: str, path: str, body: object | None = None) -> None:
-        answer = self.call(method, path, body)
-        assert (answer.status_code, answer.json()) == (status, {"error": message, "status": status})
-        assert answer.headers["Content-Type"] == "text/plain; charset=utf-8"
+        response = self.call(method, path, body)
+        assert (response.status_code, response.json()) == (status, {"error": message, "status": status})
+        assert response.headers["Content-Type"] == "text/plain; charset=utf-8"
 
 
 def _embedded(*options: str) -> tuple[subprocess.Popen[bytes], int]:
@@ -129,7 +129,7 @@ def passes(source: socket.socket, sink: socket.socket, data: bytes = b"data") ->
 
 
 def exactly(sink: socket.socket, length: int) -> bytes:
-    """In as many pieces as it comes: MSG_WAITALL waits for nothing on a socket that has a time limit."""
+    """Reads `length` bytes. MSG_WAITALL does not wait on a socket with a timeout."""
     got = b""
     while len(got) < length:
         chunk = sink.recv(length - len(got))
@@ -139,7 +139,7 @@ def exactly(sink: socket.socket, length: int) -> bytes:
 
 
 def read_all(sink: socket.socket) -> bytes:
-    """Until the end of the stream."""
+    """Reads until the end of the stream."""
     got = b""
     while chunk := sink.recv(65536):
         got += chunk
@@ -156,9 +156,9 @@ def silent(source: socket.socket, sink: socket.socket) -> None:
 
 
 def drawn(client: ToxiproxyClient, upstream: Upstream) -> str:
-    """Which of 24 connections a toxic of toxicity 0.5 has an effect on."""
-    wanted = {"name": "drawn", "upstream": upstream.address, "listen": "127.0.0.1:0"}
-    listen = client.call("POST", "/proxies", wanted)["listen"]
+    """Returns which of 24 connections a toxic with toxicity 0.5 affects ("L") or not (".")."""
+    config = {"name": "drawn", "upstream": upstream.address, "listen": "127.0.0.1:0"}
+    listen = client.call("POST", "/proxies", config)["listen"]
     client.call("POST", "/proxies/drawn/toxics", {"type": "limit_data", "stream": "upstream", "toxicity": 0.5})
     found = ""
     for _ in range(24):
@@ -170,7 +170,7 @@ def drawn(client: ToxiproxyClient, upstream: Upstream) -> str:
 
 
 def drawn_from(seed: int) -> str:
-    """`drawn` of a server that has drawn nothing before."""
+    """Returns the `toxicity_pattern` of a new server with this seed."""
     with embedded("--seed", str(seed)) as server, closing(Upstream()) as upstream:
         return drawn(ToxiproxyClient(f"http://{server.host}:{server.port}"), upstream)
 

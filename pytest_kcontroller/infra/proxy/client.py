@@ -10,7 +10,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 from pytest_kcontroller.infra.proxy.server_choice import shown
 from pytest_kcontroller.infra.timing import scaled
 
-HTTP_S = 10.0
+HTTP_TIMEOUT_S = 10.0
 """A request to the proxy server; the real one answers when a toxic is in effect, and hangs when it cannot be."""
 
 
@@ -48,10 +48,10 @@ class ToxiproxyClient:
         """The decoded answer, None for an empty one. Raises ToxiproxyRefusal; NoToxiproxyError; EnvironmentFailure: there is
         none."""
         try:
-            answer = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_S))
+            answer = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_TIMEOUT_S))
         except self._broken as broken:
             raise EnvironmentFailure(
-                f"no answer from toxiproxy: {broken}", where=f"{method} {self.shown}{path}"
+                f"no response from toxiproxy: {broken}", where=f"{method} {self.shown}{path}"
             ) from None
         if answer.status_code >= 400:
             raise ToxiproxyRefusal(answer.status_code, answer.text.strip(), where=f"{method} {self.shown}{path}")

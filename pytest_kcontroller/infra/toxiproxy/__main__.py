@@ -1,5 +1,4 @@
-"""`python -m pytest_kcontroller.infra.toxiproxy [--host H] [--port P] [--seed N] [--strict]`: prints one JSON line when
-ready."""
+"""Runs the embedded toxiproxy server. Prints one JSON line with its address when it is ready."""
 
 from __future__ import annotations
 
@@ -33,12 +32,12 @@ def main() -> int:
     parser.add_argument("--host", default="127.0.0.1")
     parser.add_argument("--port", type=int, default=8474)
     parser.add_argument("--seed", type=int, default=0)
-    parser.add_argument("--strict", action="store_true", help="like the real server also where that is no good")
+    parser.add_argument("--strict", action="store_true", help="also reproduce the real server's quirks")
     args = parser.parse_args()
     try:
         asyncio.run(serve(args.host, args.port, args.seed, strict=args.strict))
-    except OSError as taken:
-        print(f"cannot listen on {args.host}:{args.port}: {taken.strerror or taken}", file=sys.stderr)
+    except OSError as error:
+        print(f"cannot listen on {args.host}:{args.port}: {error.strerror or error}", file=sys.stderr)
         return 6
     return 0
 

@@ -1,7 +1,7 @@
-"""Addresses as the real server reads, binds and tells them: HOST:PORT by the rules of Go's package net.
+"""Parses, binds and formats HOST:PORT addresses by the rules of Go's net package, as the real server does.
 
-One address is one socket: a name is resolved once (IPv4 first), an address of all interfaces takes IPv4 and IPv6, and what
-is told is what was bound. Error texts are Go's, since clients compare them.
+Each address gets one socket. A name is resolved once (IPv4 first), a wildcard address accepts IPv4 and IPv6, and the
+API reports the address that was bound. Error messages are Go's, because clients compare them.
 """
 
 from __future__ import annotations
@@ -14,18 +14,18 @@ import socket
 from dataclasses import dataclass
 
 BACKLOG = 4096
-"""Connections that may wait to be accepted; the kernel takes less if net.core.somaxconn says so. Go takes what it says."""
+"""The listen backlog. The kernel caps it at net.core.somaxconn, which is the value that Go uses."""
 LOOPBACK = "127.0.0.1"
-"""Where a dial without a host goes."""
+"""The host to dial if an upstream address has none."""
 
 
 class AddressError(Exception):
-    """The text is no address, or its host or port has no number; in Go's words."""
+    """An address is malformed, or its host or port cannot be resolved. The message is Go's."""
 
 
 @dataclass(frozen=True, slots=True)
 class TcpAddress:
-    """`ip` is None where the text names no host: all interfaces."""
+    """A resolved address. `ip` is None if no host was given, which means all interfaces."""
 
     ip: ipaddress.IPv4Address | ipaddress.IPv6Address | None
     port: int
@@ -40,7 +40,7 @@ class TcpAddress:
 
 
 def split_host_port(text: str) -> tuple[str, str]:
-    """`[::1%lo]:80` is ("::1%lo", "80"). Raises AddressError."""
+    """Splits `[::1%lo]:80` into ("::1%lo", "80"). Raises AddressError."""
     head, colon, port = text.rpartition(":")
     if not colon:
         raise _address_error(text, "missing port in address")
@@ -63,12 +63,12 @@ def split_host_port(text: str) -> tuple[str, str]:
     return host, port
 
 
-def _address_error(text: str, why: str) -> AddressError:
-    return AddressError(f"address {text}: {why}")
+def _address_error(text: str, reason: str) -> AddressError:
+    return AddressError(f"address {text}: {reason}")
 
 
 def port_number(text: str) -> int:
-    """A number or the name of a service. Raises AddressError."""
+    """Resolves a port number or a service name. Raises AddressError."""
     if re.fullmatch(r"[+-]?[0-9]*", text):
         number = int(text) if text.strip("+-") else 0
         if not 0 <= number <= 65535:
@@ -81,7 +81,7 @@ def port_number(text: str) -> int:
 
 
 async def resolve(text: str) -> TcpAddress:
-    """Raises AddressError."""
+    """Resolves HOST:PORT. Raises AddressError."""
     if not text:
         return TcpAddress(None, 0)
     host, port = split_host_port(text)
@@ -104,14 +104,14 @@ async def _look_up(host: str) -> ipaddress.IPv4Address | ipaddress.IPv6Address:
         raise unknown
     try:
         found = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except (OSError, ValueError):  # ValueError: letters that no name can have
+    except (OSError, ValueError):  # ValueError: invalid characters in the name
         raise unknown from None
-    found.sort(key=lambda entry: entry[0] != socket.AF_INET)  # stable: else the order of the system
+    found.sort(key=lambda entry: entry[0] != socket.AF_INET)  # stable, so the system's order breaks ties
     return ipaddress.ip_address(found[0][4][0])
 
 
 def _is_short_ipv4(host: str) -> bool:
-    """`127.1` and the like: an address for the C library, a name for Go."""
+    """Returns whether `host` is a form like `127.1`, which is an address to the C library but a name to Go."""
     try:
         socket.inet_aton(host)
     except (OSError, ValueError):
@@ -120,7 +120,7 @@ def _is_short_ipv4(host: str) -> bool:
 
 
 def bind(address: TcpAddress) -> socket.socket:
-    """A listening socket. Raises OSError."""
+    """Returns a listening socket. Raises OSError."""
     if address.is_wildcard and socket.has_dualstack_ipv6():
         return _listening(socket.AF_INET6, ("::", address.port), dual_stack=True)
     if address.ip is None:
@@ -132,38 +132,38 @@ def bind(address: TcpAddress) -> socket.socket:
     return _listening(socket.AF_INET6, (plain, address.port, 0, scope))
 
 
-def _listening(family: int, place: tuple[object, ...], *, dual_stack: bool = False) -> socket.socket:
-    made = socket.socket(family, socket.SOCK_STREAM)
+def _listening(family: int, address: tuple[object, ...], *, dual_stack: bool = False) -> socket.socket:
+    sock = socket.socket(family, socket.SOCK_STREAM)
     try:
-        made.setblocking(False)
-        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.setblocking(False)
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         if family == socket.AF_INET6:
-            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if dual_stack else 1)
-        made.bind(place)
-        made.listen(BACKLOG)
+            sock.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0 if dual_stack else 1)
+        sock.bind(address)
+        sock.listen(BACKLOG)
     except OSError:
-        made.close()
+        sock.close()
         raise
-    return made
+    return sock
 
 
-def bound_to(listening: socket.socket) -> str:
-    """What a client is told: the address with its number."""
+def bound_address(listening: socket.socket) -> str:
+    """Returns the numeric address of a listening socket, as the API reports it."""
     host, port = listening.getsockname()[:2]
     return str(TcpAddress(ipaddress.ip_address(host), port))
 
 
-def explain(address: TcpAddress, refused: OSError) -> str:
-    """Go's sentence for a `bind` that failed."""
-    why = os.strerror(refused.errno) if refused.errno else str(refused)
-    return f"listen tcp {address}: bind: {why[:1].lower()}{why[1:]}"
+def format_bind_error(address: TcpAddress, error: OSError) -> str:
+    """Returns Go's error message for a failed `bind`."""
+    reason = os.strerror(error.errno) if error.errno else str(error)
+    return f"listen tcp {address}: bind: {reason[:1].lower()}{reason[1:]}"
 
 
-async def dial(text: str, made: type[asyncio.Protocol]) -> asyncio.BaseProtocol:
-    """Connects to an upstream; a host of several addresses is tried in their order. Raises OSError, AddressError."""
+async def dial(text: str, protocol: type[asyncio.Protocol]) -> asyncio.BaseProtocol:
+    """Connects to an upstream, trying each address of its host in order. Raises OSError or AddressError."""
     host, port = split_host_port(text)
     loop = asyncio.get_running_loop()
     try:
-        return (await loop.create_connection(made, host or LOOPBACK, port_number(port)))[1]
-    except ValueError as no_name:
-        raise AddressError(f"lookup {host}: {no_name}") from None
+        return (await loop.create_connection(protocol, host or LOOPBACK, port_number(port)))[1]
+    except ValueError as error:
+        raise AddressError(f"lookup {host}: {error}") from None

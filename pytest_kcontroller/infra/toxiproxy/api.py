@@ -1,7 +1,7 @@
-"""The HTTP API of toxiproxy 2.12: proxies, toxics, populate, reset, version.
+"""The HTTP API of toxiproxy 2.12: proxies, toxics, populate, reset and version.
 
-Statuses, bodies and headers are the real server's; docs/toxiproxy.md says what is not. Toxicity is drawn from `--seed`,
-which the real server ignores (Shopify/toxiproxy#610).
+Statuses, bodies and headers match the real server's, except as listed in docs/toxiproxy.md. Toxicity is randomized from
+`--seed`, which the real server ignores (Shopify/toxiproxy#610).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from aiohttp import web
 from pytest_kcontroller.infra.toxiproxy import bodies
 from pytest_kcontroller.infra.toxiproxy.addresses import AddressError
 from pytest_kcontroller.infra.toxiproxy.bodies import BodyError, Struct
-from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, Placed
+from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, ToxicEntry
 from pytest_kcontroller.infra.toxiproxy.proxy import ListenError, Proxy
 from pytest_kcontroller.infra.toxiproxy.toxics import KINDS, Toxic, ToxicError
 
@@ -51,15 +51,15 @@ class ApiError(Exception):
 
 
 class Api:
-    """The state of one server: its proxies, by name, in the order in which they were made. `strict`: see Proxy."""
+    """The request handlers and state of one server. `proxies` is in creation order. For `strict`, see Proxy."""
 
     def __init__(self, seed: int, *, strict: bool) -> None:
         self._seed, self._rng, self._strict = seed, random.Random(seed), strict
         self.proxies: dict[str, Proxy] = {}
-        self._changes = asyncio.Lock()  # of which proxies there are
+        self._changes = asyncio.Lock()  # guards adding and removing proxies
 
     def application(self) -> web.Application:
-        app = web.Application(middlewares=[_middleware], client_max_size=0)  # a list of proxies has no limit
+        app = web.Application(middlewares=[_middleware], client_max_size=0)  # a /populate body has no size limit
         route = app.router.add_route
         route("GET", "/version", self.version)
         route("GET", "/proxies", self.list)
@@ -82,7 +82,7 @@ class Api:
         return web.Response(text=text, headers={"Content-Type": f"{JSON};charset=utf-8"})
 
     async def list(self, _: web.Request) -> web.Response:
-        return _answer({name: _proxy(proxy) for name, proxy in sorted(self.proxies.items())})
+        return _json_response({name: _proxy_json(proxy) for name, proxy in sorted(self.proxies.items())})
 
     async def create(self, request: web.Request) -> web.Response:
         body = bodies.read(await _body(request), PROXY)
@@ -90,23 +90,24 @@ class Api:
         async with self._changes:
             if body["name"] in self.proxies:
                 raise ApiError(409, "proxy already exists")
-            proxy = await self._make(body)
-        return _answer(_proxy(proxy), 201)
+            proxy = await self._create_proxy(body)
+        return _json_response(_proxy_json(proxy), 201)
 
     async def populate(self, request: web.Request) -> web.Response:
-        """An equal proxy stays untouched, another of that name is replaced, without its toxics; an error ends it, and what
-        was done before it stays."""
+        """Creates a list of proxies. An identical proxy is kept; a different one with the same name is replaced and
+        loses its toxics. An error stops the request, and earlier changes stay.
+        """
         done: list[Proxy] = []
         try:
             entries = _entries(await _body(request))
             async with self._changes:
                 for entry in entries:
                     done.append(await self._add_or_replace(entry))
-        except (ApiError, BodyError, AddressError, ListenError) as failed:
-            error = _api_error(failed)
-            proxies = [_proxy(proxy) for proxy in done]
-            return _answer(error.body() | {"proxies": proxies or None}, error.status)
-        return _answer({"proxies": [_proxy(proxy) for proxy in done] or None}, 201)
+        except (ApiError, BodyError, AddressError, ListenError) as cause:
+            error = _api_error(cause)
+            proxies = [_proxy_json(proxy) for proxy in done]
+            return _json_response(error.body() | {"proxies": proxies or None}, error.status)
+        return _json_response({"proxies": [_proxy_json(proxy) for proxy in done] or None}, 201)
 
     async def _add_or_replace(self, entry: dict[str, Any]) -> Proxy:
         old = self.proxies.get(entry["name"])
@@ -114,29 +115,30 @@ class Api:
             if not await old.differs(entry.get("listen", ""), entry["upstream"]):
                 return old
             await old.stop()
-        return await self._make(entry)
+        return await self._create_proxy(entry)
 
     async def reset(self, request: web.Request) -> web.Response:
-        """What is drawn begins anew too: who gets the server next has draws of the seed alone, or of `?seed=N`, which the
-        real server takes no notice of."""
+        """Enables all proxies, removes their toxics and reseeds the random generator, so that a reused server is
+        reproducible. `?seed=N` sets a new seed; the real server ignores it.
+        """
         if (seed := request.query.get("seed")) is not None:
-            self._seed = _number(seed)
+            self._seed = _parse_seed(seed)
         self._rng.seed(self._seed)
         for proxy in list(self.proxies.values()):
             await proxy.start()
-            for placed in list(proxy.toxics):
-                await proxy.remove(placed)
+            for entry in list(proxy.toxics):
+                await proxy.remove(entry)
         return web.Response(status=204)
 
     async def show(self, request: web.Request) -> web.Response:
-        return _answer(_proxy(self._proxy(request)))
+        return _json_response(_proxy_json(self._proxy(request)))
 
     async def update(self, request: web.Request) -> web.Response:
         proxy = self._proxy(request)
-        now: dict[str, Any] = {"listen": proxy.listen, "upstream": proxy.upstream, "enabled": proxy.enabled}
-        body = now | bodies.read(await _body(request), PROXY)
+        current: dict[str, Any] = {"listen": proxy.listen, "upstream": proxy.upstream, "enabled": proxy.enabled}
+        body = current | bodies.read(await _body(request), PROXY)
         await proxy.change(body["listen"], body["upstream"], body["enabled"])
-        return _answer(_proxy(proxy))
+        return _json_response(_proxy_json(proxy))
 
     async def delete(self, request: web.Request) -> web.Response:
         async with self._changes:
@@ -146,7 +148,7 @@ class Api:
         return web.Response(status=204)
 
     async def list_toxics(self, request: web.Request) -> web.Response:
-        return _answer([_toxic(placed) for placed in self._proxy(request).ordered_toxics()])
+        return _json_response([_toxic_json(entry) for entry in self._proxy(request).ordered_toxics()])
 
     async def add_toxic(self, request: web.Request) -> web.Response:
         proxy, value = self._proxy(request), await _body(request)
@@ -156,33 +158,35 @@ class Api:
         if (kind := KINDS.get(body["type"])) is None:
             raise ApiError(400, "invalid toxic type")
         name = body["name"] or f"{body['type']}_{body['stream']}"
-        if any(placed.name == name for placed in proxy.toxics):
+        if any(entry.name == name for entry in proxy.toxics):
             raise ApiError(409, "toxic already exists")
         toxic = _make_toxic(kind, body.get("attributes"), {})
-        placed = Placed(name, body["stream"], body["toxicity"], toxic)
-        await proxy.add(placed)
-        return _answer(_toxic(placed))
+        entry = ToxicEntry(name, body["stream"], body["toxicity"], toxic)
+        await proxy.add(entry)
+        return _json_response(_toxic_json(entry))
 
     async def show_toxic(self, request: web.Request) -> web.Response:
-        return _answer(_toxic(self._placed(request)[1]))
+        return _json_response(_toxic_json(self._find_toxic(request)[1]))
 
     async def update_toxic(self, request: web.Request) -> web.Response:
-        """Attributes that are not given stay. After an error all do (the real server keeps those before the wrong one)."""
-        proxy, placed = self._placed(request)
-        kind = type(placed.toxic)
+        """Updates the given attributes. An error changes nothing (the real server keeps the attributes before the bad
+        one).
+        """
+        proxy, entry = self._find_toxic(request)
+        kind = type(entry.toxic)
         target = Struct("", "struct", {"toxicity": "float32", "attributes": f"toxics.{kind.go_name}"})
         body = bodies.read(await _body(request), target)
-        toxic = _make_toxic(kind, body.get("attributes"), placed.toxic.attributes())
-        await proxy.update(placed, toxic, body.get("toxicity", placed.toxicity))
-        return _answer(_toxic(placed))
+        toxic = _make_toxic(kind, body.get("attributes"), entry.toxic.attributes())
+        await proxy.update(entry, toxic, body.get("toxicity", entry.toxicity))
+        return _json_response(_toxic_json(entry))
 
     async def remove_toxic(self, request: web.Request) -> web.Response:
-        proxy, placed = self._placed(request)
-        await proxy.remove(placed)
+        proxy, entry = self._find_toxic(request)
+        await proxy.remove(entry)
         return web.Response(status=204)
 
-    async def _make(self, body: dict[str, Any]) -> Proxy:
-        """A failed start leaves none behind."""
+    async def _create_proxy(self, body: dict[str, Any]) -> Proxy:
+        """Creates a proxy, and registers it only if it starts."""
         proxy = Proxy(body["name"], body.get("listen", ""), body["upstream"], self._rng, strict=self._strict)
         if body.get("enabled", True):
             await proxy.start()
@@ -194,47 +198,47 @@ class Api:
             raise ApiError(404, "proxy not found")
         return proxy
 
-    def _placed(self, request: web.Request) -> tuple[Proxy, Placed]:
+    def _find_toxic(self, request: web.Request) -> tuple[Proxy, ToxicEntry]:
         proxy = self._proxy(request)
-        for placed in proxy.toxics:
-            if placed.name == request.match_info["toxic"]:
-                return proxy, placed
+        for entry in proxy.toxics:
+            if entry.name == request.match_info["toxic"]:
+                return proxy, entry
         raise ApiError(404, "toxic not found")
 
 
 @web.middleware
 async def _middleware(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """What there is no path or method for is answered before all else, and has no id: as the real router does it."""
+    """Adds request ids and formats errors. As in the real router, 404 and 405 come first and have no request id."""
     unrouted = request.match_info.http_exception
     if isinstance(unrouted, web.HTTPMethodNotAllowed):
         return web.Response(status=405)
     if unrouted is not None:
-        return _plain(404, "404 page not found")
+        return _text_response(404, "404 page not found")
     if request.headers.get("User-Agent", "").startswith("Mozilla/"):
-        response: web.StreamResponse = _plain(403, "User agent not allowed")
+        response: web.StreamResponse = _text_response(403, "User agent not allowed")
     else:
         try:
             response = await handler(request)
-        except (ApiError, BodyError, AddressError, ListenError) as failed:
-            error = _api_error(failed)
-            response = _plain(error.status, _compact(error.body()))
+        except (ApiError, BodyError, AddressError, ListenError) as cause:
+            error = _api_error(cause)
+            response = _text_response(error.status, _compact(error.body()))
     response.headers[REQUEST_ID] = secrets.token_hex(10)
     return response
 
 
-def _api_error(failed: Exception) -> ApiError:
-    if isinstance(failed, ApiError):
-        return failed
-    if isinstance(failed, BodyError):
-        return ApiError(400, f"bad request body: {failed}")
-    return ApiError(500, str(failed))
+def _api_error(cause: Exception) -> ApiError:
+    if isinstance(cause, ApiError):
+        return cause
+    if isinstance(cause, BodyError):
+        return ApiError(400, f"bad request body: {cause}")
+    return ApiError(500, str(cause))
 
 
-def _plain(status: int, text: str) -> web.Response:
+def _text_response(status: int, text: str) -> web.Response:
     return web.Response(status=status, text=f"{text}\n", headers=NO_SNIFF)
 
 
-def _answer(value: Any, status: int = 200) -> web.Response:
+def _json_response(value: Any, status: int = 200) -> web.Response:
     return web.Response(status=status, body=_compact(value).encode(), headers={"Content-Type": JSON})
 
 
@@ -246,7 +250,7 @@ async def _body(request: web.Request) -> Any:
     return bodies.parse(await request.read())
 
 
-def _number(text: str) -> int:
+def _parse_seed(text: str) -> int:
     try:
         return int(text)
     except ValueError:
@@ -260,7 +264,7 @@ def _require(body: dict[str, Any], where: str = "") -> None:
 
 
 def _entries(value: Any) -> list[dict[str, Any]]:
-    """Of /populate; nothing is made if one of them is wrong. Raises BodyError, ApiError."""
+    """Validates all entries of a /populate body before any proxy is created. Raises BodyError or ApiError."""
     if value is not None and not isinstance(value, list):
         raise bodies.wrong_type(value, "[]toxiproxy.Proxy")
     entries = [bodies.read(entry, ENTRY) for entry in value or ()]
@@ -269,35 +273,35 @@ def _entries(value: Any) -> list[dict[str, Any]]:
     return entries
 
 
-def _make_toxic(kind: type[Toxic], value: Any, given: dict[str, int]) -> Toxic:
-    """`value` is what the body has for `attributes`: it goes over what is `given`. Raises BodyError."""
+def _make_toxic(kind: type[Toxic], value: Any, defaults: dict[str, int]) -> Toxic:
+    """Builds a toxic from `defaults`, overridden by the request's `attributes` in `value`. Raises BodyError."""
     names = {field.name: kind.go_type for field in fields(kind)}
     target = Struct(f"{kind.go_name}.attributes", f"toxics.{kind.go_name}", names)
-    toxic = kind(**(given | bodies.read(value, target)))
+    toxic = kind(**(defaults | bodies.read(value, target)))
     try:
         toxic.check()
-    except ToxicError as bad:
-        raise BodyError(str(bad)) from None
+    except ToxicError as error:
+        raise BodyError(str(error)) from None
     return toxic
 
 
-def _proxy(proxy: Proxy) -> dict[str, Any]:
+def _proxy_json(proxy: Proxy) -> dict[str, Any]:
     return {
         "name": proxy.name,
         "listen": proxy.listen,
         "upstream": proxy.upstream,
         "enabled": proxy.enabled,
         **({"Logger": {}} if proxy.strict else {}),
-        "toxics": [_toxic(placed) for placed in proxy.ordered_toxics()],
+        "toxics": [_toxic_json(entry) for entry in proxy.ordered_toxics()],
     }
 
 
-def _toxic(placed: Placed) -> dict[str, Any]:
-    toxicity: float = int(placed.toxicity) if placed.toxicity == int(placed.toxicity) else placed.toxicity
+def _toxic_json(entry: ToxicEntry) -> dict[str, Any]:
+    toxicity: float = int(entry.toxicity) if entry.toxicity == int(entry.toxicity) else entry.toxicity
     return {
-        "attributes": placed.toxic.attributes(),
-        "name": placed.name,
-        "type": placed.toxic.kind,
-        "stream": placed.stream,
+        "attributes": entry.toxic.attributes(),
+        "name": entry.name,
+        "type": entry.toxic.kind,
+        "stream": entry.stream,
         "toxicity": toxicity,
     }

@@ -1,7 +1,7 @@
-"""Request bodies as the real server reads them: by the rules of Go's encoding/json.
+"""Decodes request bodies by the rules of Go's encoding/json, as the real server does.
 
-null is as good as absent, names of fields are alike in any case, what is unknown or stands behind the first value is not
-looked at, and a value of another type is refused. Error texts are Go's, since clients show them.
+null counts as absent, field names are case-insensitive, unknown fields and anything after the first value are ignored,
+and a value of the wrong type is rejected. Error messages are Go's, because clients display them.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-_FLOAT32 = struct.Struct("<f")  # "f" alone makes infinity of what is too large
+_FLOAT32 = struct.Struct("<f")  # plain "f" turns an overflow into infinity
 INT64 = range(-(2**63), 2**63)
 SYNTAX = (
     ("Expecting value", "looking for beginning of value"),
@@ -25,31 +25,32 @@ SYNTAX = (
     ("Invalid \\", "in string escape code"),
     ("Expecting ','", "after object key:value pair"),
 )
-"""What Python's decoder says, and Go's words for it."""
+"""Prefixes of the errors of Python's JSON decoder, with Go's wording for each."""
 
 
 class BodyError(Exception):
-    """The body cannot be read."""
+    """The request body is invalid."""
 
 
 @dataclass(frozen=True, slots=True)
 class Number:
-    """Its letters are kept: 1.0 is no whole number for Go."""
+    """A JSON number, kept as text because Go does not accept 1.0 as an integer."""
 
     literal: str
 
 
 class Object(tuple[tuple[str, Any], ...]):
-    """An object's fields in their order; a name may come twice."""
+    """The fields of a JSON object, in order. A name may occur twice."""
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Struct:
-    """What an object is read into: names of fields and Go's types of them, `toxics.` for an object that is read later.
+    """The Go struct that an object is decoded into.
 
-    `name` and `type` are for the error texts: of a field, and of the value as a whole.
+    `fields` maps names to Go types; a `toxics.` type is an object that is decoded later. `name` appears in errors about
+    a field, and `type` in errors about the whole value.
     """
 
     name: str
@@ -58,81 +59,82 @@ class Struct:
 
 
 def parse(raw: bytes) -> Any:
-    """The first value of a body: None, bool, str, Number, list or Object. Raises BodyError."""
+    """Returns the first JSON value in a body: None, bool, str, Number, list or Object. Raises BodyError."""
     text = raw.decode("utf-8", "replace").lstrip(" \t\r\n")
     if not text:
         raise BodyError("EOF")
     try:
         return _DECODER.raw_decode(text)[0]
-    except json.JSONDecodeError as bad:
-        raise BodyError(_syntax(bad)) from None
+    except json.JSONDecodeError as error:
+        raise BodyError(_syntax(error)) from None
     except RecursionError:
         raise BodyError("exceeded max depth") from None
 
 
-def _syntax(bad: json.JSONDecodeError) -> str:
-    rest = bad.doc[bad.pos :]
+def _syntax(error: json.JSONDecodeError) -> str:
+    rest = error.doc[error.pos :]
     if (
         not rest
-        or bad.msg.startswith("Unterminated")
+        or error.msg.startswith("Unterminated")
         or any(word.startswith(rest) for word in ("true", "false", "null"))
     ):
         return "unexpected EOF"
-    if bad.msg.startswith("Invalid \\"):
+    if error.msg.startswith("Invalid \\"):
         rest = rest[1:]
-    where = next((words for start, words in SYNTAX if bad.msg.startswith(start)), bad.msg)
+    where = next((words for start, words in SYNTAX if error.msg.startswith(start)), error.msg)
     return f"invalid character {rest[0]!r} {where}"
 
 
-def _no_number(word: str) -> NoReturn:
+def _reject_constant(word: str) -> NoReturn:
     raise json.JSONDecodeError("Expecting value", word, 0)
 
 
 _DECODER = json.JSONDecoder(
-    object_pairs_hook=Object, parse_int=Number, parse_float=Number, parse_constant=_no_number, strict=True
+    object_pairs_hook=Object, parse_int=Number, parse_float=Number, parse_constant=_reject_constant, strict=True
 )
 
 
 def read(value: object, target: Struct) -> dict[str, Any]:
-    """What an object gives of the fields of `target`, by their names there. Raises BodyError."""
+    """Returns the fields of `target` that the object `value` sets, under the struct's names. Raises BodyError."""
     if value is None:
         return {}
     if not isinstance(value, Object):
         raise wrong_type(value, target.type)
-    given: dict[str, Any] = {}
+    values: dict[str, Any] = {}
     for key, part in value:
         name = key if key in target.fields else key.casefold()
         if name in target.fields and part is not None:
             converted = _convert(part, target.fields[name], f"{target.name}.{name}")
-            given[name] = Object((*given.get(name, ()), *converted)) if isinstance(converted, Object) else converted
-    return given
+            values[name] = Object((*values.get(name, ()), *converted)) if isinstance(converted, Object) else converted
+    return values
 
 
-def wrong_type(value: object, wanted: str) -> BodyError:
-    """Of a value as a whole."""
-    return BodyError(f"json: cannot unmarshal {_kind(value)} into Go value of type {wanted}")
+def wrong_type(value: object, expected: str) -> BodyError:
+    """Returns Go's error for a top-level value of the wrong type."""
+    return BodyError(f"json: cannot unmarshal {_kind(value)} into Go value of type {expected}")
 
 
 def _convert(value: object, kind: str, field: str) -> Any:
     if kind == "string" and isinstance(value, str):
-        return value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")  # as Go, half a pair is U+FFFD
+        # as in Go, a lone surrogate is U+FFFD
+        return value.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
     if (kind == "bool" and isinstance(value, bool)) or (kind.startswith("toxics.") and isinstance(value, Object)):
         return value
     literal = ""
     if isinstance(value, Number) and kind in ("int", "int64", "float32"):
-        number = float32(value.literal) if kind == "float32" else _whole(value.literal)
+        number = float32(value.literal) if kind == "float32" else _int64(value.literal)
         if number is not None:
             return number
         literal = f" {value.literal}"
     raise BodyError(f"json: cannot unmarshal {_kind(value)}{literal} into Go struct field {field} of type {kind}")
 
 
-def _whole(literal: str) -> int | None:
+def _int64(literal: str) -> int | None:
     return int(literal) if re.fullmatch(r"-?[0-9]{1,20}", literal) and int(literal) in INT64 else None
 
 
 def float32(literal: str) -> float | None:
-    """The shortest number that is the same one in 32 bits, which is what is told; None: it is too large."""
+    """Rounds to float32 and returns the shortest equivalent decimal, which the API reports. Returns None on overflow."""
     number = float(literal)
     try:
         packed = _FLOAT32.pack(number)

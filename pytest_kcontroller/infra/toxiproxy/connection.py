@@ -1,9 +1,9 @@
-"""Connections: two sockets, and between them a line for each direction with a stage for each toxic.
+"""A proxied connection: two sockets, with a pipeline for each direction and a stage for each toxic.
 
-client ──> Pipe ──> stage ──> Pipe ──> stage ──> Outlet ──> upstream       (and the same the other way)
+client ──> Pipe ──> stage ──> Pipe ──> stage ──> Outlet ──> upstream       (and the same in reverse)
 
-A line without toxics has no stages: what one socket reads is written to the other at once. There is no half-closed state:
-the end of a line closes its socket as a whole, and that ends the other line in turn, behind what it still holds.
+A pipeline without toxics has no stages and writes straight to the other socket. There is no half-closed state: when a
+pipeline ends it closes its socket, and the opposite pipeline ends after delivering what it still holds.
 """
 
 from __future__ import annotations
@@ -23,13 +23,13 @@ from pytest_kcontroller.infra.toxiproxy.toxics import ResetPeer, Stub, Toxic
 Stream = Literal["upstream", "downstream"]
 STREAMS: tuple[Stream, ...] = ("upstream", "downstream")
 CHUNK = 32 * 1024
-"""A toxic is given no more bytes at once, as in the real server."""
+"""The maximum number of bytes passed to a toxic at once, as in the real server."""
 NO_LINGER = struct.pack("ii", 1, 0)
 
 
 @dataclass(slots=True, eq=False)
-class Placed:
-    """A toxic on a proxy. `toxicity` is the share of lines that it has an effect on."""
+class ToxicEntry:
+    """A toxic added to a proxy. `toxicity` is the fraction of connections that it affects."""
 
     name: str
     stream: str
@@ -41,24 +41,28 @@ class Placed:
         return "upstream" if self.stream.lower() == "upstream" else "downstream"
 
 
-class End(asyncio.Protocol):
-    """One socket. `outgoing` takes what it reads, `incoming` writes to it; before it has them it reads nothing."""
+class Endpoint(asyncio.Protocol):
+    """One socket of a connection. It feeds `outgoing` and is written to by `incoming`; it reads nothing until both are
+    set.
+    """
 
     def __init__(self) -> None:
-        self.outgoing: Line | None = None
-        self.incoming: Line | None = None
-        self.has_room = True
+        self.outgoing: Pipeline | None = None
+        self.incoming: Pipeline | None = None
+        self.writable = True
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self.transport = cast(asyncio.Transport, transport)
-        # As all of Go's sockets. Without it a second small answer waits 40 ms for the first one's acknowledgement, and
-        # asyncio does not see to it for a socket that it has not made.
+        # Go sets TCP_NODELAY on all sockets; asyncio does so only on those that it creates. Without it, a second small
+        # response waits 40 ms for the first one's acknowledgement.
         transport.get_extra_info("socket").setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.transport.pause_reading()
         asyncio.get_running_loop().call_soon(self._stay_paused)
 
     def _stay_paused(self) -> None:
-        """Python before 3.11.4 begins to read after `connection_made`, whatever that has said."""
+        """Pauses again, because Python before 3.11.4 starts reading after `connection_made` even if that paused
+        reading.
+        """
         if self.outgoing is None and not self.transport.is_closing():
             self.transport.resume_reading()
             self.transport.pause_reading()
@@ -70,46 +74,46 @@ class End(asyncio.Protocol):
     def eof_received(self) -> bool:
         assert self.outgoing is not None
         self.outgoing.end()
-        return True  # the socket is closed when the other line ends
+        return True  # the socket is closed when the opposite pipeline ends
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.has_room = True  # for what nobody reads any more
+        self.writable = True  # unblock writers; their data is discarded
         if self.outgoing is not None and self.incoming is not None:
             self.incoming.pause_or_resume()
             self.outgoing.end()
             self.outgoing.connection.lost(self)
 
     def pause_writing(self) -> None:
-        self.has_room = False
+        self.writable = False
         if self.incoming is not None:
             self.incoming.pause_or_resume()
 
     def resume_writing(self) -> None:
-        self.has_room = True
+        self.writable = True
         if self.incoming is not None:
             self.incoming.pause_or_resume()
 
     def reset_when_closed(self) -> None:
-        """Whatever closes it, it ends with RST."""
+        """Makes the socket send RST instead of FIN when it is closed."""
         self.transport.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
 
 
 class Outlet:
-    """The end of a line with stages: chunks are written to its socket."""
+    """The end of a pipeline with stages. Writes chunks to the socket."""
 
-    def __init__(self, end: End) -> None:
+    def __init__(self, end: Endpoint) -> None:
         self._end = end
-        self._room = asyncio.Event()
+        self._writable = asyncio.Event()
 
     def wake(self) -> None:
-        """The socket has room again."""
-        self._room.set()
+        """Signals that the socket is writable again."""
+        self._writable.set()
 
     async def put(self, chunk: Chunk | None) -> None:
         try:
-            while not self._end.has_room:
-                self._room.clear()
-                await self._room.wait()
+            while not self._end.writable:
+                self._writable.clear()
+                await self._writable.wait()
         finally:
             self.push(chunk)
 
@@ -122,21 +126,22 @@ class Outlet:
 
 @dataclass(slots=True, eq=False)
 class Stage:
-    """A toxic at work on one line. `drawn` is this line's number for the whole life of the toxic, if its connection does not
-    draw again: it has an effect where that is below its toxicity."""
+    """A toxic running on one pipeline. The toxic applies if the random number `roll` is below its toxicity. `roll` is
+    fixed for the life of the toxic unless the connection has `reroll` set.
+    """
 
-    placed: Placed
+    placed: ToxicEntry
     stub: Stub
-    drawn: float
+    roll: float
     task: asyncio.Task[None] = field(init=False)
 
     def start(self) -> None:
-        toxic = self.placed.toxic if self.drawn < self.placed.toxicity else Toxic()
+        toxic = self.placed.toxic if self.roll < self.placed.toxicity else Toxic()
         self.task = asyncio.create_task(toxic.run(self.stub))
 
     @property
     def has_ended(self) -> bool:
-        """By itself: it has passed the end of the stream on."""
+        """Whether the stage finished by forwarding the end of the stream, rather than being cancelled."""
         return self.task.done() and not self.task.cancelled()
 
     async def interrupt(self) -> None:
@@ -145,10 +150,10 @@ class Stage:
             await self.task
 
 
-class Line:
-    """One direction of a connection. Its reader is paused until `pause_or_resume`."""
+class Pipeline:
+    """One direction of a connection. Its source socket is paused until `pause_or_resume` is called."""
 
-    def __init__(self, connection: Connection, source: End, sink: End, toxics: Sequence[Placed]) -> None:
+    def __init__(self, connection: Connection, source: Endpoint, sink: Endpoint, toxics: Sequence[ToxicEntry]) -> None:
         self.connection = connection
         self._source, self._sink = source, sink
         self._outlet = Outlet(sink)
@@ -156,35 +161,35 @@ class Line:
         self._has_ended = self._is_stopped = False
         self._loop = asyncio.get_running_loop()
         source.outgoing = sink.incoming = self
-        for placed in toxics:
-            self._append(placed)
+        for entry in toxics:
+            self._append(entry)
         for stage in self._stages:
             stage.start()
 
-    def _append(self, placed: Placed) -> Stage:
-        pipe = Pipe(placed.toxic.buffer, self.pause_or_resume)
+    def _append(self, entry: ToxicEntry) -> Stage:
+        pipe = Pipe(entry.toxic.buffer, self.pause_or_resume)
         if self._stages:
             self._stages[-1].stub.sink = pipe
         rng = self.connection.rng
-        stage = Stage(placed, Stub(pipe, self._outlet, rng), rng.random())
+        stage = Stage(entry, Stub(pipe, self._outlet, rng), rng.random())
         self._stages.append(stage)
         return stage
 
     def feed(self, data: bytes) -> None:
-        """What the source has read."""
+        """Passes bytes read from the source socket into the pipeline."""
         if self._has_ended or self._sink.transport.is_closing():
             return
         if not self._stages:
             self._sink.transport.write(data)
             return
         first, now = self._stages[0].stub.source, self._loop.time()
-        for at in range(0, len(data), CHUNK):
-            first.push(Chunk(data[at : at + CHUNK], now))
+        for offset in range(0, len(data), CHUNK):
+            first.push(Chunk(data[offset : offset + CHUNK], now))
         if first.is_full:
             self.pause_or_resume()
 
     def end(self) -> None:
-        """The source has no more. Idempotent."""
+        """Signals the end of the source's stream. Idempotent."""
         if self._has_ended:
             return
         self._has_ended = True
@@ -194,23 +199,23 @@ class Line:
             self._outlet.push(None)
 
     def pause_or_resume(self) -> None:
-        """The source reads while there is room for it, and nothing after its end."""
-        if self._sink.has_room:
+        """Applies backpressure: the source is read only while there is room and the stream has not ended."""
+        if self._sink.writable:
             self._outlet.wake()
-        is_full = self._stages[0].stub.source.is_full if self._stages else not self._sink.has_room
+        is_full = self._stages[0].stub.source.is_full if self._stages else not self._sink.writable
         if is_full or self._has_ended:
             self._source.transport.pause_reading()
         else:
             self._source.transport.resume_reading()
 
-    async def add(self, placed: Placed) -> None:
-        """At the end of the line. A line made since the toxic is on the proxy has it already."""
-        if self._at(placed) is not None:
+    async def add(self, entry: ToxicEntry) -> None:
+        """Appends a stage for a toxic, unless the pipeline was created after the toxic and already has one."""
+        if self._index_of(entry) is not None:
             return
         last = self._stages[-1] if self._stages else None
         if last is not None:
             await last.interrupt()
-        stage = self._append(placed)
+        stage = self._append(entry)
         if self._has_ended if last is None else last.has_ended:
             stage.stub.source.push(None)
         elif last is not None:
@@ -218,89 +223,92 @@ class Line:
         self._start(stage)
         self.pause_or_resume()
 
-    async def update(self, placed: Placed) -> None:
-        at = self._at(placed)
-        if at is not None and not self._stages[at].has_ended:
-            await self._stages[at].interrupt()
-            self._start(self._stages[at])
+    async def update(self, entry: ToxicEntry) -> None:
+        index = self._index_of(entry)
+        if index is not None and not self._stages[index].has_ended:
+            await self._stages[index].interrupt()
+            self._start(self._stages[index])
 
-    async def remove(self, placed: Placed) -> None:
-        """What waits before it goes on at once, past it."""
-        at = self._at(placed)
-        if at is None:
+    async def remove(self, entry: ToxicEntry) -> None:
+        """Removes a toxic's stage. Chunks queued for it go straight to the next stage."""
+        index = self._index_of(entry)
+        if index is None:
             return
-        stage, before = self._stages[at], self._stages[at - 1] if at else None
+        stage, previous = self._stages[index], self._stages[index - 1] if index else None
         await stage.interrupt()
-        if placed.toxic.closes_when_removed and not stage.has_ended:
+        if entry.toxic.closes_when_removed and not stage.has_ended:
             stage.stub.sink.push(None)
-        if placed.toxic.closes_when_removed or stage.has_ended:
-            self._has_ended = True  # nothing that is before it passes any more
-            del self._stages[at]
+        if entry.toxic.closes_when_removed or stage.has_ended:
+            self._has_ended = True  # data from earlier stages no longer passes
+            del self._stages[index]
             return
-        if before is not None:
-            await before.interrupt()
-            before.stub.sink = stage.stub.sink
+        if previous is not None:
+            await previous.interrupt()
+            previous.stub.sink = stage.stub.sink
         stage.stub.source.flush(stage.stub.sink)
-        del self._stages[at]
-        if before is not None and not before.has_ended:
-            self._start(before)
+        del self._stages[index]
+        if previous is not None and not previous.has_ended:
+            self._start(previous)
         self.pause_or_resume()
 
-    def _at(self, placed: Placed) -> int | None:
-        return next((at for at, stage in enumerate(self._stages) if stage.placed is placed), None)
+    def _index_of(self, entry: ToxicEntry) -> int | None:
+        return next((index for index, stage in enumerate(self._stages) if stage.placed is entry), None)
 
     def _start(self, stage: Stage) -> None:
         if not self._is_stopped:
-            if self.connection.redraws:
-                stage.drawn = self.connection.rng.random()
+            if self.connection.reroll:
+                stage.roll = self.connection.rng.random()
             stage.start()
 
     def stop(self) -> None:
-        """Both ends are closed."""
+        """Cancels all stages. Called once both sockets are closed."""
         self._is_stopped = True
         for stage in self._stages:
             stage.task.cancel()
 
 
 class Connection:
-    """A client's socket and the one to the upstream. `over` is called when both are closed; `redraws`: whenever a toxic is
-    changed, or one beside it is added or removed, it is drawn again whether it has an effect (the real server's rule)."""
+    """A client's socket and the socket to the upstream. `on_closed` is called when both are closed.
+
+    With `reroll`, toxicity is evaluated again whenever a toxic is updated or a neighbouring one is added or removed, as
+    in the real server.
+    """
 
     def __init__(
         self,
-        client: End,
-        upstream: End,
-        toxics: Sequence[Placed],
+        client: Endpoint,
+        upstream: Endpoint,
+        toxics: Sequence[ToxicEntry],
         rng: random.Random,
-        over: Callable[[Connection], None],
+        on_closed: Callable[[Connection], None],
         *,
-        redraws: bool,
+        reroll: bool,
     ) -> None:
-        self.rng, self.redraws, self._over = rng, redraws, over
+        self.rng, self.reroll, self._on_closed = rng, reroll, on_closed
         self._open = [client, upstream]
-        if any(isinstance(placed.toxic, ResetPeer) for placed in toxics):
+        if any(isinstance(entry.toxic, ResetPeer) for entry in toxics):
             for end in self._open:
                 end.reset_when_closed()
-        at = {stream: [placed for placed in toxics if placed.direction == stream] for stream in STREAMS}
-        self._lines = {
-            "upstream": Line(self, client, upstream, at["upstream"]),
-            "downstream": Line(self, upstream, client, at["downstream"]),
+        by_stream = {stream: [entry for entry in toxics if entry.direction == stream] for stream in STREAMS}
+        self._pipelines = {
+            "upstream": Pipeline(self, client, upstream, by_stream["upstream"]),
+            "downstream": Pipeline(self, upstream, client, by_stream["downstream"]),
         }
-        for line in self._lines.values():
-            line.pause_or_resume()
+        for pipeline in self._pipelines.values():
+            pipeline.pause_or_resume()
 
-    def line(self, placed: Placed) -> Line:
-        """The one that the toxic is on."""
-        return self._lines[placed.direction]
+    def pipeline(self, entry: ToxicEntry) -> Pipeline:
+        """Returns the pipeline for the toxic's direction."""
+        return self._pipelines[entry.direction]
 
-    def lost(self, end: End) -> None:
+    def lost(self, end: Endpoint) -> None:
         self._open.remove(end)
         if not self._open:
-            for line in self._lines.values():
-                line.stop()
-            self._over(self)
+            for pipeline in self._pipelines.values():
+                pipeline.stop()
+            self._on_closed(self)
 
     def abort(self) -> None:
-        """Closes both sockets at once, whatever waits to be written."""
+        """Closes both sockets immediately and discards unsent data."""
         for end in self._open:
             end.transport.abort()

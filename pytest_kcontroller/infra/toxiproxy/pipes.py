@@ -1,7 +1,7 @@
-"""What chunks flow through: pipes between the stages of a line, and the outlet to the socket at its end.
+"""Bounded queues of chunks between the stages of a pipeline.
 
-None is the end of the stream. A stage that is interrupted may not lose what it has in its hands, so both take a chunk past
-their limit: from a caller that is cancelled while it waits for room (`put`), and by `push`.
+None marks the end of the stream. A cancelled stage must not lose the chunk that it holds, so a sink exceeds its limit
+in two cases: on `push`, and when a caller of `put` is cancelled while waiting.
 """
 
 from __future__ import annotations
@@ -13,24 +13,26 @@ from typing import NamedTuple, Protocol
 
 
 class Chunk(NamedTuple):
-    """Bytes, and the loop's time at which they were read from the socket."""
+    """Bytes, and the event loop time at which they were read from the socket."""
 
     data: bytes
     at: float
 
 
 class Sink(Protocol):
-    """Where a stage puts what it passes on."""
+    """The destination of a stage's output."""
 
     async def put(self, chunk: Chunk | None) -> None:
-        """Waits for room. The chunk is in it in any case, also when the caller is cancelled."""
+        """Adds a chunk, waiting for room. The chunk is added even if the caller is cancelled."""
 
     def push(self, chunk: Chunk | None) -> None:
-        """Does not wait for room."""
+        """Adds a chunk without waiting for room."""
 
 
 class Pipe:
-    """Chunks before a stage, `limit` at most: a slow reader slows its writer. `on_room` is called when it has room again."""
+    """The input queue of a stage. Writers wait while it holds `limit` chunks; `on_room` is called when it has room
+    again.
+    """
 
     def __init__(self, limit: int, on_room: Callable[[], None] | None = None) -> None:
         self._chunks: deque[Chunk | None] = deque()
@@ -58,7 +60,7 @@ class Pipe:
         self._changed.set()
 
     def put_back(self, chunk: Chunk | None) -> None:
-        """Of the one who took it: it is the next again."""
+        """Returns a chunk to the front of the queue."""
         self._chunks.appendleft(chunk)
         self._changed.set()
 
@@ -74,6 +76,6 @@ class Pipe:
         return chunk
 
     def flush(self, sink: Sink) -> None:
-        """Everything goes on at once."""
+        """Pushes all queued chunks to `sink`."""
         while self._chunks:
             sink.push(self._chunks.popleft())

@@ -1,4 +1,4 @@
-"""Proxies: a listener, its connections, and the toxics that they have."""
+"""A proxy of the embedded server: a listener, its connections and its toxics."""
 
 from __future__ import annotations
 
@@ -12,36 +12,38 @@ from pytest_kcontroller.infra.toxiproxy.addresses import (
     BACKLOG,
     AddressError,
     bind,
-    bound_to,
+    bound_address,
     dial,
-    explain,
+    format_bind_error,
     resolve,
 )
-from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, Connection, End, Placed
+from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, Connection, Endpoint, ToxicEntry
 from pytest_kcontroller.infra.toxiproxy.toxics import Toxic
 from pytest_kcontroller.runtime.timeouts import within
 
-DIAL_S = 5.0
-AGAIN_S = 1.0
-"""So long nothing is accepted after the system could not."""
+DIAL_TIMEOUT_S = 5.0
+ACCEPT_RETRY_S = 1.0
+"""How long to stop accepting after `accept` fails."""
 
 
 class ListenError(Exception):
-    """The proxy cannot listen; in Go's words."""
+    """The proxy cannot listen. The message is Go's."""
 
 
 class Proxy:
-    """One proxy. Methods return when what they do is in effect on every open connection. `strict`: what it lets out of
-    itself, and when toxicity is drawn, are the real server's."""
+    """One proxy. Each method returns once its change applies to every open connection.
+
+    `strict` reproduces two quirks of the real server: the `Logger` field in responses, and re-evaluating toxicity.
+    """
 
     def __init__(self, name: str, listen: str, upstream: str, rng: random.Random, *, strict: bool) -> None:
         self.name, self.listen, self.upstream, self.strict = name, listen, upstream, strict
-        self.toxics: list[Placed] = []
+        self.toxics: list[ToxicEntry] = []
         self._rng = rng
         self._listening: socket.socket | None = None
         self._dialling: dict[socket.socket, asyncio.Task[None]] = {}
         self._connections: dict[Connection, None] = {}
-        # Two changes at once would each start the stages of a line, or a listener.
+        # Concurrent changes would start a pipeline's stages, or a listener, twice.
         self._toxic_changes, self._changes = asyncio.Lock(), asyncio.Lock()
 
     @property
@@ -49,7 +51,7 @@ class Proxy:
         return self._listening is not None
 
     async def start(self) -> None:
-        """Listens, if it does not. `listen` is then the address with its number. Raises ListenError."""
+        """Starts listening, unless it already does, and sets `listen` to the numeric address. Raises ListenError."""
         async with self._changes:
             await self._start()
 
@@ -58,18 +60,20 @@ class Proxy:
             return
         try:
             address = await resolve(self.listen)
-        except AddressError as bad:
-            raise ListenError(f"listen tcp: {bad}") from None
+        except AddressError as error:
+            raise ListenError(f"listen tcp: {error}") from None
         try:
             listening = bind(address)
-        except OSError as refused:
-            raise ListenError(explain(address, refused)) from None
-        self.listen = bound_to(listening)
+        except OSError as bind_error:
+            raise ListenError(format_bind_error(address, bind_error)) from None
+        self.listen = bound_address(listening)
         self._listening = listening
         self._accept_from(listening)
 
     async def stop(self) -> None:
-        """Stops listening and closes every connection, with FIN unless it is younger than a reset_peer."""
+        """Stops listening and closes every connection: with RST if it was opened under a reset_peer toxic, otherwise
+        with FIN.
+        """
         async with self._changes:
             self._stop()
 
@@ -84,8 +88,10 @@ class Proxy:
             connection.abort()
 
     async def change(self, listen: str, upstream: str, enabled: bool) -> None:
-        """Another address stops it, and its connections; toxics stay. Raises AddressError and has changed nothing then, and
-        ListenError: it has the new addresses, and is stopped."""
+        """Updates the proxy. Changing an address closes its connections; toxics stay.
+
+        Raises AddressError before changing anything. After ListenError the proxy has the new addresses and is stopped.
+        """
         async with self._changes:
             if await self.differs(listen, upstream):
                 self._stop()
@@ -96,10 +102,10 @@ class Proxy:
                 self._stop()
 
     async def differs(self, listen: str, upstream: str) -> bool:
-        """A name is the same as its number. Raises AddressError."""
+        """Returns whether the addresses differ from the proxy's; `listen` is resolved first. Raises AddressError."""
         return self.listen != str(await resolve(listen)) or self.upstream != upstream
 
-    # An asyncio.Server may have accepted a connection when it is closed, and then forgets it: open, and nobody's.
+    # Accepts by hand, because an asyncio.Server leaks a connection that it accepts just as it is closed.
 
     def _accept_from(self, listening: socket.socket) -> None:
         if self._listening is listening:
@@ -112,9 +118,9 @@ class Proxy:
                 accepted, _ = listening.accept()
             except (BlockingIOError, InterruptedError, ConnectionAbortedError):
                 return
-            except OSError:  # of files, for example, there are no more now
+            except OSError:  # for example, out of file descriptors
                 loop.remove_reader(listening)
-                loop.call_later(AGAIN_S, self._accept_from, listening)
+                loop.call_later(ACCEPT_RETRY_S, self._accept_from, listening)
                 return
             accepted.setblocking(False)
             self._dialling[accepted] = task = loop.create_task(self._connect(accepted))
@@ -122,43 +128,41 @@ class Proxy:
 
     def _dialled(self, accepted: socket.socket, task: asyncio.Task[None]) -> None:
         del self._dialling[accepted]
-        if task.cancelled():  # maybe before it began
+        if task.cancelled():  # possibly before it started
             accepted.close()
 
     async def _connect(self, accepted: socket.socket) -> None:
-        _, client = await asyncio.get_running_loop().connect_accepted_socket(End, accepted)
+        _, client = await asyncio.get_running_loop().connect_accepted_socket(Endpoint, accepted)
         try:
-            async with within(DIAL_S):
-                upstream = cast(End, await dial(self.upstream, End))
-        except (OSError, AddressError):  # TimeoutError is one
+            async with within(DIAL_TIMEOUT_S):
+                upstream = cast(Endpoint, await dial(self.upstream, Endpoint))
+        except (OSError, AddressError):  # includes TimeoutError
             client.transport.close()
         except asyncio.CancelledError:
             client.transport.abort()
             raise
         else:
-            connection = Connection(
-                client, upstream, self.toxics, self._rng, self._connections.pop, redraws=self.strict
-            )
+            connection = Connection(client, upstream, self.toxics, self._rng, self._connections.pop, reroll=self.strict)
             self._connections[connection] = None
 
-    async def add(self, placed: Placed) -> None:
-        self.toxics.append(placed)
+    async def add(self, entry: ToxicEntry) -> None:
+        self.toxics.append(entry)
         async with self._toxic_changes:
             for connection in list(self._connections):
-                await connection.line(placed).add(placed)
+                await connection.pipeline(entry).add(entry)
 
-    async def update(self, placed: Placed, toxic: Toxic, toxicity: float) -> None:
-        placed.toxic, placed.toxicity = toxic, toxicity
+    async def update(self, entry: ToxicEntry, toxic: Toxic, toxicity: float) -> None:
+        entry.toxic, entry.toxicity = toxic, toxicity
         async with self._toxic_changes:
             for connection in list(self._connections):
-                await connection.line(placed).update(placed)
+                await connection.pipeline(entry).update(entry)
 
-    async def remove(self, placed: Placed) -> None:
-        self.toxics.remove(placed)
+    async def remove(self, entry: ToxicEntry) -> None:
+        self.toxics.remove(entry)
         async with self._toxic_changes:
             for connection in list(self._connections):
-                await connection.line(placed).remove(placed)
+                await connection.pipeline(entry).remove(entry)
 
-    def ordered_toxics(self) -> list[Placed]:
-        """Those of upstream first, then in the order in which they were added."""
-        return [placed for stream in STREAMS for placed in self.toxics if placed.direction == stream]
+    def ordered_toxics(self) -> list[ToxicEntry]:
+        """Returns the toxics with upstream ones first, each group in the order added."""
+        return [entry for stream in STREAMS for entry in self.toxics if entry.direction == stream]

@@ -1,9 +1,9 @@
-"""Toxics: what happens to the bytes of one direction of a connection. Behaviour and defaults are the real server's.
+"""Toxics: each alters the bytes in one direction of a connection. Behaviour and defaults match the real server's.
 
-A toxic is settings alone, the attributes of the HTTP API; what belongs to one connection is in its Stub. `run` passes
-chunks from `stub.source` to `stub.sink` until the stream ends, and is cancelled and started again when a toxic beside it is
-added, changed or removed: what it has in its hands goes on (`push`) or back (`put_back`) then. A toxic that closes the
-connection ends the stream: what it let pass before still arrives.
+A toxic holds only its attributes from the HTTP API; per-connection state is in a Stub. `run` copies chunks from
+`stub.source` to `stub.sink` until the stream ends. It is cancelled and restarted when a neighbouring toxic is added,
+changed or removed, and must then forward (`push`) or return (`put_back`) the chunk that it holds. A toxic closes the
+connection by ending the stream, so data that it already forwarded still arrives.
 """
 
 from __future__ import annotations
@@ -17,17 +17,17 @@ from typing import ClassVar
 from pytest_kcontroller.infra.toxiproxy.pipes import Chunk, Pipe, Sink
 from pytest_kcontroller.runtime.timeouts import within
 
-LATE_S = 0.05
-"""A rate is kept by the clock. By so much time the loop, or a reader, may be late and the rate is made up for afterwards."""
+MAX_CATCH_UP_S = 0.05
+"""If the event loop or a reader stalls, the bandwidth toxic makes up for at most this much lost time."""
 
 
 class ToxicError(Exception):
-    """Attributes that cannot work."""
+    """A toxic's attributes are invalid."""
 
 
 @dataclass(slots=True)
 class Stub:
-    """A toxic's place in one line. `passed`: bytes that a limit let through, kept over interruptions."""
+    """A toxic's state in one pipeline. `passed` counts the bytes that limit_data let through, across restarts."""
 
     source: Pipe
     sink: Sink
@@ -37,17 +37,17 @@ class Stub:
 
 @dataclass(slots=True)
 class Toxic:
-    """The base class is `noop`. Fields of subclasses are the attributes of the HTTP API."""
+    """The base class, which is the `noop` toxic. The fields of a subclass are its attributes in the HTTP API."""
 
     kind: ClassVar[str] = "noop"
     go_name: ClassVar[str] = "NoopToxic"
     go_type: ClassVar[str] = "int64"
     buffer: ClassVar[int] = 16
-    """So many chunks wait before it."""
+    """The capacity of the toxic's input queue, in chunks."""
     closes_when_removed: ClassVar[bool] = False
 
     def check(self) -> None:
-        """Raises ToxicError."""
+        """Raises ToxicError if the attributes are invalid."""
 
     async def run(self, stub: Stub) -> None:
         while (chunk := await stub.source.get()) is not None:
@@ -60,7 +60,7 @@ class Toxic:
 
 @dataclass(slots=True)
 class Latency(Toxic):
-    """Each chunk is passed on `latency` +- `jitter` ms after it was read, in order."""
+    """Forwards each chunk `latency` +- `jitter` ms after it was read, in order."""
 
     kind = "latency"
     go_name = "LatencyToxic"
@@ -73,8 +73,8 @@ class Latency(Toxic):
         while (chunk := await stub.source.get()) is not None:
             due = chunk.at + self._delay_s(stub.rng)
             try:
-                if (left := due - loop.time()) > 0:
-                    await asyncio.sleep(left)
+                if (remaining_s := due - loop.time()) > 0:
+                    await asyncio.sleep(remaining_s)
             except asyncio.CancelledError:
                 stub.sink.push(chunk)
                 raise
@@ -88,7 +88,7 @@ class Latency(Toxic):
 
 @dataclass(slots=True)
 class Timeout(Toxic):
-    """Drops everything; after `timeout` ms of silence the connection is closed (0: never)."""
+    """Drops all data, and closes the connection after `timeout` ms without any (0: never)."""
 
     kind = "timeout"
     go_name = "TimeoutToxic"
@@ -109,8 +109,9 @@ class Timeout(Toxic):
 
 @dataclass(slots=True)
 class ResetPeer(Toxic):
-    """`timeout` ms after the first data in this direction the connection is closed; with RST, if it is younger than the
-    toxic (proxy.py)."""
+    """Closes the connection `timeout` ms after the first data in this direction. The close is an RST if the connection
+    was opened after the toxic was added.
+    """
 
     kind = "reset_peer"
     go_name = "ResetToxic"
@@ -128,7 +129,9 @@ class ResetPeer(Toxic):
 
 @dataclass(slots=True)
 class Bandwidth(Toxic):
-    """`rate` KB/s (1 KB: 1000 bytes). 0 passes nothing, not even the end of the stream behind a chunk."""
+    """Limits throughput to `rate` KB/s (1 KB is 1000 bytes). A rate of 0 blocks all data, and any end of stream behind
+    it.
+    """
 
     kind = "bandwidth"
     go_name = "BandwidthToxic"
@@ -136,18 +139,18 @@ class Bandwidth(Toxic):
 
     async def run(self, stub: Stub) -> None:
         loop = asyncio.get_running_loop()
-        free = 0.0  # when the line has nothing more to carry
+        free_at = 0.0  # when the previous data will have been sent
         while True:
             was_idle = stub.source.is_empty
             chunk = await stub.source.get()
             if chunk is None:
                 break
-            free = max(free, chunk.at if was_idle else loop.time() - LATE_S)
-            free = await self._carry(stub, chunk, free)
+            free_at = max(free_at, chunk.at if was_idle else loop.time() - MAX_CATCH_UP_S)
+            free_at = await self._send(stub, chunk, free_at)
         await stub.sink.put(None)
 
-    async def _carry(self, stub: Stub, chunk: Chunk, free: float) -> float:
-        """In steps of 100 ms. The time at which the line is free again."""
+    async def _send(self, stub: Stub, chunk: Chunk, free_at: float) -> float:
+        """Sends a chunk in steps of 100 ms. Returns the time at which the link is free again."""
         loop = asyncio.get_running_loop()
         data, step = chunk.data, max(1, self.rate * 100)
         while data:
@@ -155,20 +158,20 @@ class Bandwidth(Toxic):
                 if self.rate <= 0:
                     await asyncio.Event().wait()
                 part = data[:step]
-                free += len(part) / (self.rate * 1000)
-                if (left := free - loop.time()) > 0:
-                    await asyncio.sleep(left)
+                free_at += len(part) / (self.rate * 1000)
+                if (remaining_s := free_at - loop.time()) > 0:
+                    await asyncio.sleep(remaining_s)
             except asyncio.CancelledError:
                 stub.source.put_back(Chunk(data, chunk.at))
                 raise
             data = data[step:]
-            await _pass(stub, Chunk(part, chunk.at), Chunk(data, chunk.at))
-        return free
+            await _forward(stub, Chunk(part, chunk.at), Chunk(data, chunk.at))
+        return free_at
 
 
 @dataclass(slots=True)
 class SlowClose(Toxic):
-    """The end of the stream is passed on after `delay` ms."""
+    """Delays the end of the stream by `delay` ms."""
 
     kind = "slow_close"
     go_name = "SlowCloseToxic"
@@ -187,7 +190,9 @@ class SlowClose(Toxic):
 
 @dataclass(slots=True)
 class LimitData(Toxic):
-    """Passes `bytes`, then closes; counted for each connection, from when it has the toxic, over changes of it."""
+    """Closes each connection after `bytes` bytes, counted from when the toxic was added. Updates do not reset the
+    count.
+    """
 
     kind = "limit_data"
     go_name = "LimitDataToxic"
@@ -205,8 +210,9 @@ class LimitData(Toxic):
 
 @dataclass(slots=True)
 class Slicer(Toxic):
-    """Chunks are halved, +- `size_variation` bytes, until no part is above `average_size` + `size_variation`; `delay`
-    microseconds after each part."""
+    """Halves each chunk, +- `size_variation` bytes, until no part exceeds `average_size` + `size_variation`. Waits
+    `delay` microseconds after each part.
+    """
 
     kind = "slicer"
     go_name = "SlicerToxic"
@@ -216,7 +222,7 @@ class Slicer(Toxic):
     delay: int = 0
 
     def check(self) -> None:
-        # The real server takes them, and ends with a stack overflow or a bad slice at the first byte.
+        # The real server accepts these values, then crashes at the first byte with a stack overflow or a bad slice.
         if self.average_size + self.size_variation < 1 or self.size_variation > self.average_size + 1:
             raise ToxicError("slicer needs average_size + size_variation >= 1 and size_variation <= average_size + 1")
 
@@ -225,18 +231,18 @@ class Slicer(Toxic):
             begin = 0
             for end in self._cuts(len(chunk.data), stub.rng):
                 rest = Chunk(chunk.data[end:], chunk.at)
-                await _pass(stub, Chunk(chunk.data[begin:end], chunk.at), rest)
+                await _forward(stub, Chunk(chunk.data[begin:end], chunk.at), rest)
                 begin = end
                 if self.delay > 0:
                     try:
                         await asyncio.sleep(self.delay / 1e6)
                     except asyncio.CancelledError:
-                        _give_back(stub, rest)
+                        _requeue(stub, rest)
                         raise
         await stub.sink.put(None)
 
     def _cuts(self, size: int, rng: random.Random) -> Iterator[int]:
-        """Where the parts of a chunk end, in order; none is empty."""
+        """Yields the end offset of each part of a chunk, in order. No part is empty."""
         spread, begin, ends = self.size_variation, 0, [size]
         while ends:
             length = ends[-1] - begin
@@ -250,16 +256,16 @@ class Slicer(Toxic):
                 ends.pop()
 
 
-async def _pass(stub: Stub, part: Chunk, rest: Chunk) -> None:
-    """Puts `part`; if the stage is cancelled meanwhile, `rest` waits in the source for the next one."""
+async def _forward(stub: Stub, part: Chunk, rest: Chunk) -> None:
+    """Forwards `part`. If the stage is cancelled meanwhile, returns `rest` to the source for the next stage."""
     try:
         await stub.sink.put(part)
     except asyncio.CancelledError:
-        _give_back(stub, rest)
+        _requeue(stub, rest)
         raise
 
 
-def _give_back(stub: Stub, rest: Chunk) -> None:
+def _requeue(stub: Stub, rest: Chunk) -> None:
     if rest.data:
         stub.source.put_back(rest)
 

@@ -1,4 +1,4 @@
-"""Every test of this folder runs on the embedded toxiproxy and on the real one, where there is one."""
+"""Runs the tests in this directory on the embedded toxiproxy and, if it is available, on the real one."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def running(request: pytest.FixtureRequest) -> Iterator[Server]:
 
 @pytest.fixture
 def server(running: Server) -> Iterator[Server]:
-    """Without proxies."""
+    """A server without proxies."""
     yield running
     for name in running.call("GET", "/proxies").json():
         assert running.call("DELETE", f"/proxies/{name}").status_code == 204

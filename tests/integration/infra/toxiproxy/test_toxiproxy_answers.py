@@ -1,4 +1,4 @@
-"""Answers to the same requests: recorded ones of the real server, and random ones on both servers side by side."""
+"""Compares responses with the real server's: recorded sequences, and random requests sent to both servers."""
 
 from __future__ import annotations
 
@@ -9,22 +9,22 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from tests.tools.toxiproxy_requests import BROKEN, LISTEN, RECORDED, SEQUENCES, VALUES, Request, play
+from tests.tools.toxiproxy_requests import BROKEN, LISTEN, RECORDED, SEQUENCES, VALUES, Request, send_all
 from tests.tools.toxiproxy_servers import REAL, Server, embedded, real
 
-ANSWERS = json.loads(RECORDED.read_text())
+RESPONSES = json.loads(RECORDED.read_text())
 
 
 @pytest.mark.parametrize("name", SEQUENCES)
-def test_answers_are_those_of_the_real_server(server: Server, name: str) -> None:
+def test_responses_match_the_recorded_real_server(server: Server, name: str) -> None:
     requests = SEQUENCES[name]
-    for request, answer, recorded in zip(requests, play(server, requests), ANSWERS[name], strict=True):
-        assert (request, ordered(answer)) == (request, ordered(recorded))
+    for request, response, recorded in zip(requests, send_all(server, requests), RESPONSES[name], strict=True):
+        assert (request, ordered(response)) == (request, ordered(recorded))
 
 
-def ordered(answer: object) -> str:
-    """Some clients show fields in the order in which they come."""
-    return json.dumps(answer)
+def ordered(response: object) -> str:
+    """Keeps the order of fields, because some clients dissend_all it."""
+    return json.dumps(response)
 
 
 names = st.sampled_from(["p", "q"])
@@ -84,8 +84,8 @@ def both() -> Iterator[tuple[Server, Server]]:
 @pytest.mark.skipif(not REAL, reason="no real toxiproxy server")
 @settings(max_examples=100, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
 @given(st.lists(requests, min_size=2, max_size=12))
-def test_random_requests_are_answered_alike(both: tuple[Server, Server], sequence: list[Request]) -> None:
+def test_random_requests_get_the_same_responses(both: tuple[Server, Server], sequence: list[Request]) -> None:
     sequence = [*sequence, ("GET", "/proxies", None)]
-    ours, theirs = (play(server, sequence) for server in both)
+    ours, theirs = (send_all(server, sequence) for server in both)
     for request, our, their in zip(sequence, ours, theirs, strict=True):
         assert (request, ordered(our)) == (request, ordered(their))

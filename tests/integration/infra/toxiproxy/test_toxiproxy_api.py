@@ -1,4 +1,4 @@
-"""The HTTP API, and toxiproxy-python on it."""
+"""The HTTP API, directly and through toxiproxy-python."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from tests.tools.toxiproxy_servers import (
 
 
 def test_version_is_json(server: Server) -> None:
-    answer = server.call("GET", "/version")
-    assert (answer.status_code, set(answer.json())) == (200, {"version"})
-    assert answer.headers["Content-Type"].replace(" ", "") == "application/json;charset=utf-8"
+    response = server.call("GET", "/version")
+    assert (response.status_code, set(response.json())) == (200, {"version"})
+    assert response.headers["Content-Type"].replace(" ", "") == "application/json;charset=utf-8"
 
 
 def test_a_proxy_is_created_shown_changed_and_deleted(server: Server) -> None:
-    made = server.call("POST", "/proxies", {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"})
-    assert made.status_code == 201
-    body = made.json()
+    created = server.call("POST", "/proxies", {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"})
+    assert created.status_code == 201
+    body = created.json()
     body.pop("Logger", None)
     assert int(body["listen"].rpartition(":")[2]) > 0
     assert body == {
@@ -35,29 +35,29 @@ def test_a_proxy_is_created_shown_changed_and_deleted(server: Server) -> None:
         "toxics": [],
     }
     shown = server.call("GET", "/proxies/p")
-    assert (shown.status_code, shown.json()) == (200, made.json())
-    assert server.call("GET", "/proxies").json() == {"p": made.json()}
+    assert (shown.status_code, shown.json()) == (200, created.json())
+    assert server.call("GET", "/proxies").json() == {"p": created.json()}
     for method in ("POST", "PATCH"):
         changed = server.call(method, "/proxies/p", {"enabled": method == "PATCH"})
         assert (changed.status_code, changed.json()["enabled"]) == (200, method == "PATCH")
         assert changed.json()["listen"] == body["listen"]
     moved = server.call("POST", "/proxies/p", {"upstream": "127.0.0.1:2"}).json()
     assert (moved["upstream"], moved["listen"]) == ("127.0.0.1:2", body["listen"])
-    gone = server.call("DELETE", "/proxies/p")
-    assert (gone.status_code, gone.content) == (204, b"")
+    deleted = server.call("DELETE", "/proxies/p")
+    assert (deleted.status_code, deleted.content) == (204, b"")
     assert server.call("GET", "/proxies").json() == {}
 
 
-def test_a_disabled_proxy_keeps_its_text(server: Server) -> None:
-    wanted = {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1", "enabled": False}
-    made = server.call("POST", "/proxies", wanted).json()
-    assert (made["enabled"], made["listen"]) == (False, "127.0.0.1:0")
+def test_disabled_proxy_keeps_its_unresolved_listen_address(server: Server) -> None:
+    config = {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1", "enabled": False}
+    created = server.call("POST", "/proxies", config).json()
+    assert (created["enabled"], created["listen"]) == (False, "127.0.0.1:0")
 
 
-def test_errors_have_their_status_and_words(server: Server) -> None:
-    wanted = {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"}
-    listen = server.call("POST", "/proxies", wanted).json()["listen"]
-    server.fails(409, "proxy already exists", "POST", "/proxies", wanted)
+def test_error_statuses_and_messages(server: Server) -> None:
+    config = {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"}
+    listen = server.call("POST", "/proxies", config).json()["listen"]
+    server.fails(409, "proxy already exists", "POST", "/proxies", config)
     server.fails(400, "missing required field: name", "POST", "/proxies", {"upstream": "x:1"})
     server.fails(400, "missing required field: upstream", "POST", "/proxies", {"name": "q"})
     server.fails(400, "bad request body: EOF", "POST", "/proxies")
@@ -90,9 +90,9 @@ def test_other_paths_methods_and_browsers(server: Server) -> None:
 def test_toxics_defaults_order_update_and_removal(server: Server) -> None:
     server.call("POST", "/proxies", {"name": "p", "listen": "127.0.0.1:0", "upstream": "127.0.0.1:1"})
     toxics = "/proxies/p/toxics"
-    made = server.call("POST", toxics, {"type": "latency"})
-    assert made.status_code == 200
-    assert made.json() == {
+    created = server.call("POST", toxics, {"type": "latency"})
+    assert created.status_code == 200
+    assert created.json() == {
         "attributes": {"latency": 0, "jitter": 0},
         "name": "latency_downstream",
         "type": "latency",
@@ -101,8 +101,8 @@ def test_toxics_defaults_order_update_and_removal(server: Server) -> None:
     }
     server.fails(409, "toxic already exists", "POST", toxics, {"type": "latency"})
     up = {"type": "timeout", "stream": "UpStream", "name": "u", "toxicity": 0.5, "attributes": {"timeout": 7, "x": 1}}
-    made = server.call("POST", toxics, up)
-    assert made.json() == {**up, "attributes": {"timeout": 7}}
+    created = server.call("POST", toxics, up)
+    assert created.json() == {**up, "attributes": {"timeout": 7}}
     assert [toxic["name"] for toxic in server.call("GET", toxics).json()] == ["u", "latency_downstream"]
     for method, latency in (("POST", 5), ("PATCH", 6)):
         change = {"attributes": {"latency": latency}, "toxicity": 0.25, "name": "other", "stream": "upstream"}
@@ -111,8 +111,8 @@ def test_toxics_defaults_order_update_and_removal(server: Server) -> None:
         assert changed.json()["attributes"] == {"latency": latency, "jitter": 0}
         assert (changed.json()["name"], changed.json()["stream"]) == ("latency_downstream", "downstream")
     assert server.call("GET", f"{toxics}/latency_downstream").json() == changed.json()
-    gone = server.call("DELETE", f"{toxics}/u")
-    assert (gone.status_code, gone.content) == (204, b"")
+    deleted = server.call("DELETE", f"{toxics}/u")
+    assert (deleted.status_code, deleted.content) == (204, b"")
 
 
 def test_populate_keeps_equal_proxies_and_replaces_others(server: Server, upstream: Upstream) -> None:
@@ -122,11 +122,11 @@ def test_populate_keeps_equal_proxies_and_replaces_others(server: Server, upstre
     near, far = upstream.connect(listen)
     same = {"name": "p", "listen": listen, "upstream": upstream.address, "enabled": False}
     new = {"name": "q", "listen": "127.0.0.1:0", "upstream": upstream.address}
-    answer = server.call("POST", "/populate", [same, new])
-    assert answer.status_code == 201
-    kept, made = answer.json()["proxies"]
+    response = server.call("POST", "/populate", [same, new])
+    assert response.status_code == 201
+    kept, created = response.json()["proxies"]
     assert (kept["enabled"], [toxic["name"] for toxic in kept["toxics"]]) == (True, ["noop_downstream"])
-    assert made["name"] == "q"
+    assert created["name"] == "q"
     passes(near, far)
     (moved,) = server.call("POST", "/populate", [{**same, "upstream": "127.0.0.1:1"}]).json()["proxies"]
     assert (moved["upstream"], moved["toxics"]) == ("127.0.0.1:1", [])
@@ -145,8 +145,8 @@ def test_reset_enables_everything_and_removes_toxics(server: Server, upstream: U
         server.call("POST", "/proxies", {"name": name, "listen": "127.0.0.1:0", "upstream": upstream.address})
         server.call("POST", f"/proxies/{name}/toxics", {"type": "timeout"})
     server.call("POST", "/proxies/q", {"enabled": False})
-    answer = server.call("POST", path)
-    assert (answer.status_code, answer.content) == (204, b"")
+    response = server.call("POST", path)
+    assert (response.status_code, response.content) == (204, b"")
     for proxy in server.call("GET", "/proxies").json().values():
         assert (proxy["enabled"], proxy["toxics"]) == (True, [])
         passes(*upstream.connect(proxy["listen"]))

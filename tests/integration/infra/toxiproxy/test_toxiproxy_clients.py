@@ -1,4 +1,4 @@
-"""Other people's clients see no difference: Go's own tests, and every call of the Python, Node and Java clients."""
+"""Third-party clients work unchanged: the Go API tests, and every call of the Python, Node and Java clients."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ def _client(name: str) -> Client:
 
 
 @pytest.mark.parametrize("name", PROGRAMMED)
-def test_every_call_gives_what_it_gave_on_the_real_server(server: Server, name: str) -> None:
+def test_client_output_matches_the_recorded_real_server(server: Server, name: str) -> None:
     client = _client(name)
     assert client.run(server).splitlines() == client.recorded.read_text().splitlines()
 
 
-def test_gos_own_api_tests_pass(server: Server) -> None:
-    said = _client("go").run(server)
-    assert len(re.findall("^--- PASS", said, re.MULTILINE)) == GO_TESTS, said
+def test_upstream_go_api_tests_pass(server: Server) -> None:
+    output = _client("go").run(server)
+    assert len(re.findall("^--- PASS", output, re.MULTILINE)) == GO_TESTS, output

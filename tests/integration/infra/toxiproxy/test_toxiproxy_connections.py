@@ -1,4 +1,4 @@
-"""What a proxy does to connections, without toxics and while toxics come and go."""
+"""How a proxy handles connections, without toxics and while toxics change."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_a_dead_upstream_accepts_and_closes(client: Any, upstream: Upstream) -> 
             assert near.recv(1) == b""
 
 
-def test_changes_at_the_same_time_keep_the_order_of_the_bytes(proxy: Any, server: Server, upstream: Upstream) -> None:
+def test_concurrent_toxic_changes_keep_byte_order(proxy: Any, server: Server, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     data = b"".join(number.to_bytes(4, "big") for number in range(500_000))
 
@@ -71,8 +71,8 @@ def test_changes_at_the_same_time_keep_the_order_of_the_bytes(proxy: Any, server
 @pytest.mark.slow
 def test_hundreds_of_proxies(server: Server, upstream: Upstream) -> None:
     for number in range(300):
-        wanted = {"name": f"p{number}", "listen": f"127.2.{number // 20 + 1}.{number % 20 + 1}:0"}
-        assert server.call("POST", "/proxies", wanted | {"upstream": upstream.address}).status_code == 201
+        config = {"name": f"p{number}", "listen": f"127.2.{number // 20 + 1}.{number % 20 + 1}:0"}
+        assert server.call("POST", "/proxies", config | {"upstream": upstream.address}).status_code == 201
     proxies = server.call("GET", "/proxies").json()
     assert len(proxies) == 300
     pairs = [upstream.connect(proxy["listen"]) for proxy in proxies.values()]
@@ -110,23 +110,23 @@ def test_no_byte_is_lost_or_reordered_while_toxics_change(proxy: Any, upstream: 
 
 
 @pytest.mark.parametrize("listen", [None, ":0", "[::]:0", "0.0.0.0:0"])
-def test_all_interfaces_are_one_port_for_both_families(server: Server, upstream: Upstream, listen: str | None) -> None:
-    wanted = {"name": "p", "listen": listen, "upstream": upstream.address, "enabled": None}
-    told = server.call("POST", "/proxies", wanted).json()["listen"]
-    assert told.startswith("[::]:")
+def test_wildcard_listens_on_one_port_for_ipv4_and_ipv6(server: Server, upstream: Upstream, listen: str | None) -> None:
+    config = {"name": "p", "listen": listen, "upstream": upstream.address, "enabled": None}
+    reported = server.call("POST", "/proxies", config).json()["listen"]
+    assert reported.startswith("[::]:")
     for host in ("127.0.0.1", "[::1]"):
-        passes(*upstream.connect(told.replace("[::]", host)))
+        passes(*upstream.connect(reported.replace("[::]", host)))
 
 
-def test_a_host_name_is_resolved_and_told_as_its_number(server: Server, upstream: Upstream) -> None:
-    wanted = {"name": "p", "listen": "localhost:0", "upstream": upstream.address.replace("127.0.0.1", "localhost")}
-    told = server.call("POST", "/proxies", wanted).json()["listen"]
-    assert told.startswith("127.0.0.1:")
-    passes(*upstream.connect(told))
+def test_host_name_is_reported_as_an_ip_address(server: Server, upstream: Upstream) -> None:
+    config = {"name": "p", "listen": "localhost:0", "upstream": upstream.address.replace("127.0.0.1", "localhost")}
+    reported = server.call("POST", "/proxies", config).json()["listen"]
+    assert reported.startswith("127.0.0.1:")
+    passes(*upstream.connect(reported))
 
 
 @pytest.mark.parametrize("path", ["/populate", "/proxies/p"])
-def test_the_same_place_by_another_name_changes_nothing(
+def test_same_address_under_another_name_changes_nothing(
     proxy: Any, server: Server, upstream: Upstream, path: str
 ) -> None:
     near, far = upstream.connect(proxy.listen)
@@ -138,7 +138,9 @@ def test_the_same_place_by_another_name_changes_nothing(
 
 
 @pytest.mark.parametrize("field", ["listen", "upstream"])
-def test_a_move_closes_connections_and_keeps_toxics(proxy: Any, server: Server, upstream: Upstream, field: str) -> None:
+def test_changing_an_address_closes_connections_and_keeps_toxics(
+    proxy: Any, server: Server, upstream: Upstream, field: str
+) -> None:
     near, far = upstream.connect(proxy.listen)
     proxy.add_toxic(type="noop", stream="upstream")
     other = Upstream()
@@ -150,21 +152,25 @@ def test_a_move_closes_connections_and_keeps_toxics(proxy: Any, server: Server, 
     other.close()
 
 
-def test_a_wrong_listen_leaves_a_proxy_as_it_is(proxy: Any, server: Server, upstream: Upstream) -> None:
+def test_invalid_listen_address_leaves_the_proxy_unchanged(proxy: Any, server: Server, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     assert server.call("PATCH", "/proxies/p", {"listen": "nonsense"}).status_code == 500
     passes(near, far)
 
 
-def test_a_taken_listen_stops_a_proxy_that_can_be_moved_again(proxy: Any, server: Server, upstream: Upstream) -> None:
+def test_listen_address_in_use_stops_the_proxy_until_it_is_changed(
+    proxy: Any, server: Server, upstream: Upstream
+) -> None:
     near, _ = upstream.connect(proxy.listen)
     with socket.create_server(("127.0.0.1", 0)) as taken:
-        place = f"127.0.0.1:{taken.getsockname()[1]}"
-        server.fails(500, f"listen tcp {place}: bind: address already in use", "PATCH", "/proxies/p", {"listen": place})
+        address = f"127.0.0.1:{taken.getsockname()[1]}"
+        server.fails(
+            500, f"listen tcp {address}: bind: address already in use", "PATCH", "/proxies/p", {"listen": address}
+        )
     assert near.recv(1) == b""
     assert server.call("GET", "/proxies/p").json() | {"Logger": {}} == {
         "name": "p",
-        "listen": place,
+        "listen": address,
         "upstream": upstream.address,
         "enabled": False,
         "Logger": {},
@@ -174,17 +180,17 @@ def test_a_taken_listen_stops_a_proxy_that_can_be_moved_again(proxy: Any, server
     passes(*upstream.connect(proxy.listen))
 
 
-def test_a_proxy_that_is_replaced_lets_its_connections_go(proxy: Any, server: Server, upstream: Upstream) -> None:
+def test_replacing_a_proxy_closes_its_connections(proxy: Any, server: Server, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
-    wanted = {"name": "p", "listen": proxy.listen, "upstream": "127.0.0.1:1", "enabled": False}
-    assert server.call("POST", "/populate", [wanted]).json()["proxies"][0]["enabled"] is False
+    config = {"name": "p", "listen": proxy.listen, "upstream": "127.0.0.1:1", "enabled": False}
+    assert server.call("POST", "/populate", [config]).json()["proxies"][0]["enabled"] is False
     assert near.recv(1) == far.recv(1) == b""
     with pytest.raises(ConnectionRefusedError):
         upstream.connect(proxy.listen)
 
 
 def test_a_burst_of_200_connections_fits_into_the_backlog(proxy: Any, server: Server) -> None:
-    """While the server stands still, so that it accepts none of them."""
+    """The server is paused, so it accepts none of them."""
     host, _, port = proxy.listen.rpartition(":")
     clients = [socket.socket() for _ in range(200)]
     server.process.send_signal(signal.SIGSTOP)
@@ -206,15 +212,15 @@ def test_a_burst_of_200_connections_fits_into_the_backlog(proxy: Any, server: Se
         client.close()
 
 
-def test_of_many_that_make_one_proxy_at_once_one_succeeds(server: Server) -> None:
+def test_only_one_concurrent_create_succeeds(server: Server) -> None:
     statuses: list[int] = []
-    wanted = {"name": "p", "listen": "localhost:0", "upstream": "127.0.0.1:1"}
+    config = {"name": "p", "listen": "localhost:0", "upstream": "127.0.0.1:1"}
 
     def create() -> None:
         with requests.Session() as http:
             http.trust_env = False
             url = f"http://{server.host}:{server.port}/proxies"
-            statuses.append(http.post(url, json=wanted, timeout=scaled(LIMIT_S)).status_code)
+            statuses.append(http.post(url, json=config, timeout=scaled(LIMIT_S)).status_code)
 
     threads = [threading.Thread(target=create) for _ in range(20)]
     for thread in threads:
@@ -225,7 +231,7 @@ def test_of_many_that_make_one_proxy_at_once_one_succeeds(server: Server) -> Non
 
 
 @pytest.mark.parametrize("kind", [None, "noop", "latency", "slicer"])
-def test_much_data_passes_in_both_directions_at_once(proxy: Any, upstream: Upstream, kind: str | None) -> None:
+def test_bulk_data_passes_in_both_directions_at_once(proxy: Any, upstream: Upstream, kind: str | None) -> None:
     attributes = {"average_size": 8000, "size_variation": 8000} if kind == "slicer" else {}
     for stream in ("upstream", "downstream") if kind else ():
         proxy.add_toxic(type=kind, stream=stream, attributes=attributes)
@@ -247,7 +253,7 @@ def test_much_data_passes_in_both_directions_at_once(proxy: Any, upstream: Upstr
     assert bytes(got[1]) == data
 
 
-def test_one_end_that_says_no_more_closes_the_other_as_a_whole(proxy: Any, upstream: Upstream) -> None:
+def test_half_close_closes_the_whole_connection(proxy: Any, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     near.sendall(b"last")
     near.shutdown(socket.SHUT_WR)
@@ -255,7 +261,7 @@ def test_one_end_that_says_no_more_closes_the_other_as_a_whole(proxy: Any, upstr
     assert near.recv(1) == b""
 
 
-def test_what_is_under_way_to_an_end_that_says_no_more_arrives(proxy: Any, upstream: Upstream) -> None:
+def test_delayed_data_arrives_after_a_half_close(proxy: Any, upstream: Upstream) -> None:
     proxy.add_toxic(type="latency", attributes={"latency": 300})
     near, far = upstream.connect(proxy.listen)
     passes(near, far)
@@ -264,7 +270,7 @@ def test_what_is_under_way_to_an_end_that_says_no_more_arrives(proxy: Any, upstr
     assert read_all(near) == b"answer"
 
 
-def test_a_proxy_is_disabled_while_a_reader_does_not_read(proxy: Any, upstream: Upstream) -> None:
+def test_proxy_can_be_disabled_while_a_reader_is_stalled(proxy: Any, upstream: Upstream) -> None:
     near, _ = upstream.connect(proxy.listen)
     near.settimeout(QUIET_S)
     with pytest.raises(TimeoutError):
@@ -272,13 +278,11 @@ def test_a_proxy_is_disabled_while_a_reader_does_not_read(proxy: Any, upstream: 
             near.send(bytes(65536))
     proxy.disable()
     near.settimeout(scaled(LIMIT_S))
-    with contextlib.suppress(ConnectionResetError):  # it had not read all of it either
+    with contextlib.suppress(ConnectionResetError):  # the proxy had unread data too
         assert near.recv(1) == b""
 
 
-def test_a_connection_that_is_younger_than_reset_peer_ends_with_rst_whatever_ends_it(
-    proxy: Any, upstream: Upstream
-) -> None:
+def test_connection_opened_under_reset_peer_always_ends_with_rst(proxy: Any, upstream: Upstream) -> None:
     proxy.add_toxic(type="reset_peer", toxicity=0.0)
     near, far = upstream.connect(proxy.listen)
     passes(near, far)

@@ -1,4 +1,4 @@
-"""What the embedded server does better than the real one, each with its reason."""
+"""Where the embedded server deliberately differs from the real one."""
 
 from __future__ import annotations
 
@@ -27,17 +27,19 @@ from tests.tools.toxiproxy_servers import (
     ("kind", "attributes"),
     [("latency", {"latency": 1}), ("bandwidth", {"rate": 1_000_000}), ("slicer", {"average_size": 4000})],
 )
-def test_a_reader_that_does_not_read_holds_its_writer_back_and_loses_nothing(
+def test_stalled_reader_applies_backpressure_and_loses_nothing(
     upstream: Upstream, kind: str, attributes: dict[str, int]
 ) -> None:
-    """The real server hangs here: a change waits for links that are stuck (Shopify/toxiproxy#159)."""
+    """The real server hangs here, because a toxic change waits for stalled links (Shopify/toxiproxy#159)."""
     with embedded() as server:
-        held_back(server, upstream, {"name": "t", "type": kind, "stream": "upstream", "attributes": attributes})
+        check_backpressure(
+            server, upstream, {"name": "t", "type": kind, "stream": "upstream", "attributes": attributes}
+        )
 
 
-def held_back(server: Server, upstream: Upstream, toxic: dict[str, object]) -> None:
-    wanted = {"name": "p", "upstream": upstream.address, "listen": "127.0.0.1:0"}
-    proxy = server.call("POST", "/proxies", wanted).json()
+def check_backpressure(server: Server, upstream: Upstream, toxic: dict[str, object]) -> None:
+    config = {"name": "p", "upstream": upstream.address, "listen": "127.0.0.1:0"}
+    proxy = server.call("POST", "/proxies", config).json()
     near, far = upstream.connect(proxy["listen"])
     near.settimeout(QUIET_S)
     sent = 0
@@ -60,36 +62,36 @@ def held_back(server: Server, upstream: Upstream, toxic: dict[str, object]) -> N
 @pytest.mark.parametrize(
     ("average", "variation"), [(0, 0), (1, -1), (-1, 0), (10, 12), (0, 2), (-1, 2)], ids=lambda number: str(number)
 )
-def test_a_slicer_that_ends_the_real_server_is_refused(upstream: Upstream, average: int, variation: int) -> None:
+def test_rejects_slicer_that_crashes_the_real_server(upstream: Upstream, average: int, variation: int) -> None:
     toxic = {"type": "slicer", "attributes": {"average_size": average, "size_variation": variation}}
     with embedded() as server:
         server.call("POST", "/proxies", {"name": "p", "upstream": upstream.address, "listen": "127.0.0.1:0"})
-        words = "slicer needs average_size + size_variation >= 1 and size_variation <= average_size + 1"
-        server.fails(400, f"bad request body: {words}", "POST", "/proxies/p/toxics", toxic)
+        message = "slicer needs average_size + size_variation >= 1 and size_variation <= average_size + 1"
+        server.fails(400, f"bad request body: {message}", "POST", "/proxies/p/toxics", toxic)
         assert server.call("GET", "/proxies/p/toxics").json() == []
 
 
-def test_a_negative_rate_ends_the_real_server_and_passes_nothing_here(upstream: Upstream) -> None:
+def test_negative_rate_blocks_data_instead_of_crashing(upstream: Upstream) -> None:
     with embedded() as server:
-        wanted = {"name": "p", "upstream": upstream.address, "listen": "127.0.0.1:0"}
-        listen = server.call("POST", "/proxies", wanted).json()["listen"]
+        config = {"name": "p", "upstream": upstream.address, "listen": "127.0.0.1:0"}
+        listen = server.call("POST", "/proxies", config).json()["listen"]
         toxic = {"type": "bandwidth", "stream": "upstream", "attributes": {"rate": -1}}
         assert server.call("POST", "/proxies/p/toxics", toxic).status_code == 200
         silent(*upstream.connect(listen))
 
 
 def test_a_proxy_with_a_slash_in_its_name_is_shown_and_deleted() -> None:
-    """The real server makes it, and has no path to it."""
+    """The real server creates such a proxy but cannot route requests to it."""
     with embedded() as server:
-        wanted = {"name": "a/b", "upstream": "127.0.0.1:1", "listen": "127.0.0.1:0"}
-        assert server.call("POST", "/proxies", wanted).status_code == 201
+        config = {"name": "a/b", "upstream": "127.0.0.1:1", "listen": "127.0.0.1:0"}
+        assert server.call("POST", "/proxies", config).status_code == 201
         assert server.call("GET", "/proxies/a%2Fb").json()["name"] == "a/b"
         assert server.call("DELETE", "/proxies/a%2Fb").status_code == 204
         assert server.call("GET", "/proxies").json() == {}
 
 
-def test_an_update_that_is_refused_changes_nothing() -> None:
-    """The real server keeps the attributes before the wrong one."""
+def test_rejected_update_changes_nothing() -> None:
+    """The real server keeps the attributes that precede the invalid one."""
     with embedded() as server:
         server.call("POST", "/proxies", {"name": "p", "upstream": "127.0.0.1:1", "listen": "127.0.0.1:0"})
         toxic = server.call("POST", "/proxies/p/toxics", {"type": "latency", "attributes": {"latency": 1}}).json()
@@ -98,21 +100,21 @@ def test_an_update_that_is_refused_changes_nothing() -> None:
             assert server.call("GET", "/proxies/p/toxics").json() == [toxic]
 
 
-def test_a_long_list_of_proxies_is_one_request() -> None:
+def test_populate_accepts_a_large_body() -> None:
     with embedded() as server:
         entry = {"name": "p", "upstream": "127.0.0.1:1", "listen": "127.0.0.1:0", "unknown": "x" * 3_000_000}
         assert server.call("POST", "/populate", [entry]).status_code == 201
 
 
 @pytest.mark.slow
-def test_toxicity_is_drawn_from_the_seed() -> None:
+def test_toxicity_depends_on_the_seed() -> None:
     first, again, other = map(drawn_from, (7, 7, 8))
     assert first == again != other
     assert {".", "L"} == set(first)
 
 
 @pytest.mark.slow
-def test_a_reset_may_name_another_seed(upstream: Upstream) -> None:
+def test_reset_can_set_a_new_seed(upstream: Upstream) -> None:
     with embedded("--seed", "7") as server:
         client = ToxiproxyClient(f"http://{server.host}:{server.port}")
         for query, seed in (("?seed=8", 8), ("", 8), ("?seed=7", 7)):
@@ -125,10 +127,8 @@ def test_a_reset_may_name_another_seed(upstream: Upstream) -> None:
 @pytest.mark.parametrize(
     "options", [(), ("--strict",), pytest.param(None, marks=pytest.mark.slow)], ids=["ours", "strict", "real"]
 )
-def test_who_is_hit_stays_so_unless_it_is_to_be_as_in_the_real_server(
-    upstream: Upstream, options: tuple[str, ...] | None
-) -> None:
-    """There a toxic that is added draws anew for the one before it."""
+def test_affected_connections_stay_the_same_unless_strict(upstream: Upstream, options: tuple[str, ...] | None) -> None:
+    """The real server re-evaluates a toxic's toxicity when another toxic is added after it."""
     if options is None and REAL is None:
         pytest.skip("no real toxiproxy server")
     with real() if options is None else embedded(*options) as server:
@@ -136,24 +136,24 @@ def test_who_is_hit_stays_so_unless_it_is_to_be_as_in_the_real_server(
         listen = server.call("POST", "/proxies", proxy).json()["listen"]
         limit = {"type": "limit_data", "stream": "upstream", "toxicity": 0.5, "attributes": {"bytes": 1}}
         server.call("POST", "/proxies/p/toxics", limit)
-        spared = [pair for pair in [upstream.connect(listen) for _ in range(40)] if not is_hit(*pair)]
+        spared = [pair for pair in [upstream.connect(listen) for _ in range(40)] if not is_affected(*pair)]
         assert 0 < len(spared) < 40
         server.call("POST", "/proxies/p/toxics", {"type": "noop", "stream": "upstream"})
-        assert any(is_hit(*pair) for pair in spared) == (options != ())
+        assert any(is_affected(*pair) for pair in spared) == (options != ())
         assert ("Logger" in server.call("GET", "/proxies/p").json()) == (options != ())
 
 
-def is_hit(near: socket.socket, far: socket.socket) -> bool:
-    """Whether the connection ends behind one byte."""
+def is_affected(near: socket.socket, far: socket.socket) -> bool:
+    """Returns whether the connection closes after one byte."""
     near.sendall(b"xy")
     return far.recv(1) + far.recv(1) == b"x"
 
 
-def test_a_port_that_is_taken_is_one_sentence() -> None:
+def test_port_in_use_is_a_one_line_error() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
         command = [sys.executable, "-m", "pytest_kcontroller.infra.toxiproxy", "--port", str(port)]
-        ended = subprocess.run(command, capture_output=True, text=True, timeout=scaled(30), check=False)
-    assert ended.returncode == 6
-    assert ended.stderr.startswith(f"cannot listen on 127.0.0.1:{port}: ")
-    assert len(ended.stderr.splitlines()) == 1
+        result = subprocess.run(command, capture_output=True, text=True, timeout=scaled(30), check=False)
+    assert result.returncode == 6
+    assert result.stderr.startswith(f"cannot listen on 127.0.0.1:{port}: ")
+    assert len(result.stderr.splitlines()) == 1

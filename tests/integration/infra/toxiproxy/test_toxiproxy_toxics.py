@@ -110,7 +110,7 @@ def test_bandwidth_limits_the_rate_and_0_passes_nothing(proxy: Any, upstream: Up
 
 
 def test_slicer_cuts_chunks_and_waits_between(proxy: Any, upstream: Upstream) -> None:
-    """Who reads late finds several chunks at once: with pauses of an hour it is one."""
+    """A slow reader would receive several parts at once, so the part size is checked with a delay of an hour."""
     data = bytes(range(250)) * 4
     for pause_us in (HOUR_MS * 1000, 20_000):
         attributes = {"average_size": 100, "size_variation": 10, "delay": pause_us}
@@ -138,10 +138,10 @@ def test_slow_close_delays_the_end_of_the_stream(proxy: Any, upstream: Upstream)
     assert clock() - began > 0.29
 
 
-# What is under way when toxics change
+# Data in flight while toxics change
 
 
-def test_what_a_latency_holds_arrives_when_it_is_removed(proxy: Any, upstream: Upstream) -> None:
+def test_removing_latency_releases_its_data(proxy: Any, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     proxy.add_toxic(type="latency", stream="upstream", attributes={"latency": HOUR_MS})
     for part in (b"one", b"two"):
@@ -152,7 +152,7 @@ def test_what_a_latency_holds_arrives_when_it_is_removed(proxy: Any, upstream: U
 
 
 @pytest.mark.parametrize("kind", ["bandwidth", "slow_close"])
-def test_what_a_toxic_holds_arrives_when_it_is_removed(proxy: Any, upstream: Upstream, kind: str) -> None:
+def test_removing_a_toxic_releases_its_data(proxy: Any, upstream: Upstream, kind: str) -> None:
     near, far = upstream.connect(proxy.listen)
     attributes = {"rate": 0} if kind == "bandwidth" else {"delay": HOUR_MS}
     proxy.add_toxic(type=kind, stream="upstream", attributes=attributes)
@@ -162,7 +162,7 @@ def test_what_a_toxic_holds_arrives_when_it_is_removed(proxy: Any, upstream: Ups
     assert read_all(far) == b"data"
 
 
-def test_a_toxic_beside_one_that_holds_data_does_not_let_it_go(proxy: Any, upstream: Upstream) -> None:
+def test_adding_another_toxic_does_not_release_held_data(proxy: Any, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     proxy.add_toxic(type="bandwidth", stream="upstream", attributes={"rate": 0})
     near.sendall(b"data")
@@ -187,9 +187,7 @@ def test_a_limit_counts_from_when_it_was_added_again(proxy: Any, upstream: Upstr
         proxy.destroy_toxic("limit_data_upstream")
 
 
-def test_a_limit_that_is_lowered_below_what_has_passed_closes_at_the_next_data(
-    proxy: Any, server: Server, upstream: Upstream
-) -> None:
+def test_limit_lowered_below_the_count_closes_at_the_next_data(proxy: Any, server: Server, upstream: Upstream) -> None:
     proxy.add_toxic(type="limit_data", stream="upstream", attributes={"bytes": 10})
     near, far = upstream.connect(proxy.listen)
     passes(near, far, b"12345")
@@ -200,11 +198,11 @@ def test_a_limit_that_is_lowered_below_what_has_passed_closes_at_the_next_data(
 
 
 @pytest.mark.parametrize("toxicity", [-1, 0, 0.0])
-def test_a_toxicity_that_is_raised_has_effect_on_open_connections(
+def test_raising_toxicity_affects_open_connections(
     proxy: Any, server: Server, upstream: Upstream, toxicity: float
 ) -> None:
     near, far = upstream.connect(proxy.listen)
-    other = upstream.connect(proxy.listen)  # what is lost may be read late, and come through after all
+    other = upstream.connect(proxy.listen)  # separate, because dropped data could be read late and get through
     proxy.add_toxic(type="timeout", stream="upstream", toxicity=toxicity)
     passes(near, far)
     passes(*other)
@@ -215,7 +213,7 @@ def test_a_toxicity_that_is_raised_has_effect_on_open_connections(
 
 
 @pytest.mark.parametrize("toxicity", [0.0, 1.0])
-def test_a_timeout_that_is_removed_closes_every_connection(proxy: Any, upstream: Upstream, toxicity: float) -> None:
+def test_removing_a_timeout_closes_every_connection(proxy: Any, upstream: Upstream, toxicity: float) -> None:
     near, far = upstream.connect(proxy.listen)
     passes(far, near)
     proxy.add_toxic(type="timeout", stream="downstream", toxicity=toxicity)
@@ -225,9 +223,7 @@ def test_a_timeout_that_is_removed_closes_every_connection(proxy: Any, upstream:
 
 
 @pytest.mark.parametrize("sizes", [(1000, 1000), (64, 64), (1000, 999), (0, 1), (5, -1), (10, 11)])
-def test_a_slicer_of_any_size_that_works_passes_every_byte(
-    proxy: Any, upstream: Upstream, sizes: tuple[int, int]
-) -> None:
+def test_slicer_of_any_valid_size_passes_every_byte(proxy: Any, upstream: Upstream, sizes: tuple[int, int]) -> None:
     average, variation = sizes
     attributes = {"average_size": average, "size_variation": variation}
     proxy.add_toxic(type="slicer", stream="upstream", attributes=attributes)
@@ -235,7 +231,7 @@ def test_a_slicer_of_any_size_that_works_passes_every_byte(
     passes(near, far, os.urandom(2_000))
 
 
-def test_toxics_are_gone_from_open_connections_after_a_reset(proxy: Any, server: Server, upstream: Upstream) -> None:
+def test_reset_removes_toxics_from_open_connections(proxy: Any, server: Server, upstream: Upstream) -> None:
     near, far = upstream.connect(proxy.listen)
     proxy.add_toxic(type="latency", stream="upstream", attributes={"latency": HOUR_MS})
     proxy.add_toxic(type="bandwidth", stream="upstream", attributes={"rate": 0})

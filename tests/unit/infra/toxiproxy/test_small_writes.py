@@ -1,9 +1,9 @@
-"""A proxy of the embedded toxiproxy server, on real sockets: it holds no small write back, as none of Go's sockets does."""
+"""The embedded proxy does not delay small writes, like the real server's Go sockets."""
 
 from __future__ import annotations
 
 import asyncio
-import random  # noqa: TID251 - what a proxy is given
+import random  # noqa: TID251 - a proxy takes a Random
 import socket
 
 from pytest_kcontroller.infra.toxiproxy.proxy import Proxy
@@ -13,7 +13,7 @@ LIMIT_S = 60.0
 
 
 def test_nagles_algorithm_is_off_on_both_sides() -> None:
-    """With it a client that has two requests on their way gets the second answer 40 ms late."""
+    """With it, a client with two requests in flight gets the second response 40 ms late."""
     assert asyncio.run(_without_delay()) == [True, True]
 
 

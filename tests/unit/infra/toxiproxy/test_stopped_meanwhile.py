@@ -1,9 +1,9 @@
-"""A proxy of the embedded toxiproxy server, on real sockets: who comes at the moment in which it is stopped."""
+"""A client connects to the embedded proxy just as the proxy is stopped."""
 
 from __future__ import annotations
 
 import asyncio
-import random  # noqa: TID251 - what a proxy is given
+import random  # noqa: TID251 - a proxy takes a Random
 import socket
 
 import pytest
@@ -15,12 +15,12 @@ LIMIT_S = 60.0
 
 
 @pytest.mark.parametrize("turns", range(12))
-def test_its_connection_ends(turns: int) -> None:
-    """So many turns of the event loop after the system has accepted it."""
-    assert asyncio.run(_heard(turns)) == b""
+def test_connection_is_closed(turns: int) -> None:
+    """The proxy stops `turns` event loop iterations after the kernel accepted the connection."""
+    assert asyncio.run(_receive(turns)) == b""
 
 
-async def _heard(turns: int) -> bytes:
+async def _receive(turns: int) -> bytes:
     loop = asyncio.get_running_loop()
     with socket.create_server(("127.0.0.1", 0)) as upstream:
         host, port = upstream.getsockname()
@@ -34,5 +34,5 @@ async def _heard(turns: int) -> bytes:
             try:
                 async with within(LIMIT_S):
                     return await loop.sock_recv(client, 1)
-            except ConnectionResetError:  # the system had not handed it on
+            except ConnectionResetError:  # the proxy had not accepted it yet
                 return b""

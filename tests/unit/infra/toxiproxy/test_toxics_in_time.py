@@ -1,9 +1,9 @@
-"""Toxics by a clock of their own: a loop whose time jumps to the next timer, and `late` seconds past it."""
+"""Toxics in virtual time: the event loop jumps to the next timer, plus `late` seconds."""
 
 from __future__ import annotations
 
 import asyncio
-import random  # noqa: TID251 - what toxics are given
+import random  # noqa: TID251 - toxics take a Random
 import selectors
 from collections.abc import Coroutine, Iterable
 from typing import Any
@@ -26,8 +26,8 @@ from pytest_kcontroller.infra.toxiproxy.toxics import (
 MANY = 1_000_000
 
 
-class Jumping(selectors.SelectSelector):
-    """Waits for nothing: where a loop would, its time passes."""
+class VirtualTimeSelector(selectors.SelectSelector):
+    """A selector that advances virtual time instead of waiting."""
 
     def __init__(self, late: float) -> None:
         super().__init__()
@@ -41,7 +41,7 @@ class Jumping(selectors.SelectSelector):
 
 
 class Recorder:
-    """A sink that is never full: what came, and when."""
+    """An unbounded sink that records each chunk with its arrival time."""
 
     def __init__(self) -> None:
         self.got: list[tuple[float, bytes | None]] = []
@@ -54,8 +54,8 @@ class Recorder:
         self.got.append((round(now, 6), None if chunk is None else chunk.data))
 
 
-def played(work: Coroutine[Any, Any, None], late: float = 0.0) -> None:
-    selector = Jumping(late)
+def run_in_virtual_time(work: Coroutine[Any, Any, None], late: float = 0.0) -> None:
+    selector = VirtualTimeSelector(late)
     loop = asyncio.SelectorEventLoop(selector)
     loop.time = lambda: selector.now  # type: ignore[method-assign]
     loop._clock_resolution = 1e-9  # type: ignore[attr-defined]
@@ -65,35 +65,35 @@ def played(work: Coroutine[Any, Any, None], late: float = 0.0) -> None:
         loop.close()
 
 
-def passed(
+def run_toxic(
     toxic: Toxic, chunks: Iterable[Chunk | None], *, late: float = 0.0, seed: int = 0
 ) -> list[tuple[float, bytes | None]]:
-    """What comes out of one toxic, until it ends."""
+    """Runs a toxic to the end and returns its output."""
     sink = Recorder()
 
-    async def play() -> None:
+    async def scenario() -> None:
         source = Pipe(MANY)
         for chunk in chunks:
             source.push(chunk)
         await toxic.run(Stub(source, sink, random.Random(seed)))
 
-    played(play(), late)
+    run_in_virtual_time(scenario(), late)
     return sink.got
 
 
 @pytest.mark.parametrize("rate", [1_000, 20_000, 100_000])
 @pytest.mark.parametrize("late", [0.0, 0.001, 0.004])
-def test_a_rate_makes_up_for_each_sleep_that_was_too_long(rate: int, late: float) -> None:
+def test_bandwidth_makes_up_for_overlong_sleeps(rate: int, late: float) -> None:
     size = 32 * 1024
     count = rate * 2000 // size
-    got = passed(Bandwidth(rate), [Chunk(bytes(size), 0.0)] * count + [None], late=late)
+    got = run_toxic(Bandwidth(rate), [Chunk(bytes(size), 0.0)] * count + [None], late=late)
     assert got[-1][0] == pytest.approx(count * size / (rate * 1000), abs=late + size / (rate * 1000))
 
 
-def test_a_rate_is_no_burst_after_silence() -> None:
+def test_bandwidth_does_not_burst_after_idling() -> None:
     times: list[float] = []
 
-    async def play() -> None:
+    async def scenario() -> None:
         source, sink = Pipe(MANY), Recorder()
         loop = asyncio.get_running_loop()
         task = asyncio.ensure_future(Bandwidth(10).run(Stub(source, sink, random.Random(0))))
@@ -105,27 +105,31 @@ def test_a_rate_is_no_burst_after_silence() -> None:
         await task
         times.extend(at for at, _ in sink.got)
 
-    played(play())
+    run_in_virtual_time(scenario())
     assert times == [5.05, 5.1, 10.05, 10.1, 10.1]
 
 
 def test_a_large_chunk_is_passed_in_steps_of_100_ms() -> None:
-    got = passed(Bandwidth(1), [Chunk(bytes(250), 0.0), None])
+    got = run_toxic(Bandwidth(1), [Chunk(bytes(250), 0.0), None])
     assert [(at, data and len(data)) for at, data in got] == [(0.1, 100), (0.2, 100), (0.25, 50), (0.25, None)]
 
 
-def test_latency_counts_from_the_reading_and_jitter_stays_in_its_bounds() -> None:
-    assert passed(Latency(300), [Chunk(b"a", 0.0), Chunk(b"b", 0.1), None]) == [(0.3, b"a"), (0.4, b"b"), (0.4, None)]
-    delays = [passed(Latency(300, 100), [Chunk(b"a", 0.0), None], seed=seed)[0][0] for seed in range(50)]
+def test_latency_counts_from_the_read_and_jitter_stays_in_bounds() -> None:
+    assert run_toxic(Latency(300), [Chunk(b"a", 0.0), Chunk(b"b", 0.1), None]) == [
+        (0.3, b"a"),
+        (0.4, b"b"),
+        (0.4, None),
+    ]
+    delays = [run_toxic(Latency(300, 100), [Chunk(b"a", 0.0), None], seed=seed)[0][0] for seed in range(50)]
     assert 0.2 <= min(delays) < 0.23 and 0.37 < max(delays) < 0.4
     for settings in ((-300, 0), (0, -5)):
-        assert passed(Latency(*settings), [Chunk(b"a", 0.0), None]) == [(0.0, b"a"), (0.0, None)]
+        assert run_toxic(Latency(*settings), [Chunk(b"a", 0.0), None]) == [(0.0, b"a"), (0.0, None)]
 
 
-def test_the_delays_of_two_latencies_add_up_and_a_rate_before_one_does_not() -> None:
+def test_latencies_add_up_but_overlap_an_earlier_bandwidth_delay() -> None:
     sink = Recorder()
 
-    async def play() -> None:
+    async def scenario() -> None:
         pipes = [Pipe(MANY) for _ in range(4)]
         toxics = [Bandwidth(10), Latency(200), Latency(50)]
         stubs = [Stub(pipes[0], pipes[1], random.Random(0)), Stub(pipes[1], pipes[2], random.Random(0))]
@@ -134,14 +138,14 @@ def test_the_delays_of_two_latencies_add_up_and_a_rate_before_one_does_not() -> 
         pipes[0].push(None)
         await asyncio.gather(*(toxic.run(stub) for toxic, stub in zip(toxics, stubs, strict=True)))
 
-    played(play())
+    run_in_virtual_time(scenario())
     assert [at for at, _ in sink.got] == [0.25, 0.25]
 
 
-def test_a_timeout_begins_again_with_each_chunk() -> None:
+def test_timeout_restarts_with_each_chunk() -> None:
     ended: list[float] = []
 
-    async def play() -> None:
+    async def scenario() -> None:
         source, sink = Pipe(MANY), Recorder()
         task = asyncio.ensure_future(Timeout(500).run(Stub(source, sink, random.Random(0))))
         for _ in range(5):
@@ -151,35 +155,33 @@ def test_a_timeout_begins_again_with_each_chunk() -> None:
         ended.extend(at for at, chunk in sink.got if chunk is None)
         assert len(sink.got) == 1
 
-    played(play())
+    run_in_virtual_time(scenario())
     assert ended == [2.5]
 
 
-def test_ends_of_streams_come_when_they_should() -> None:
+def test_each_toxic_ends_the_stream_at_the_right_time() -> None:
     data = [Chunk(b"abc", 0.0), Chunk(b"def", 0.0), None]
-    assert passed(SlowClose(300), data)[-1] == (0.3, None)
-    assert passed(ResetPeer(200), data) == [(0.2, None)]
-    assert passed(LimitData(4), data) == [(0.0, b"abc"), (0.0, b"d"), (0.0, None)]
-    assert passed(LimitData(3), data) == [(0.0, b"abc"), (0.0, None)]
-    assert passed(LimitData(0), data) == [(0.0, None)]
+    assert run_toxic(SlowClose(300), data)[-1] == (0.3, None)
+    assert run_toxic(ResetPeer(200), data) == [(0.2, None)]
+    assert run_toxic(LimitData(4), data) == [(0.0, b"abc"), (0.0, b"d"), (0.0, None)]
+    assert run_toxic(LimitData(3), data) == [(0.0, b"abc"), (0.0, None)]
+    assert run_toxic(LimitData(0), data) == [(0.0, None)]
 
 
 @pytest.mark.parametrize(
     ("average", "variation"), [(1000, 1000), (64, 64), (100, 0), (0, 1), (5, -1), (10, 11), (999, 1000)]
 )
-def test_a_slicer_passes_all_bytes_in_parts_that_are_none_too_large_and_never_empty(
-    average: int, variation: int
-) -> None:
+def test_slicer_passes_all_bytes_in_bounded_nonempty_parts(average: int, variation: int) -> None:
     data = random.Random(7).randbytes(5000)
     for seed in range(10):
-        parts = [part for _, part in passed(Slicer(average, variation), [Chunk(data, 0.0), None], seed=seed)]
+        parts = [part for _, part in run_toxic(Slicer(average, variation), [Chunk(data, 0.0), None], seed=seed)]
         assert parts.pop() is None
         assert b"".join(part for part in parts if part) == data
         assert all(part and len(part) <= average + variation for part in parts)
 
 
 def test_a_slicer_waits_after_each_part() -> None:
-    got = passed(Slicer(100, 0, 1000), [Chunk(bytes(400), 0.0), None])
+    got = run_toxic(Slicer(100, 0, 1000), [Chunk(bytes(400), 0.0), None])
     assert [at for at, _ in got] == [0.0, 0.001, 0.002, 0.003, 0.004]
 
 
@@ -197,12 +199,12 @@ def test_a_slicer_waits_after_each_part() -> None:
     ],
     ids=lambda value: type(value).__name__ if isinstance(value, Toxic) else "",
 )
-def test_what_an_interrupted_toxic_has_in_its_hands_goes_on_or_back(
+def test_cancelled_toxic_forwards_or_requeues_its_chunk(
     toxic: Toxic, given: list[bytes | None], after_s: float, out: list[bytes], back: list[bytes | None]
 ) -> None:
     sink, rest = Recorder(), Recorder()
 
-    async def play() -> None:
+    async def scenario() -> None:
         source = Pipe(MANY)
         for data in given:
             source.push(None if data is None else Chunk(data, 0.0))
@@ -213,6 +215,6 @@ def test_what_an_interrupted_toxic_has_in_its_hands_goes_on_or_back(
             await task
         source.flush(rest)
 
-    played(play())
+    run_in_virtual_time(scenario())
     assert [data for _, data in sink.got] == out
     assert [data for _, data in rest.got] == back
