@@ -25,7 +25,7 @@ import psutil
 
 from kcontroller_chaos.backends.process import new_run
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.infra_pool import Grounds
+from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.infra.supervision.processes import leftovers, session_id
 
 KINDS = ("alone", "cold", "next", "warm", "tenth")
@@ -41,7 +41,7 @@ def cpu_s() -> float:
     return total
 
 
-async def one(directory: Path, nodes: int, grounds: Grounds | None) -> tuple[float, float]:
+async def one(directory: Path, nodes: int, grounds: InfraPool | None) -> tuple[float, float]:
     run = new_run(ClusterSettings(nodes=nodes), directory, grounds)
     loop = asyncio.get_running_loop()
     began_s, began_cpu_s = loop.time(), cpu_s()
@@ -58,7 +58,7 @@ async def rounds(nodes: int) -> dict[str, tuple[float, float]]:
     with tempfile.TemporaryDirectory() as place:
         if os.environ.get("KCONTROLLER_FORKS") == "0":
             return {"alone": await one(Path(place, "alone"), nodes, None)}
-        grounds = Grounds()
+        grounds = InfraPool()
         found = {"cold": await one(Path(place, "cold"), nodes, None)}
         found["next"] = await one(Path(place, "next"), nodes, grounds)
         found["warm"] = await one(Path(place, "warm"), nodes, grounds)

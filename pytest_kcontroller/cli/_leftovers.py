@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 
-from pytest_kcontroller.cluster.nodes.builtin import short_temporary
+from pytest_kcontroller.cluster.nodes.builtin import short_temp_dir
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 from pytest_kcontroller.infra.docker.leftovers import Leftover as LeftInEngine
 from pytest_kcontroller.infra.docker.leftovers import (
@@ -179,7 +179,7 @@ def _remove_proxy(url: str, name: str) -> str:
 
 def _directories() -> list[Item]:
     items = []
-    for place in sorted({Path(tempfile.gettempdir()), short_temporary()}):
+    for place in sorted({Path(tempfile.gettempdir()), short_temp_dir()}):
         try:
             entries = [entry for entry in os.scandir(place) if owner_of_temporary(entry.name) and _is_ours(entry)]
         except OSError as refused:

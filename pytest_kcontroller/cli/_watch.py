@@ -17,7 +17,7 @@ from pytest_kcontroller.cli._signals import until_terminated
 from pytest_kcontroller.cli._text import columns, labelled
 from pytest_kcontroller.cluster.admin.session import open_session
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
@@ -117,7 +117,7 @@ async def play(settings: ClusterSettings, directory: Path, topics: list[Topic], 
         run.close()
 
 
-async def _live(cluster: ProcessCluster, watcher: Watcher, topics: list[Topic], say: Say) -> None:
+async def _live(cluster: RealCluster, watcher: Watcher, topics: list[Topic], say: Say) -> None:
     servers = cluster.zookeeper.connect_string
     connector = KazooConnector(servers, timeout_ms=SESSION_MS)
     async with Nursery() as tasks:
@@ -140,7 +140,7 @@ async def _live(cluster: ProcessCluster, watcher: Watcher, topics: list[Topic], 
             session = await open_session(connector, servers, watcher.heard)
 
 
-async def _guard(cluster: ProcessCluster, watcher: Watcher) -> None:
+async def _guard(cluster: RealCluster, watcher: Watcher) -> None:
     """Raises EnvironmentFailure when the connection is lost and ZooKeeper, though it has not ended, does not answer."""
     while True:
         state = await watcher.states.get()
@@ -149,7 +149,7 @@ async def _guard(cluster: ProcessCluster, watcher: Watcher) -> None:
             raise EnvironmentFailure("ZooKeeper does not answer: was it stopped?", where=str(log))
 
 
-async def _show(cluster: ProcessCluster, topics: list[Topic], say: Say) -> None:
+async def _show(cluster: RealCluster, topics: list[Topic], say: Say) -> None:
     tree = await cluster.tree()
     brokers = sorted(tree.brokers.items())
     nodes = [{"node": n, "address": str(b.address), "pid": cluster.process(n).pid} for n, b in brokers]
@@ -167,16 +167,16 @@ async def _show(cluster: ProcessCluster, topics: list[Topic], say: Say) -> None:
     )
 
 
-def _granted_ms(cluster: ProcessCluster) -> int:
+def _granted_ms(cluster: RealCluster) -> int:
     session = cluster.session(cluster.nodes[0])
     return cluster.session_timeout_ms if session is None else session.timeout_ms
 
 
-def _bootstrap_servers(cluster: ProcessCluster, tree: Tree) -> list[str]:
+def _bootstrap_servers(cluster: RealCluster, tree: Tree) -> list[str]:
     return [str(cluster.client_address(node)) for node in sorted(tree.brokers)]
 
 
-def _shown(cluster: ProcessCluster, tree: Tree, topics: list[Topic]) -> list[str]:
+def _shown(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str]:
     facts = [
         ("bootstrap servers", ",".join(_bootstrap_servers(cluster, tree))),
         ("ZooKeeper", cluster.zookeeper.connect_string),
@@ -210,7 +210,7 @@ def _nodes(count: int) -> str:
     return f"{count} node{'' if count == 1 else 's'}"
 
 
-async def _watch(cluster: ProcessCluster, session: ZkSession, watcher: Watcher, say: Say) -> None:
+async def _watch(cluster: RealCluster, session: ZkSession, watcher: Watcher, say: Say) -> None:
     """A line for each change of controller and each end of a node; returns when the session has expired."""
     seen = await _reign(cluster, session)
     while True:
@@ -236,7 +236,7 @@ async def _watch(cluster: ProcessCluster, session: ZkSession, watcher: Watcher, 
             seen = now
 
 
-async def _reign(cluster: ProcessCluster, session: ZkSession) -> tuple[int | None, int]:
+async def _reign(cluster: RealCluster, session: ZkSession) -> tuple[int | None, int]:
     """Who /controller names, and the epoch; the watch is set before they are read."""
     await session.submit(Exists(CONTROLLER, watch=True))
     tree = await cluster.tree()

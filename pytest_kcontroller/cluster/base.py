@@ -29,6 +29,7 @@ from pytest_kcontroller.cluster.owners import around, read_owner
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.reports import still_to_do
 from pytest_kcontroller.cluster.tree import Tree, read_leader, read_tree, reported_otherwise, unsettled
+from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
@@ -52,6 +53,8 @@ from pytest_kcontroller.zookeeper.session import (
 )
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, broker_path, decode_controller
 
+add_former_names(__name__)
+
 T = TypeVar("T")
 R = TypeVar("R", bound=Response)
 
@@ -59,7 +62,7 @@ CLOSE_S = 5.0
 """A node that has been relieved closes its session and ends, on a busy host too."""
 ANSWER_S = 40.0
 """ZooKeeper answers within this time; longer than the harness's own session lives without it."""
-MOST_ADDED = 8
+MAX_ADDED_NODES = 8
 """So many nodes can join a running cluster."""
 POLL_S = 0.02
 """How often a wait looks at the observed state."""
@@ -91,7 +94,7 @@ class ClusterSettings:
     """ZooKeeper runs in a container of this image; None: in a JVM of ours."""
 
 
-class ObservedCluster(ABC):
+class BaseCluster(ABC):
     """The part of contract.Cluster that needs no process, socket or file. `directory` is where a person looks for more,
     `plugins` those of the settings, if they have been loaded already."""
 
@@ -164,7 +167,7 @@ class ObservedCluster(ABC):
         return self.settings.session_timeout_ms
 
     @property
-    def fallen(self) -> tuple[int, ...]:
+    def crashed(self) -> tuple[int, ...]:
         """See contract.Cluster."""
         return ()
 
@@ -195,7 +198,7 @@ class ObservedCluster(ABC):
         return (0,)
 
     @property
-    def refused_statuses(self) -> tuple[int, ...]:
+    def conflict_statuses(self) -> tuple[int, ...]:
         """See contract.Cluster."""
         return ()
 
@@ -203,8 +206,8 @@ class ObservedCluster(ABC):
         """The id of a further one. Raises UsageError."""
         if paused := [node for node in self.running if self.process_state(node) == "T"]:
             raise UsageError(f"node {paused[0]} is paused, so it cannot be told of a new node", hint="resume it first")
-        if len(self.nodes) >= self.settings.nodes + MOST_ADDED:
-            raise UsageError(f"{MOST_ADDED} nodes have joined already", hint="start the cluster with more of them")
+        if len(self.nodes) >= self.settings.nodes + MAX_ADDED_NODES:
+            raise UsageError(f"{MAX_ADDED_NODES} nodes have joined already", hint="start the cluster with more of them")
         return max(self.nodes) + 1
 
     # --- links
@@ -272,7 +275,7 @@ class ObservedCluster(ABC):
             await self.renew_admin()
             raise EnvironmentFailure(f"the harness's session ended while {what}") from None
 
-    async def ask_controller(self, message: Request[R]) -> R:
+    async def send_to_controller(self, message: Request[R]) -> R:
         """See contract.Coordination."""
         if (controller := await self.controller()) is None:
             raise UsageError("there is no controller now", hint="wait_for_controller() first")
@@ -361,15 +364,15 @@ class ObservedCluster(ABC):
         """See contract.Coordination."""
         return await self._with_admin(lambda session: read_owner(session, path))
 
-    async def around(self, path: str) -> str:
+    async def describe_znodes(self, path: str) -> str:
         """See contract.Coordination."""
         return await self._with_admin(lambda session: around(session, path))
 
-    def said_otherwise(self, node: int) -> str:
+    def non_json_stdout(self, node: int) -> str:
         """See contract.Coordination."""
         return ""
 
-    async def hear_out(self) -> None:  # noqa: B027 - nodes of ours print nothing
+    async def drain_output(self) -> None:  # noqa: B027 - nodes of ours print nothing
         """See contract.Coordination."""
 
     async def wait_until(self, what: str, check: Callable[[], Awaitable[str | None]], *, timeout_s: float) -> None:
@@ -453,7 +456,7 @@ class ObservedCluster(ABC):
             return f"nodes that do not answer: {silent}"
         return still_to_do(status for status in last.values() if status is not None)
 
-    async def unready(self, node: int) -> str | None:
+    async def not_ready_reason(self, node: int) -> str | None:
         """See contract.Nodes."""
         owner, session = await self.broker_owner(node), self.session(node)
         if session is None:

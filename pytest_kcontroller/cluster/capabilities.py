@@ -9,6 +9,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
 
+from pytest_kcontroller.compat.imports import add_former_names, with_former_names
+
+add_former_names(__name__)
+
 if TYPE_CHECKING:
     from pytest_kcontroller.model import history
     from pytest_kcontroller.model.cluster import Address
@@ -100,6 +104,7 @@ class Clients(Protocol):
         ...
 
 
+@with_former_names
 class ZooKeepers(Protocol):
     """ZooKeeper's own servers, by their numbers from 1; what is done to one raises UsageError if there is no such."""
 
@@ -119,13 +124,13 @@ class ZooKeepers(Protocol):
 
     async def kill_zookeeper(self, server: int) -> None: ...
     async def pause_zookeeper(self, server: int) -> None: ...
-    async def mend_zookeeper(self, servers: Sequence[int]) -> None:
+    async def recover_zookeeper(self, servers: Sequence[int]) -> None:
         """These go on or are started again; returns when they serve, if those that others hold up leave a majority, and if
         all are there, under one leader. Raises EnvironmentFailure."""
         ...
 
 
-class OwnClose(Protocol):
+class SessionClose(Protocol):
     """A node closes its session when it is told to, and opens another one."""
 
     async def close_session(self, node: int) -> None: ...
@@ -152,6 +157,7 @@ class Clocks(Protocol):
         ...
 
 
+@with_former_names
 class Disks(Protocol):
     """What a node keeps, whichever process it is."""
 
@@ -173,7 +179,7 @@ class Disks(Protocol):
         none of that name; EnvironmentFailure: it has failed already."""
         ...
 
-    def mend_log_dir(self, node: int, name: str) -> None:
+    def repair_log_dir(self, node: int, name: str) -> None:
         """It works again, and has all that it had; does nothing to one that does. Raises UsageError: there is none of that
         name."""
         ...
@@ -191,10 +197,11 @@ class SizedDisks(Protocol):
         ...
 
 
-class Powers(Protocol):
+@with_former_names
+class SimulatorFaults(Protocol):
     """What nobody can do to a real machine at the moment that a test wants."""
 
-    def take_back_write(self, node: int, *, torn: bool) -> str | None:
+    def revert_last_write(self, node: int, *, torn: bool) -> str | None:
         """A power failure on a disk that lied: see sim/disk.py. Which file; None: nothing was ever written."""
         ...
 
@@ -259,7 +266,7 @@ PEERS: Capability[Peers] = Capability("links between nodes", "nodes reach each o
 CLOCKS: Capability[Clocks] = Capability("clocks of their own", "what time it is for a node is set for it alone")
 DISKS: Capability[Disks] = Capability("disks of its nodes", "what a node keeps is looked at, and taken from it")
 SIZED_DISKS: Capability[SizedDisks] = Capability("disks of a size of their own", "there is no room on a node's disk")
-POWERS: Capability[Powers] = Capability(
+SIMULATOR_FAULTS: Capability[SimulatorFaults] = Capability(
     "powers of a simulator",
     "a disk loses what it has kept, ZooKeeper removes ephemerals late, or lags behind",
 )
@@ -267,22 +274,24 @@ ZOOKEEPER_BYTES: Capability[ZooKeeperBytes] = Capability(
     "bytes on the links to ZooKeeper", "they are slow, cut into pieces, or counted"
 )
 CONTAINERS: Capability[Containers] = Capability("containers", "a node is taken from its network, or has less memory")
-OWN_CLOSE: Capability[OwnClose] = Capability("word with a node's client", "it closes its session when it is told to")
+SESSION_CLOSE: Capability[SessionClose] = Capability(
+    "word with a node's client", "it closes its session when it is told to"
+)
 OPTIONAL: tuple[Capability[object], ...] = (
     HOLDS,
     CRASH_POINTS,
     REPORTS,
-    OWN_CLOSE,
+    SESSION_CLOSE,
     CLIENTS,
     ZOOKEEPERS,
     BROKERS,
     PEERS,
     DISKS,
     SIZED_DISKS,
-    POWERS,
+    SIMULATOR_FAULTS,
     CLOCKS,
     ZOOKEEPER_BYTES,
     CONTAINERS,
 )
-OF_PROGRAMS: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
+PROGRAM_CAPABILITIES: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
 """What nodes have that are programs of a user's (cluster/nodes/program), whatever these are told: see Program.offers."""

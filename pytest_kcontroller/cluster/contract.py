@@ -15,6 +15,7 @@ from typing import Protocol, TypeVar
 
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.cluster.tree import Tree
+from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.model.cluster import Address, TopicPartition
 from pytest_kcontroller.model.history import StrategyBadAnswer
 from pytest_kcontroller.model.toxics import STREAMS, Direction, Toxic
@@ -35,6 +36,7 @@ T = TypeVar("T")
 R = TypeVar("R", bound=Response)
 
 
+@with_former_names
 class Nodes(Protocol):
     """Which there are, and how each starts and ends."""
 
@@ -55,7 +57,7 @@ class Nodes(Protocol):
         ...
 
     @property
-    def fallen(self) -> tuple[int, ...]:
+    def crashed(self) -> tuple[int, ...]:
         """Nodes that have ended by themselves, where it is known that nobody has ended them."""
         ...
 
@@ -85,7 +87,7 @@ class Nodes(Protocol):
         ...
 
     @property
-    def refused_statuses(self) -> tuple[int, ...]:
+    def conflict_statuses(self) -> tuple[int, ...]:
         """How a node may end that starts while the registration of its predecessor is there; empty: it waits."""
         ...
 
@@ -113,7 +115,7 @@ class Nodes(Protocol):
         """Starts a node that has ended, on its directory; returns when it is registered. Raises StartError."""
         ...
 
-    async def unready(self, node: int) -> str | None:
+    async def not_ready_reason(self, node: int) -> str | None:
         """Why a node that runs is not ready, as `restart` waits for it; None: it is."""
         ...
 
@@ -228,6 +230,7 @@ class Sessions(Protocol):
         ...
 
 
+@with_former_names
 class Coordination(Protocol):
     """What ZooKeeper holds, waits for it, and the topics that are written into it."""
 
@@ -265,7 +268,7 @@ class Coordination(Protocol):
         Raises what `work` raises; EnvironmentFailure if ZooKeeper did not answer for sure."""
         ...
 
-    async def ask_controller(self, message: Request[R]) -> R:
+    async def send_to_controller(self, message: Request[R]) -> R:
         """What an admin client asks, over the controller's own link to itself, and what it is answered.
 
         Raises UsageError if there is no controller, so that nobody was asked; EnvironmentFailure if it does not answer."""
@@ -286,15 +289,15 @@ class Coordination(Protocol):
         0: there is none."""
         ...
 
-    async def around(self, path: str) -> str:
+    async def describe_znodes(self, path: str) -> str:
         """For people: what is below a path or, if it is not there, below the nearest of its parents that is."""
         ...
 
-    def said_otherwise(self, node: int) -> str:
+    def non_json_stdout(self, node: int) -> str:
         """For people: what the program that is this node has printed on stdout besides JSON objects; empty: nothing."""
         ...
 
-    async def hear_out(self) -> None:
+    async def drain_output(self) -> None:
         """Returns when all that programs have printed by now is in the history. Raises EnvironmentFailure: one prints so
         much that it is not."""
         ...

@@ -12,11 +12,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pytest_kcontroller.cluster.capabilities import CONTAINERS, OF_PROGRAMS, PEERS, Capability
+from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 
-PLACES: Mapping[str, str] = {
+PLACEHOLDERS: Mapping[str, str] = {
     "zk": "HOST:PORT of ZooKeeper, over the node's own link; of several servers, with commas between",
     "id": "the node's id, from 0",
     "port": "a port of its own on 127.0.0.1, to listen on; in a container it is everybody's, on the container's own address",
@@ -27,7 +27,7 @@ PLACES: Mapping[str, str] = {
     "session_timeout_ms": "that of the cluster, to ask ZooKeeper for",
 }
 """What is filled in, in the command, the environment and the readiness."""
-OF_OUR_NODES = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
+BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
 """What a cluster of our own nodes is told, and one of programs cannot be."""
 NO_PEERS = "name {peers} in its command or env"
 """What to do where a program has no links between its nodes."""
@@ -46,14 +46,16 @@ _VARIABLE = re.compile(r"\$\{?[A-Za-z_]\w*\}?|^~(?=/|$)")
 _NAME = r"[a-z_]+|peer:\d+|python[\d.]+"
 """What is taken for a place. Other words with digits are the program's own, as in `${x1}`."""
 _PLACE = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
-_UNCLOSED = re.compile(rf"\{{({'|'.join(name for name in PLACES if name != 'peer:N')}|peer:\d+)\b(?=[^{{}}]*(?:\{{|$))")
+_UNCLOSED = re.compile(
+    rf"\{{({'|'.join(name for name in PLACEHOLDERS if name != 'peer:N')}|peer:\d+)\b(?=[^{{}}]*(?:\{{|$))"
+)
 """The beginning of a place, with no brace behind it that ends it."""
 _OF_A_SHELL = re.compile(r"[|&;]|\|\||&&|\|&|;;|\d*[<>].*|&>.*", re.DOTALL)
 """A word that would be none of the program's."""
 SCRIPTS = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php", ".sh", ".jar")
 
 
-class WrongProgramError(UsageError):
+class InvalidProgramError(UsageError):
     """`key`: the one of Program that is wrong."""
 
     def __init__(self, key: str, what: str, hint: str) -> None:
@@ -112,11 +114,11 @@ class Program:
         return any(_place(found) == place for text in texts for found in _PLACE.finditer(text))
 
     @property
-    def offers(self) -> tuple[Capability[object], ...]:
+    def capabilities(self) -> tuple[Capability[object], ...]:
         """What a cluster of it has: links between its nodes, if they are told of each other."""
         contained = (CONTAINERS,) if self.image else ()
         linked = (PEERS,) if self.names("peers") or self.names("peer:N") else ()
-        return (*OF_PROGRAMS, *contained, *linked)
+        return (*PROGRAM_CAPABILITIES, *contained, *linked)
 
     @property
     def unexpanded(self) -> str:
@@ -145,7 +147,7 @@ class Program:
         return Path(self.directory or ".").absolute()
 
 
-def program_of(
+def parse_program(
     command: str | Sequence[str],
     *,
     image: str = "",
@@ -179,15 +181,15 @@ def program_of(
         respawn=respawn,
     )
     if stop_signal not in SIGNALS:
-        raise WrongProgramError("stop_signal", f"{stop_signal!r} is no signal that asks to end", ", ".join(SIGNALS))
+        raise InvalidProgramError("stop_signal", f"{stop_signal!r} is no signal that asks to end", ", ".join(SIGNALS))
     if not image:
         _check_here(made)
     if not made.names("zk"):
         what = "neither the command nor env has {zk}: the program does not know where its ZooKeeper is"
-        raise WrongProgramError("command", what, 'write {zk} where it takes the address, or env = { ZK = "{zk}" }')
+        raise InvalidProgramError("command", what, 'write {zk} where it takes the address, or env = { ZK = "{zk}" }')
     if made.ready.kind == "port" and not made.listens:
         what = "neither the command nor env has {port} or {peers}: the program does not know where to listen"
-        raise WrongProgramError("ready", what, 'write {port} where it takes the port, or env = { PORT = "{port}" }')
+        raise InvalidProgramError("ready", what, 'write {port} where it takes the port, or env = { PORT = "{port}" }')
     return made
 
 
@@ -198,28 +200,30 @@ def _environment(env: Mapping[str, object]) -> dict[str, str]:
     for name, value in env.items():
         if not isinstance(name, str) or not name or {"=", "\0"} & set(name):
             what = f"{name!r} is no name of a variable"
-            raise WrongProgramError("env", what, "a name is a text that is not empty and has neither = nor NUL in it")
+            raise InvalidProgramError("env", what, "a name is a text that is not empty and has neither = nor NUL in it")
         if not isinstance(value, str):
             what = f"the value of {name} is of type {type(value).__name__}, and must be a text"
-            raise WrongProgramError("env", what, f'write it in quotes: {name} = "..."')
+            raise InvalidProgramError("env", what, f'write it in quotes: {name} = "..."')
         if "\0" in value:
-            raise WrongProgramError("env", f"the value of {name} has a NUL in it, {NO_NUL}", "leave it out")
+            raise InvalidProgramError("env", f"the value of {name} has a NUL in it, {NO_NUL}", "leave it out")
         known[name] = value
     return known
 
 
 def _check_no_nul(key: str, texts: Sequence[str]) -> None:
     if found := next((text for text in texts if "\0" in text), None):
-        raise WrongProgramError(key, f"{found!r} has a NUL in it, {NO_NUL}", "leave it out")
+        raise InvalidProgramError(key, f"{found!r} has a NUL in it, {NO_NUL}", "leave it out")
 
 
 def _check_here(made: Program) -> None:
     if not made.cwd.is_dir():
-        raise WrongProgramError("directory", f"there is no directory {made.cwd}", "it is read from the current one on")
+        raise InvalidProgramError(
+            "directory", f"there is no directory {made.cwd}", "it is read from the current one on"
+        )
     _check_there(made.command[0], made)
     if (file := _jar(made.command)) and not _PLACE.search(file) and not (made.cwd / file).exists():
         hint = made.unexpanded or "it is read from the current directory on: is it built, or its name misspelt?"
-        raise WrongProgramError("command", f"there is no file {file!r} in {made.cwd}", hint)
+        raise InvalidProgramError("command", f"there is no file {file!r} in {made.cwd}", hint)
 
 
 def _jar(words: Sequence[str]) -> str:
@@ -247,27 +251,27 @@ def _check_places(key: str, text: str, nodes: int | None) -> None:
     for found in _PLACE.finditer(text):
         if (place := _place(found)) is None:
             continue
-        if place not in PLACES:
-            hint = f"{nearest(place, PLACES)}; braces as they are: {{{{{place}}}}}"
-            raise WrongProgramError(key, f"nothing is filled in for {{{place}}}", hint)
+        if place not in PLACEHOLDERS:
+            hint = f"{nearest(place, PLACEHOLDERS)}; braces as they are: {{{{{place}}}}}"
+            raise InvalidProgramError(key, f"nothing is filled in for {{{place}}}", hint)
         if place == "peer:N" and nodes is not None and found[2] not in map(peer, range(nodes)):
             hint = f"ids are 0 to {nodes - 1}; {{peers}} has those that join later, too"
-            raise WrongProgramError(key, f"{{{found[2]}}} is no node: there are {nodes}", hint)
+            raise InvalidProgramError(key, f"{{{found[2]}}} is no node: there are {nodes}", hint)
     if unclosed := _UNCLOSED.search(_PLACE.sub("", text)):
         name = unclosed[1]
-        raise WrongProgramError(key, f"{{{name} has no closing brace", f"write {{{name}}}")
+        raise InvalidProgramError(key, f"{{{name} has no closing brace", f"write {{{name}}}")
 
 
 def _words(command: str | Sequence[str]) -> tuple[str, ...]:
     try:
         words = tuple(shlex.split(command)) if isinstance(command, str) else tuple(map(str, command))
     except ValueError as bad:
-        raise WrongProgramError("command", f"{command!r} cannot be read: {bad}", "quote as in a shell") from None
+        raise InvalidProgramError("command", f"{command!r} cannot be read: {bad}", "quote as in a shell") from None
     if not words or not words[0]:
-        raise WrongProgramError("command", "the command is empty", "write a program and its arguments")
+        raise InvalidProgramError("command", "the command is empty", "write a program and its arguments")
     if isinstance(command, str) and (found := next(filter(_OF_A_SHELL.fullmatch, _as_written(command)), None)):
         hint = 'write sh -c "exec ..." around what a shell is to read; if it is an argument, quote it'
-        raise WrongProgramError("command", f"no shell runs, so the program would get {found!r} as an argument", hint)
+        raise InvalidProgramError("command", f"no shell runs, so the program would get {found!r} as an argument", hint)
     return words
 
 
@@ -282,14 +286,14 @@ def _as_written(command: str) -> list[str]:
 def _ready(text: str) -> Ready:
     kind, colon, about = text.partition(":")
     if kind not in READY:
-        raise WrongProgramError("ready", f"{text!r} is no readiness", nearest(kind, READY))
+        raise InvalidProgramError("ready", f"{text!r} is no readiness", nearest(kind, READY))
     takes = {"znode": "znode:/a/path", "log": "log:a text"}.get(kind, kind)
     if (kind in ("znode", "log")) is not bool(about) or (colon and not about):
-        raise WrongProgramError("ready", f"{text!r} is no readiness", f"write {takes!r}")
+        raise InvalidProgramError("ready", f"{text!r} is no readiness", f"write {takes!r}")
     if kind == "znode" and not about.startswith("/"):
-        raise WrongProgramError("ready", f"{about!r} is no path of a znode", f"write {takes!r}")
+        raise InvalidProgramError("ready", f"{about!r} is no path of a znode", f"write {takes!r}")
     if kind == "znode" and {*"{}"} & {*_PLACE.sub("", about)}:
-        raise WrongProgramError("ready", f"{about!r} has a brace alone", "write {id}, or braces as they are: {{id}}")
+        raise InvalidProgramError("ready", f"{about!r} has a brace alone", "write {id}, or braces as they are: {{id}}")
     return Ready(kind, about)
 
 
@@ -301,7 +305,7 @@ def _check_there(program: str, made: Program) -> None:
     if shutil.which(place, path=path) is not None:
         return
     if os.sep in program and Path(place).exists():
-        raise WrongProgramError("command", f"{place} cannot be executed", "chmod +x, or name its interpreter first")
+        raise InvalidProgramError("command", f"{place} cannot be executed", "chmod +x, or name its interpreter first")
     where = f"in {made.cwd}" if os.sep in program else "on the path"
     hint = made.unexpanded or "is it built, or its name misspelt?"
-    raise WrongProgramError("command", f"there is no program {program!r} {where}", hint)
+    raise InvalidProgramError("command", f"there is no program {program!r} {where}", hint)

@@ -58,6 +58,12 @@ NAMES = {
     "kcontroller_chaos.injection:asked": "kcontroller_chaos.injection:asked_event",
     "kcontroller_chaos.injection:whom": "kcontroller_chaos.injection:target_fields",
     "kcontroller_chaos.injection:without_session": "kcontroller_chaos.injection:session_problem",
+    "pytest_kcontroller.cluster.base:ObservedCluster": "pytest_kcontroller.cluster.base:BaseCluster",
+    "pytest_kcontroller.cluster.capabilities:Powers": "pytest_kcontroller.cluster.capabilities:SimulatorFaults",
+    "pytest_kcontroller.cluster.capabilities:POWERS": "pytest_kcontroller.cluster.capabilities:SIMULATOR_FAULTS",
+    "pytest_kcontroller.cluster.capabilities:OwnClose": "pytest_kcontroller.cluster.capabilities:SessionClose",
+    "pytest_kcontroller.cluster.capabilities:OWN_CLOSE": "pytest_kcontroller.cluster.capabilities:SESSION_CLOSE",
+    "pytest_kcontroller.cluster.capabilities:OF_PROGRAMS": "pytest_kcontroller.cluster.capabilities:PROGRAM_CAPABILITIES",
 }
 """Former MODULE:NAME -> current MODULE:NAME. The module on the left calls `imports.add_former_names(__name__)`."""
 
@@ -78,6 +84,16 @@ ATTRIBUTES: dict[str, str] = {
     "Fault.drawn": "generate_random",
     "Fault.statuses": "allowed_exit_statuses",
     "Injectable.look_again": "verify_active",
+    "Nodes.fallen": "crashed",
+    "Nodes.refused_statuses": "conflict_statuses",
+    "Nodes.unready": "not_ready_reason",
+    "Coordination.hear_out": "drain_output",
+    "Coordination.said_otherwise": "non_json_stdout",
+    "Coordination.around": "describe_znodes",
+    "Coordination.ask_controller": "send_to_controller",
+    "Disks.mend_log_dir": "repair_log_dir",
+    "ZooKeepers.mend_zookeeper": "recover_zookeeper",
+    "SimulatorFaults.take_back_write": "revert_last_write",
 }
 """Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 

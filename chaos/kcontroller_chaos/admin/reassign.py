@@ -58,7 +58,7 @@ class Reassign(_OfPartitions):
             raise UsageError(f"replicas of {self.topic!r}: {why}", hint="ids of nodes, each once")
         targets = dict.fromkeys(partitions_of(await cluster.tree(), self.topic, self._number), self.replicas)
         if self.by_request:
-            check_answer(await cluster.ask_controller(request_of(targets)))
+            check_answer(await cluster.send_to_controller(request_of(targets)))
         else:
             what = f"a reassignment of {self.topic!r} was requested"
             await cluster.write(what, partial(request_reassignment, targets=targets))
@@ -104,7 +104,7 @@ class CancelReassignment(_OfPartitions):
         tree = await cluster.tree()
         targets = origins(tree, partitions_of(tree, self.topic, self._number))
         if self.by_request:
-            check_answer(await cluster.ask_controller(request_of(dict.fromkeys(targets))))
+            check_answer(await cluster.send_to_controller(request_of(dict.fromkeys(targets))))
         else:
             what = f"a reassignment of {self.topic!r} was cancelled"
             await cluster.write(what, partial(request_reassignment, targets=targets))

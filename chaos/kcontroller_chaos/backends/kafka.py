@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.backends import process
 from kcontroller_chaos.backends.process import ProcessRun, start_of
-from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster, chosen_release
+from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster, selected_release
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.kafka.jars import check_places
 
@@ -20,11 +20,11 @@ class KafkaRun(ProcessRun):
 def check(zookeeper_image: str | None) -> None:
     process.check(zookeeper_image)
     java.find_java()
-    check_places(chosen_release())
+    check_places(selected_release())
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
-    return {**process.versions(zookeeper_image), "kafka": chosen_release()}
+    return {**process.versions(zookeeper_image), "kafka": selected_release()}
 
 
 new_run, play = KafkaRun.new, KafkaRun.play

@@ -15,9 +15,9 @@ from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.cluster.nodes.program.cluster import SystemCluster
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
-from pytest_kcontroller.cluster.real.infra_pool import Grounds
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.proxy import server
@@ -50,7 +50,7 @@ HELD_UP_S = 20.0
 class ProcessRun(RealRun):
     """`zookeeper_log`: where ZooKeeper writes its transaction log from its start on (default: copied there at the end)."""
 
-    made_of: type[ProcessCluster] = ProcessCluster
+    made_of: type[RealCluster] = RealCluster
     """Grounds are handed on if it is this one: a network is one cluster's, and the proxies of Kafka's brokers depend on
     their names."""
     made_of_programs: type[SystemCluster] = SystemCluster
@@ -63,7 +63,7 @@ class ProcessRun(RealRun):
         start: RunStart,
         *,
         zookeeper_log: Path | None = None,
-        grounds: Grounds | None = None,
+        grounds: InfraPool | None = None,
     ) -> None:
         clock = RealClock(start)
         super().__init__(settings, directory, start, clock)
@@ -72,10 +72,10 @@ class ProcessRun(RealRun):
         self._recorder = Recorder(directory / "history" / f"{ENGINE}.jsonl", ENGINE, clock)
         self._log = TxnLogFollower(start, clock, self.record)
         self._following: list[asyncio.Task[None]] = []
-        self._cluster: ProcessCluster | None = None
+        self._cluster: RealCluster | None = None
 
     @classmethod
-    def new(cls, settings: ClusterSettings, directory: Path, grounds: Grounds | None = None) -> Self:
+    def new(cls, settings: ClusterSettings, directory: Path, grounds: InfraPool | None = None) -> Self:
         """See BackendModule.new_run."""
         return cls(settings, directory, RunStart.now(), grounds=grounds)
 
@@ -100,7 +100,7 @@ class ProcessRun(RealRun):
             run.close()
 
     @property
-    def cluster(self) -> ProcessCluster:
+    def cluster(self) -> RealCluster:
         if self._cluster is None:
             raise EnvironmentFailure("the cluster of this run was not started")
         return self._cluster
@@ -119,7 +119,7 @@ class ProcessRun(RealRun):
                 run_start=self.start,
                 on_exit=self.exited,
                 zookeeper_log=self._zookeeper_log,
-                grounds=self._grounds if made_of is ProcessCluster else None,
+                grounds=self._grounds if made_of is RealCluster else None,
             )
         except BaseException:
             await self._follow_no_more()
@@ -143,12 +143,12 @@ class ProcessRun(RealRun):
             await asyncio.sleep(SESSIONS_S)
 
     @property
-    def lost(self) -> EnvironmentFailure | None:
-        return None if self._cluster is None else self._cluster.lost
+    def fatal_failure(self) -> EnvironmentFailure | None:
+        return None if self._cluster is None else self._cluster.fatal_failure
 
     @property
-    def told(self) -> bool:
-        return self.cluster.told
+    def failure_reported(self) -> bool:
+        return self.cluster.failure_reported
 
     def record(self, event: HistoryEvent, /) -> None:
         self._recorder(event)

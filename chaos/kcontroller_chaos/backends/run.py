@@ -18,7 +18,7 @@ from kcontroller_chaos.history.rundir import RunDirectory
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import BROKERS, REPORTS
 from pytest_kcontroller.cluster.contract import Cluster
-from pytest_kcontroller.cluster.real.infra_pool import Grounds
+from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
 from pytest_kcontroller.errors import EnvironmentFailure, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
@@ -48,7 +48,7 @@ class Run(ABC):
 
     def __init__(self, settings: ClusterSettings, directory: Path, start: RunStart, clock: Clock) -> None:
         self.settings, self.directory, self.start, self.clock = settings, directory, start, clock
-        self.ending: set[int] = set()
+        self.expected_exits: set[int] = set()
         """Nodes that a test ends itself: their exits are not recorded, but those of programs."""
         self.on_exit: Callable[[int, int], object] = lambda node, status: None
         """Is told of every end of a node, with its status, besides the history."""
@@ -83,18 +83,18 @@ class Run(ABC):
         """Once it is stopped: the history in `directory` is whole. Idempotent."""
 
     @property
-    def lost(self) -> EnvironmentFailure | None:
+    def fatal_failure(self) -> EnvironmentFailure | None:
         """What nothing can be done without, and has ended or stands still; None: nothing."""
         return None
 
     @property
-    def told(self) -> bool:
+    def failure_reported(self) -> bool:
         """Whether somebody who needed it was told so."""
         return False
 
     def exited(self, node: int, status: int) -> None:
         """A node has ended by itself, or by a fault."""
-        if node not in self.ending or self.settings.program is not None:  # what a program believes ends with it
+        if node not in self.expected_exits or self.settings.program is not None:  # what a program believes ends with it
             self.record(ProcessExited(node=node, status=status))
         self.on_exit(node, status)
 
@@ -123,8 +123,8 @@ class BackendModule(Protocol):
         """What the run times of a run count from that begins `now`."""
         ...
 
-    def new_run(self, settings: ClusterSettings, directory: Path, grounds: Grounds | None = None) -> RealRun:
-        """Of a fixture; not open yet; `grounds` as in ProcessCluster.start. Not where time is simulated: a simulated run
+    def new_run(self, settings: ClusterSettings, directory: Path, grounds: InfraPool | None = None) -> RealRun:
+        """Of a fixture; not open yet; `grounds` as in RealCluster.start. Not where time is simulated: a simulated run
         needs a world (sim.SimRun)."""
         ...
 
@@ -157,7 +157,7 @@ async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) ->
             await work(run)
         finally:
             await run.stop()
-        if (lost := run.lost) is not None:  # it was found while all was ended
+        if (lost := run.fatal_failure) is not None:  # it was found while all was ended
             raise lost
     except EnvironmentFailure as failed:
         run.record(RunFailed(error=str(failed)))
@@ -173,12 +173,12 @@ async def record_state(cluster: Cluster, record: Record) -> None:
     """
     if not cluster.has(BROKERS):
         for node in cluster.running:
-            record(NodeReady(node=node, why=await cluster.unready(node) or ""))
-        for node in cluster.fallen:
+            record(NodeReady(node=node, why=await cluster.not_ready_reason(node) or ""))
+        for node in cluster.crashed:
             record(NodeReady(node=node, why=PROCESS_EXITED))
-        await cluster.hear_out()  # what they printed until then is judged
+        await cluster.drain_output()  # what they printed until then is judged
         for node in cluster.nodes:
-            if otherwise := cluster.said_otherwise(node):
+            if otherwise := cluster.non_json_stdout(node):
                 record(ProgramPrinted(node=node, otherwise=otherwise))
         return
     reports, after = list[HistoryEvent](), await cluster.tree()

@@ -46,7 +46,7 @@ from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
-from pytest_kcontroller.cluster.program import Program, WrongProgramError, program_of
+from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.suggestions import nearest
@@ -229,8 +229,8 @@ class _Reader:
             return campaign
         elsewhere: dict[str, Any] = {"directory": self._directory} if self._directory else {}
         try:
-            program = program_of(**rows[0] | elsewhere, nodes=campaign.cluster.nodes)
-        except WrongProgramError as wrong:
+            program = parse_program(**rows[0] | elsewhere, nodes=campaign.cluster.nodes)
+        except InvalidProgramError as wrong:
             self._fail("system", 0, wrong.key, wrong.what, wrong.hint)
         if misplaced := unfit(table, program, campaign.faults, campaign.generator, self._catalogue):
             self._fail(*misplaced)

@@ -10,7 +10,7 @@ from kcontroller_chaos.catalogue import Catalogue, actions, invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, merged
 from kcontroller_chaos.catalogue.placement import DAY_S, FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
-from pytest_kcontroller.cluster.program import PLACES, READY, READY_S, SIGNALS, STOP_S
+from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
 from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
 from pytest_kcontroller.infra.zookeeper import SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
@@ -103,7 +103,7 @@ CLUSTER = Section(
 SYSTEM = Section(
     "system",
     "a program of yours as the nodes, instead of ours ("
-    + "; ".join(f"`{{{name}}}`: {what}" for name, what in PLACES.items())
+    + "; ".join(f"`{{{name}}}`: {what}" for name, what in PLACEHOLDERS.items())
     + ")",
     (
         Key("command", "string", "what is started, its words as in a shell; no shell runs it", REQUIRED),

@@ -12,8 +12,8 @@ from kcontroller_chaos.campaign.targets import OF_PROGRAMS as TARGETS
 from kcontroller_chaos.campaign.targets import of_programs
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.faults import Fault
-from pytest_kcontroller.cluster.capabilities import CONTAINERS, OF_PROGRAMS, PEERS, Capability
-from pytest_kcontroller.cluster.program import NO_PEERS, OF_OUR_NODES, Program
+from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
+from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, NO_PEERS, Program
 
 Has = tuple[Capability[object], ...]
 Wrong = tuple[str, int, str, str, str]
@@ -28,7 +28,7 @@ def kinds_for(table: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
     whatever it is told."""
     if not isinstance(system := table.get("system"), Mapping):
         return list(catalogue.kinds)
-    has = (*OF_PROGRAMS, PEERS, *((CONTAINERS,) if "image" in system else ()))
+    has = (*PROGRAM_CAPABILITIES, PEERS, *((CONTAINERS,) if "image" in system else ()))
     return [name for name, kind in catalogue.kinds.items() if kind.fits(lambda needed: needed in has)]
 
 
@@ -40,14 +40,14 @@ def unfit(
     catalogue: Catalogue,
 ) -> Wrong | None:
     """The first thing in the file (`table`: as it was read) that the program of the user's cannot have."""
-    has = program.offers
+    has = program.capabilities
     found = chain(_ours(table, has), _faults(table, faults, catalogue, has), _drawn(table, generator, catalogue, has))
     return next(found, None)
 
 
 def _ours(table: Mapping[str, Any], has: Has) -> Iterator[Wrong]:
     said = "[system] has programs of yours as nodes, and"
-    for key in OF_OUR_NODES:
+    for key in BUILTIN_ONLY_KEYS:
         if key in table.get("cluster", {}):
             yield "cluster", 0, key, f"{said} this is a key of ours", "leave it out"
     if table.get("topics"):

@@ -57,7 +57,7 @@ class OnZooKeeper(Fault):
 
     async def heal(self, on: Injection) -> None:
         if on.kept:
-            await servers_of(on).mend_zookeeper(on.kept)
+            await servers_of(on).recover_zookeeper(on.kept)
 
     def within_s(self, on: Injection) -> float:
         return ELECTION_S

@@ -27,7 +27,7 @@ at_s = 2
     claims = (PROCESS, SESSION, TASKS)
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...]:
-        return (*self.exit_statuses, *cluster.refused_statuses)
+        return (*self.exit_statuses, *cluster.conflict_statuses)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.kill(on.node)

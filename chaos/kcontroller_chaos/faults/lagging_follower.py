@@ -9,7 +9,7 @@ from typing import Self
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._hold_points import WORKLOAD
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import POWERS
+from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 POLL_US = 5_000
@@ -31,30 +31,30 @@ duration_s = 2
     claims = (PROCESS, SESSION)
     may_miss = True
     needs_workload = True
-    needs = (POWERS,)
+    needs = (SIMULATOR_FAULTS,)
 
     lag_ms: int = parameter(300, "how late it has a transaction", unit="ms", least=1, most=60_000)
 
     async def inject(self, on: Injection) -> None:
-        on.cluster.capability(POWERS).lag(on.node, self.lag_ms)
+        on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, self.lag_ms)
 
     async def observe(self, on: Injection) -> Evidence:
         """The node's server is asked whether it lacks a transaction that ZooKeeper's log has."""
         while True:
-            lag_ms, behind = on.cluster.capability(POWERS).lag_of(on.node)
+            lag_ms, behind = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
             if lag_ms and behind:
                 return {"behind": behind, "zxid": on.feed.zxid, "t_us": on.clock.now_us()}
             await on.clock.sleep_us(POLL_US)
 
     async def verify_active(self, on: Injection) -> None:
-        lag_ms, _ = on.cluster.capability(POWERS).lag_of(on.node)
+        lag_ms, _ = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
         if lag_ms < self.lag_ms:
             raise EnvironmentFailure(
                 f"the server of node {on.node}, which lagged by {self.lag_ms} ms, lags by {lag_ms} ms"
             )
 
     async def heal(self, on: Injection) -> None:
-        on.cluster.capability(POWERS).lag(on.node, 0)
+        on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, 0)
 
     def within_s(self, on: Injection) -> float:
         return self.lag_ms / 1000 + 5

@@ -9,7 +9,7 @@ from typing import Self
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.faults._processes import next_session
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import POWERS
+from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
@@ -21,12 +21,12 @@ class LateEphemerals(Fault):
     ends_session = True
     may_miss = True
     claims = (PROCESS, SESSION, NETWORK)
-    needs = (POWERS,)
+    needs = (SIMULATOR_FAULTS,)
 
     delay_ms: int = parameter(1000, "so long after the end of the session", unit="ms", least=1, most=60_000)
 
     async def inject(self, on: Injection) -> None:
-        on.cluster.capability(POWERS).delay_removal(self.delay_ms)
+        on.cluster.capability(SIMULATOR_FAULTS).delay_removal(self.delay_ms)
         await on.cluster.expire_session_server(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
@@ -40,7 +40,7 @@ class LateEphemerals(Fault):
         return {**closed, "new_session": begun["session"], "new_zxid": begun["zxid"]}
 
     async def heal(self, on: Injection) -> None:
-        on.cluster.capability(POWERS).delay_removal(0)
+        on.cluster.capability(SIMULATOR_FAULTS).delay_removal(0)
 
     def within_s(self, on: Injection) -> float:
         return self.delay_ms / 1000 + 3

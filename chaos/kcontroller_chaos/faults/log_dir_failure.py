@@ -107,7 +107,7 @@ at_s = 2
 
     def mend(self, on: Injection) -> None:
         if on.kept:
-            on.cluster.capability(DISKS).mend_log_dir(on.node, on.kept[0])
+            on.cluster.capability(DISKS).repair_log_dir(on.node, on.kept[0])
 
     async def heal(self, on: Injection) -> None:
         """A broker does not use a directory again that has failed, until it is started again."""

@@ -7,7 +7,7 @@ from typing import ClassVar
 
 from kcontroller_chaos.faults._processes import SIGKILLED, Down, killed
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import DISKS, POWERS
+from pytest_kcontroller.cluster.capabilities import DISKS, SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
@@ -27,13 +27,13 @@ duration_s = 1.5
 """
     ends_session = ends_process = True
     claims = (PROCESS, SESSION, TASKS)
-    needs = (DISKS, POWERS)
+    needs = (DISKS, SIMULATOR_FAULTS)
     torn: ClassVar[bool]
 
     async def inject(self, on: Injection) -> None:
         on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))
         await on.cluster.kill(on.node)
-        if on.cluster.capability(POWERS).take_back_write(on.node, torn=self.torn) is None:
+        if on.cluster.capability(SIMULATOR_FAULTS).revert_last_write(on.node, torn=self.torn) is None:
             raise EnvironmentFailure(f"node {on.node} has written nothing since its disk failed last")
 
     async def observe(self, on: Injection) -> Evidence:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import cut, impair, must_still_have, restore, ways_to_zookeeper
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import OWN_CLOSE
+from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -70,10 +70,10 @@ class Client(SessionExpiry):
     """the node's own client closes it, as a client that is stopped, and the node opens another one"""
 
     mode = "client"
-    needs = (OWN_CLOSE,)
+    needs = (SESSION_CLOSE,)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(OWN_CLOSE).close_session(on.node)
+        await on.cluster.capability(SESSION_CLOSE).close_session(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=True)

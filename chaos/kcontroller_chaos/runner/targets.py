@@ -76,7 +76,7 @@ async def explain_missing_target(cluster: Cluster, target: str) -> str:
         return ""
     owner = await cluster.owner_of(path)
     seen = f"the session {owner:#x}, of no running node, owns it" if owner else "no session owns it"
-    return f": {seen}; {await cluster.around(path)}"
+    return f": {seen}; {await cluster.describe_znodes(path)}"
 
 
 async def _leader(cluster: Cluster, partition: str) -> int | None:

@@ -49,7 +49,7 @@ async def ask_for_unclean(cluster: Cluster, partitions: Sequence[TopicPartition]
     request = ElectLeadersRequest(
         election_type=int(ElectionType.UNCLEAN), topic_partitions=asked, timeout_ms=round(scaled(REQUEST_S) * 1000)
     )
-    _check(await cluster.ask_controller(request))
+    _check(await cluster.send_to_controller(request))
 
 
 def _check(response: ElectLeadersResponse) -> None:

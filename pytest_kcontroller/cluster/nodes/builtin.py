@@ -19,7 +19,7 @@ from typing import Any, ClassVar, Protocol
 import psutil
 
 from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_names
-from pytest_kcontroller.cluster.real import disk_faults
+from pytest_kcontroller.cluster.nodes import disk_faults
 from pytest_kcontroller.cluster.usage_errors import check_log_dir, failed_already, not_running, running_already
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, UsageError
 from pytest_kcontroller.infra.supervision.deadline import Patience
@@ -39,7 +39,7 @@ STOP_S = 2.0
 FIRST_LINE_S, FIRST_LINE_POLL_S = 0.5, 0.005
 
 
-def short_temporary() -> Path:
+def short_temp_dir() -> Path:
     """Where the directories of nodes go, whose control sockets must have short paths whatever TMPDIR is."""
     usual = Path(tempfile.gettempdir())
     longest = usual / temporary_name() / "node-249" / "control"
@@ -252,7 +252,7 @@ class SupervisedNode(ABC):
             raise EnvironmentFailure(failed_already(name, self.node), where=str(self.data))
         disk_faults.fail(self.data / name)
 
-    def mend_log_dir(self, name: str) -> None:
+    def repair_log_dir(self, name: str) -> None:
         check_log_dir(self.node, name, self._log_dir_names)
         disk_faults.mend(self.data / name)
 
@@ -344,7 +344,7 @@ class SupervisedNode(ABC):
         return status if status is not None else 0
 
 
-class NodeProcess(SupervisedNode):
+class BuiltinNode(SupervisedNode):
     """A node of ours, with a control socket and a history."""
 
     _is_ours = True

@@ -14,7 +14,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.capabilities import BROKERS, CLIENTS, DISKS, PEERS, ZOOKEEPER_BYTES, ZOOKEEPERS
 from pytest_kcontroller.cluster.nodes.builtin import SupervisedNode
 from pytest_kcontroller.cluster.nodes.kafka import KafkaNode
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
@@ -31,15 +31,15 @@ REFUSED = 1
 """The status of a broker that could not start: it gives up where another session has its registration."""
 
 
-def chosen_release() -> str:
+def selected_release() -> str:
     """Raises UsageError."""
     version = os.environ.get(RELEASE_VARIABLE) or RELEASE
     check_release(version)
     return version
 
 
-class KafkaCluster(ProcessCluster):
-    """See ProcessCluster; `settings.config` are the brokers' own settings."""
+class KafkaCluster(RealCluster):
+    """See RealCluster; `settings.config` are the brokers' own settings."""
 
     offers = (CLIENTS, ZOOKEEPERS, BROKERS, PEERS, ZOOKEEPER_BYTES, DISKS)
     by_name = True
@@ -53,7 +53,7 @@ class KafkaCluster(ProcessCluster):
                     f"Kafka's own brokers take no {what} of others: {asked}",
                     hint="leave them out, or use another backend",
                 )
-        self._version = chosen_release()
+        self._version = selected_release()
         check_log_dirs(self._version, self.log_dirs)
         self._jars = await release_jars(self._version, KafkaPlaces.of())
         await super()._start()
@@ -67,7 +67,7 @@ class KafkaCluster(ProcessCluster):
         return (TERMINATED,)
 
     @property
-    def refused_statuses(self) -> tuple[int, ...]:
+    def conflict_statuses(self) -> tuple[int, ...]:
         return (REFUSED,)
 
     def _new_process(self, node: int) -> KafkaNode:
@@ -111,8 +111,8 @@ class KafkaCluster(ProcessCluster):
         }
         return ours | {key: property_text(value) for key, value in self.settings.config.items()}
 
-    async def unready(self, node: int) -> str | None:
-        return await super().unready(node) or started(self.process(node))
+    async def not_ready_reason(self, node: int) -> str | None:
+        return await super().not_ready_reason(node) or started(self.process(node))
 
     async def restart(self, node: int) -> None:
         """A broker gives up where it finds the registration of its predecessor, so that is waited for first."""

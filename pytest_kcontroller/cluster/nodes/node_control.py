@@ -80,5 +80,5 @@ class NodesInside(ABC):
     def fail_log_dir(self, node: int, name: str) -> None:
         self.process(node).fail_log_dir(name)
 
-    def mend_log_dir(self, node: int, name: str) -> None:
-        self.process(node).mend_log_dir(name)
+    def repair_log_dir(self, node: int, name: str) -> None:
+        self.process(node).repair_log_dir(name)

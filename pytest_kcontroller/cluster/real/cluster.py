@@ -10,23 +10,23 @@ from pathlib import Path
 from typing import Any, ClassVar, Self, TypeVar
 
 from pytest_kcontroller.cluster.admin.session import AdminSession
-from pytest_kcontroller.cluster.base import MOST_ADDED, ClusterSettings, ObservedCluster, gather_all
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, BaseCluster, ClusterSettings, gather_all
 from pytest_kcontroller.cluster.capabilities import (
     BROKERS,
     CLOCKS,
     HOLDS,
-    OF_PROGRAMS,
-    OWN_CLOSE,
     PEERS,
+    PROGRAM_CAPABILITIES,
     REPORTS,
+    SESSION_CLOSE,
     Capability,
 )
 from pytest_kcontroller.cluster.contract import CLIENT, LinkState, NodeSession
-from pytest_kcontroller.cluster.nodes.builtin import NodeProcess, SupervisedNode, short_temporary
+from pytest_kcontroller.cluster.hosts.infra_pool import Choices, Ground, InfraPool, choices_now
+from pytest_kcontroller.cluster.network.links import Links
+from pytest_kcontroller.cluster.network.session_relays import SessionRelays
+from pytest_kcontroller.cluster.nodes.builtin import BuiltinNode, SupervisedNode, short_temp_dir
 from pytest_kcontroller.cluster.nodes.node_control import ANSWER_S, NodesInside
-from pytest_kcontroller.cluster.real.infra_pool import Choices, Ground, Grounds, choices_now
-from pytest_kcontroller.cluster.real.links import Links
-from pytest_kcontroller.cluster.real.session_relays import SessionRelays
 from pytest_kcontroller.cluster.real.zookeepers import OwnZooKeepers
 from pytest_kcontroller.cluster.usage_errors import unknown_node
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -52,10 +52,18 @@ USUAL_NODES = 5
 """There are relays for so many at least."""
 
 
-class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
+class RealCluster(NodesInside, OwnZooKeepers, BaseCluster):
     """See contract.Cluster. Made by `start`; `stop` ends everything that it started."""
 
-    offers: ClassVar[tuple[Capability[object], ...]] = (HOLDS, REPORTS, BROKERS, PEERS, OWN_CLOSE, CLOCKS, *OF_PROGRAMS)
+    offers: ClassVar[tuple[Capability[object], ...]] = (
+        HOLDS,
+        REPORTS,
+        BROKERS,
+        PEERS,
+        SESSION_CLOSE,
+        CLOCKS,
+        *PROGRAM_CAPABILITIES,
+    )
     forks = True
     """What it starts of ours are forks of one that has imported all."""
     by_name = False
@@ -69,7 +77,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         super().__init__(settings, directory.resolve())  # nodes work in directories of their own
         self.run_start = start
         self._on_exit = on_exit
-        self._work = new_directory(short_temporary())
+        self._work = new_directory(short_temp_dir())
         self._zookeeper: Ensemble | None = None
         self._relays: SessionRelays | None = None
         self._links: Links | None = None
@@ -79,12 +87,12 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         self._watches: list[asyncio.Task[None]] = []
         self._failure: EnvironmentFailure | None = None
         """What nothing can be done without has ended by itself."""
-        self.told = False
+        self.failure_reported = False
         """Somebody who wanted something was told of that."""
         self._failing = asyncio.Event()
         self._stopped = False
         self._zookeeper_log: Path | None = None
-        self._grounds: Grounds | None = None
+        self._grounds: InfraPool | None = None
         self._ground: Ground | None = None
         self._choices: Choices = {}
         """What this cluster has taken over."""
@@ -99,7 +107,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         run_start: RunStart | None = None,
         on_exit: Callable[[int, int], None] | None = None,
         zookeeper_log: Path | None = None,
-        grounds: Grounds | None = None,
+        grounds: InfraPool | None = None,
     ) -> Self:
         """ZooKeeper, the proxies, then all nodes at once; returns when every node is registered.
 
@@ -163,7 +171,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
     @property
     def relayed(self) -> range:
         """The nodes that there is a relay for; those that nobody uses cost a port."""
-        return range(max(self.settings.nodes, USUAL_NODES) + MOST_ADDED)
+        return range(max(self.settings.nodes, USUAL_NODES) + MAX_ADDED_NODES)
 
     async def _take_over(self, ground: Ground) -> None:
         shutil.rmtree(self._work)
@@ -186,7 +194,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
     def _new_process(self, node: int) -> SupervisedNode:
         """Not started yet."""
         work = self._work / f"node-{node}"
-        return NodeProcess(self._settings_of(node), self.directory, work, self._exited)
+        return BuiltinNode(self._settings_of(node), self.directory, work, self._exited)
 
     def _watch(self, what: str, log: str, ended: Coroutine[Any, Any, str]) -> None:
         self._watches.append(asyncio.create_task(self._watch_end(what, log, ended), name=f"watch: {what}"))
@@ -261,7 +269,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         return self._admin.session
 
     @property
-    def lost(self) -> EnvironmentFailure | None:
+    def fatal_failure(self) -> EnvironmentFailure | None:
         """Why there is nothing to work with; None: there is."""
         if self._failure is None and self._zookeeper is not None and not self._stopped:
             for server in self._zookeeper.servers.values():
@@ -272,7 +280,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
 
     def _check(self) -> None:
         if self._failure is not None:
-            self.told = True
+            self.failure_reported = True
             raise EnvironmentFailure(self._failure.what, where=self._failure.where)
 
     @property
@@ -323,7 +331,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
     async def _introduce(self, node: int) -> None:
         """Those that are there learn how they reach one that joins."""
         for process in self._nodes.values():
-            if isinstance(process, NodeProcess):
+            if isinstance(process, BuiltinNode):
                 process.links = self.links.map_for(process.node)
         await gather_all([self._tell_of(node, other) for other in self.running])
 
@@ -354,7 +362,7 @@ class ProcessCluster(NodesInside, OwnZooKeepers, ObservedCluster):
         await process.launch()
 
     async def wait_ready(self, node: int) -> None:
-        await self.process(node).wait_ready(self.unready)
+        await self.process(node).wait_ready(self.not_ready_reason)
 
     async def restart(self, node: int) -> None:
         await self.launch(node)

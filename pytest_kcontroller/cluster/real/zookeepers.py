@@ -88,7 +88,7 @@ class OwnZooKeepers(ABC):
         if server in self._ways:
             self._ways[server].refuse()
 
-    async def mend_zookeeper(self, servers: Sequence[int]) -> None:
+    async def recover_zookeeper(self, servers: Sequence[int]) -> None:
         await self.zookeeper.mend(servers)
         self._paused -= {*servers}
         for server in servers:

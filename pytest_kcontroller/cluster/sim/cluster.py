@@ -8,17 +8,17 @@ from typing import Any, Self
 
 from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_names
 from pytest_kcontroller.cluster.admin.session import TIMEOUT_MS
-from pytest_kcontroller.cluster.base import ClusterSettings, ObservedCluster
+from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings
 from pytest_kcontroller.cluster.capabilities import (
     BROKERS,
     CLOCKS,
     CRASH_POINTS,
     DISKS,
     HOLDS,
-    OWN_CLOSE,
     PEERS,
-    POWERS,
     REPORTS,
+    SESSION_CLOSE,
+    SIMULATOR_FAULTS,
     SIZED_DISKS,
     NodeStatus,
 )
@@ -50,10 +50,10 @@ START_S = 30.0
 CONTROL_PORT = 9092
 
 
-class SimCluster(ObservedCluster):
+class SimCluster(BaseCluster):
     """See contract.Cluster. Its methods run in a process of the world (the harness's), as they wait in virtual time."""
 
-    offers = (HOLDS, CRASH_POINTS, REPORTS, BROKERS, PEERS, OWN_CLOSE, DISKS, SIZED_DISKS, POWERS, CLOCKS)
+    offers = (HOLDS, CRASH_POINTS, REPORTS, BROKERS, PEERS, SESSION_CLOSE, DISKS, SIZED_DISKS, SIMULATOR_FAULTS, CLOCKS)
 
     def __init__(
         self,
@@ -115,7 +115,7 @@ class SimCluster(ObservedCluster):
         began_us = self._world.clock.now_us()
 
         async def check() -> str | None:
-            return await self.unready(node) if self._nodes[node].alive else None
+            return await self.not_ready_reason(node) if self._nodes[node].alive else None
 
         limit_s = START_S + self.session_timeout_ms / 1000  # a dead predecessor's session can still hold its place
         try:
@@ -265,7 +265,7 @@ class SimCluster(ObservedCluster):
             raise EnvironmentFailure(failed_already(name, node))
         disk.fail_directory(name)
 
-    def mend_log_dir(self, node: int, name: str) -> None:
+    def repair_log_dir(self, node: int, name: str) -> None:
         check_log_dir(node, name, log_dir_names(self.log_dirs))
         self._world.disk(self._node(node).machine).repair_directory(name)
 
@@ -275,7 +275,7 @@ class SimCluster(ObservedCluster):
     def free_disk(self, node: int) -> None:
         self._world.disk(self._node(node).machine).free()
 
-    def take_back_write(self, node: int, *, torn: bool) -> str | None:
+    def revert_last_write(self, node: int, *, torn: bool) -> str | None:
         return self._world.disk(self._node(node).machine).lose_last_write(torn=torn)
 
     def delay_removal(self, delay_ms: int) -> None:

@@ -1,7 +1,7 @@
 """A TCP relay to ZooKeeper: it can turn into a black hole, and somebody may hear what passes.
 
 The first is how the fixture `zookeeper` lets a session expire by itself, the second how the sessions of nodes are known
-(cluster/real/session_relays.py), and of programs that are not ours (infra/zk_proxy).
+(cluster/network/session_relays.py), and of programs that are not ours (infra/zk_proxy).
 """
 
 from __future__ import annotations

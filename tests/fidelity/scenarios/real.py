@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 from kcontroller_chaos.history.committed import read_all
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.fixtures.brokers.stub_brokers import Place
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
@@ -38,7 +38,7 @@ LOOKS = 2
 class RealGround:
     """See scene.Ground."""
 
-    def __init__(self, cluster: ProcessCluster) -> None:
+    def __init__(self, cluster: RealCluster) -> None:
         self.cluster = cluster
         self._clock = RealClock(RunStart.now())
 
@@ -83,7 +83,7 @@ async def run_real(
 ) -> T:
     """What `act` gives, on nodes with this configuration."""
     settings = ClusterSettings(nodes=2, session_timeout_ms=SESSION_MS, config=config or {})
-    cluster = await ProcessCluster.start(settings, directory)
+    cluster = await RealCluster.start(settings, directory)
     try:
         return await act(RealGround(cluster))
     finally:

@@ -132,7 +132,7 @@ def test_who_starts_with_a_failed_directory_has_the_others_and_with_a_mended_one
         await cluster.restart(1)
         await stay(cluster, T0, 0, {0, 2})
         await wait_led(cluster, T1, 2, {0, 1, 2})
-        cluster.mend_log_dir(1, FIRST)
+        cluster.repair_log_dir(1, FIRST)
         await cluster.stop_node(1)
         await cluster.restart(1)
         await wait_led(cluster, T0, 0, {0, 1, 2})
@@ -225,7 +225,7 @@ def test_who_cannot_tell_of_the_first_halts_with_the_last(tmp_path: Path) -> Non
         await wait_ended(cluster, 1)
         assert exits == [(1, 1)]
         for name in (FIRST, SECOND):
-            cluster.mend_log_dir(1, name)
+            cluster.repair_log_dir(1, name)
         for stream in STREAMS:
             await cluster.restore("1", "zookeeper", "zk", cut(stream))
         await cluster.restart(1)

@@ -124,7 +124,7 @@ def test_one_that_somebody_else_takes_back_does_not_last(kcluster_module: KClust
     servers = kcluster_module._cluster.capability(ZOOKEEPERS)
     fault = chaos.inject("zookeeper_pause")
     (server,) = fault.observed()["servers"]
-    kcluster_module.backend.driver.call(servers.mend_zookeeper([server]))
+    kcluster_module.backend.driver.call(servers.recover_zookeeper([server]))
     what = f"was not lasting: ZooKeeper's server {server}, which was stopped, goes on"
     with pytest.raises(EnvironmentFailure, match=what):
         fault.heal()

@@ -247,7 +247,7 @@ def test_what_a_dead_session_has_in_the_engine_is_removed_and_what_a_living_one_
 
 LINKS = """
 import asyncio, pathlib, sys
-from pytest_kcontroller.cluster.real.links import Links
+from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.cluster import Address
 

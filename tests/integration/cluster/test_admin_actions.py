@@ -17,7 +17,7 @@ from kcontroller_chaos.admin import (
     ElectUnclean,
     SetConfig,
 )
-from pytest_kcontroller.cluster.base import MOST_ADDED, ClusterSettings
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.errors import UsageError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import unscaled
@@ -208,7 +208,7 @@ def test_add_node_needs_all_who_are_to_be_told(tmp_path: Path) -> None:
         with pytest.raises(UsageError, match="node 2 is paused, so it cannot be told of a new node"):
             await execute(cluster, AddNode())
         await cluster.resume(2)
-        for _ in range(MOST_ADDED):
+        for _ in range(MAX_ADDED_NODES):
             await execute(cluster, AddNode())
         with pytest.raises(UsageError, match="8 nodes have joined already"):
             await execute(cluster, AddNode())

@@ -25,12 +25,12 @@ def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_i
         disks.fail_log_dir(1, name)
         assert disks.log_dirs_of(1) == {}
         assert disks.files(1) == had
-        disks.mend_log_dir(1, name)
+        disks.repair_log_dir(1, name)
         assert disks.files(1) == had
         disks.fail_log_dir(1, name)
         disks.wipe(1)
         assert disks.files(1) == {}
-        disks.mend_log_dir(1, name)
+        disks.repair_log_dir(1, name)
         assert disks.files(1) == {}
         await cluster.restart(1)
         assert disks.files(1)
@@ -53,7 +53,7 @@ def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_i
 def test_a_log_directory_that_is_not_there_is_named(on_backend: Any, log_dirs: int, name: str, said: str) -> None:
     async def script(cluster: Cluster) -> None:
         disks = cluster.capability(DISKS)
-        for ask in (disks.fail_log_dir, disks.mend_log_dir):
+        for ask in (disks.fail_log_dir, disks.repair_log_dir):
             with pytest.raises(UsageError) as refused:
                 ask(1, name)
             assert str(refused.value).startswith(said)
@@ -61,7 +61,7 @@ def test_a_log_directory_that_is_not_there_is_named(on_backend: Any, log_dirs: i
             disks.fail_log_dir(1, "log-dir-0")
             with pytest.raises(EnvironmentFailure, match="log-dir-0 of node 1 has failed already"):
                 disks.fail_log_dir(1, "log-dir-0")
-            disks.mend_log_dir(1, "log-dir-0")
+            disks.repair_log_dir(1, "log-dir-0")
         assert len(disks.log_dirs_of(1)) == log_dirs
 
     on_backend(script, log_dirs=log_dirs)

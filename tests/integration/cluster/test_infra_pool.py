@@ -13,7 +13,7 @@ import pytest
 from kcontroller_chaos.backends.process import ProcessRun, new_run
 from pytest_kcontroller.cluster.admin.session import AdminSession
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.infra_pool import LOGS, Grounds
+from pytest_kcontroller.cluster.hosts.infra_pool import LOGS, InfraPool
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.proxy.server import in_thread
 from pytest_kcontroller.infra.timing import scaled
@@ -30,7 +30,7 @@ Test = Callable[[ProcessRun], Awaitable[None]]
 
 async def in_turn(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int] = ()) -> list[ProcessRun]:
     """Runs on one loop, with so many nodes each. Nothing is left at the end."""
-    grounds, runs = Grounds(), []
+    grounds, runs = InfraPool(), []
     try:
         for number, (nodes, test) in enumerate(tests):
             settings = ClusterSettings(nodes=nodes, session_timeout_ms=10_000, seed=seeds[number] if seeds else 0)
@@ -182,7 +182,7 @@ def test_what_is_not_as_new_is_not_handed_on(tmp_path: Path) -> None:
 
 def test_who_wrote_when_no_cluster_stood_there_is_found_out(tmp_path: Path) -> None:
     async def addresses() -> list[str]:
-        grounds, found = Grounds(), []
+        grounds, found = InfraPool(), []
         try:
             for number in range(2):
                 run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), grounds)
@@ -206,7 +206,7 @@ def test_what_cannot_be_made_as_new_for_another_reason_is_ended(tmp_path: Path) 
     """Even by a bug, or by a directory that cannot be removed: nothing of it runs on."""
 
     async def run_one() -> tuple[str | None, bool]:
-        run = new_run(ClusterSettings(nodes=1), tmp_path, Grounds())
+        run = new_run(ClusterSettings(nodes=1), tmp_path, InfraPool())
         await run.open()
         zookeeper, relays = run.cluster.zookeeper.servers[1], run.cluster.relays
         (run.cluster._work / "node-9").symlink_to(tmp_path)
@@ -220,7 +220,7 @@ def test_what_cannot_be_made_as_new_for_another_reason_is_ended(tmp_path: Path) 
 
 def test_what_has_ended_meanwhile_is_not_taken_over(tmp_path: Path) -> None:
     async def two() -> list[str]:
-        grounds, addresses = Grounds(), []
+        grounds, addresses = InfraPool(), []
         try:
             for number in range(2):
                 run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), grounds)

@@ -13,8 +13,8 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.cluster.real.connections import established
-from pytest_kcontroller.cluster.real.links import ZOOKEEPER, Links
+from pytest_kcontroller.cluster.network.connections import established
+from pytest_kcontroller.cluster.network.links import ZOOKEEPER, Links
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.proxy.server import start_server

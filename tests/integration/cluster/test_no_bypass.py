@@ -8,15 +8,15 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
-from pytest_kcontroller.cluster.real.connections import established
+from pytest_kcontroller.cluster.network.connections import established
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.infra.timing import scaled
 
 
 @pytest.mark.slow
 def test_every_connection_of_every_node_ends_at_a_proxy(tmp_path: Path) -> None:
     async def run() -> None:
-        cluster = await ProcessCluster.start(ClusterSettings(nodes=3), tmp_path)
+        cluster = await RealCluster.start(ClusterSettings(nodes=3), tmp_path)
         try:
             await cluster.create_topic("orders", partitions=6, replication_factor=3)
             await cluster.wait_until_converged(timeout_s=scaled(10))

@@ -5,14 +5,14 @@ from __future__ import annotations
 import pytest
 
 from pytest_kcontroller import Chaos, KCluster
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 
 
-def process_cluster(kcluster: KCluster) -> ProcessCluster:
+def process_cluster(kcluster: KCluster) -> RealCluster:
     cluster = kcluster._cluster
-    assert isinstance(cluster, ProcessCluster)
+    assert isinstance(cluster, RealCluster)
     return cluster
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.real.links import Links
+from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.errors import StartError, UsageError
 from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers

@@ -15,7 +15,7 @@ import pytest
 
 from pytest_kcontroller.cluster.admin.session import AdminSession
 from pytest_kcontroller.cluster.admin.topics import write_topic
-from pytest_kcontroller.cluster.nodes.builtin import NodeProcess
+from pytest_kcontroller.cluster.nodes.builtin import BuiltinNode
 from pytest_kcontroller.cluster.tree import Tree, read_tree
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
@@ -36,12 +36,12 @@ class World:
 
     def __init__(self, zookeeper: EmbeddedZooKeeper, admin: AdminSession, directory: Path) -> None:
         self.zookeeper, self.admin, self._directory = zookeeper, admin, directory
-        self.nodes: dict[int, NodeProcess] = {}
+        self.nodes: dict[int, BuiltinNode] = {}
         for name in ("history", "logs"):
             (directory / name).mkdir()
 
-    async def start(self, node: int, **settings: Any) -> NodeProcess:
-        process = NodeProcess(
+    async def start(self, node: int, **settings: Any) -> BuiltinNode:
+        process = BuiltinNode(
             NodeSettings(node_id=node, zookeeper=str(self.zookeeper.address), session_timeout_ms=3000, **settings),
             self._directory,
             self._directory / f"n{node}",

@@ -395,7 +395,7 @@ def test_what_nodes_of_ours_are_told_is_refused(kc_system: KSystems) -> None:
 def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     text = "print('INFO me - {}'); print('x'); k.KazooClient(sys.argv[1]).start(); time.sleep(99)"
     system = kc_system([*program(text), "{zk}"], nodes=2)
-    system._driver.call(system._cluster.hear_out())
+    system._driver.call(system._cluster.drain_output())
     others = r"2 lines were printed that are no JSON object; the first: INFO me - \{\}"
     with pytest.raises(WaitTimeoutError, match=rf"node 0 says .*: it has said nothing; {others}"):
         system.wait_until_said(0, leads="/x", timeout_s=0.1)

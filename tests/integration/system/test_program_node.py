@@ -8,13 +8,13 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
-from pytest_kcontroller.cluster.program import program_of
+from pytest_kcontroller.cluster.program import parse_program
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
 
 
 def test_how_it_is_started_by_hand_has_what_it_was_told_and_no_secret(tmp_path: Path) -> None:
-    program = program_of(
+    program = parse_program(
         [sys.executable, "servce.py", "{id}"], env={"ZK": "{zk}", "TOKEN": "s3cret"}, directory=str(tmp_path)
     )
     output = Output(tmp_path, RunStart.now(), print)
@@ -42,7 +42,7 @@ if signal.sigtimedwait([signal.SIGTERM], 0.3) is None:
 
 def test_at_the_end_it_gets_its_own_signal_and_no_other(tmp_path: Path) -> None:
     """By SIGTERM, which ends most programs at once, it could not save what it has."""
-    program = program_of([sys.executable, "-c", ENDS_IN_ITS_OWN_WAY, "{zk}"], stop_signal="SIGINT")
+    program = parse_program([sys.executable, "-c", ENDS_IN_ITS_OWN_WAY, "{zk}"], stop_signal="SIGINT")
     (tmp_path / "logs").mkdir()
     (tmp_path / "history").mkdir()
     ends: list[int] = []

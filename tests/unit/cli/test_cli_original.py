@@ -16,7 +16,7 @@ from pytest_kcontroller.cli._original import original_run
 from pytest_kcontroller.cli._results import run_line
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.image import BASE, base
-from pytest_kcontroller.cluster.nodes.kafka_cluster import chosen_release
+from pytest_kcontroller.cluster.nodes.kafka_cluster import selected_release
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 
 QUIET = """
@@ -213,7 +213,7 @@ def test_the_release_of_the_run_is_chosen_and_said_in_what_is_to_be_typed(
     monkeypatch.setenv(RELEASE_VARIABLE, now)
     change(run / "run.json", backend="kafka", versions={"kafka": "2.0.1"})
     _, options, _ = original_run(run, Path("out"))
-    assert chosen_release() == "2.0.1"
+    assert selected_release() == "2.0.1"
     play = "kcontroller campaign run f.toml --seeds 1,2"
     line = run_line("f.toml", [1, 2], options, backend=backends.DEFAULT)
     assert line == f"{RELEASE_VARIABLE}=2.0.1 {play} --backend kafka --assignment striped"

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.real import disk_faults
+from pytest_kcontroller.cluster.nodes import disk_faults
 from pytest_kcontroller.errors import EnvironmentFailure
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from pytest_kcontroller.cluster.real.session_relays import LinkSessions
+from pytest_kcontroller.cluster.network.session_relays import LinkSessions
 
 
 def link(*said: dict[str, Any]) -> LinkSessions:

@@ -9,17 +9,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.cluster.base import MOST_ADDED, gather_all
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, gather_all
 from pytest_kcontroller.cluster.capabilities import CONTAINERS, SIZED_DISKS
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
 from pytest_kcontroller.cluster.hosts.docker.inside import InsideContainers
 from pytest_kcontroller.cluster.hosts.docker.network import OWN_PYTHON, Room, RoomLinks
 from pytest_kcontroller.cluster.hosts.docker.node import ContainedNode, ContainedProgram, InContainer
+from pytest_kcontroller.cluster.network.session_relays import Child, SessionRelays
 from pytest_kcontroller.cluster.nodes.builtin import SupervisedNode
 from pytest_kcontroller.cluster.nodes.program.cluster import SystemCluster
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
-from pytest_kcontroller.cluster.real.session_relays import Child, SessionRelays
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.network import Network
 from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
@@ -27,7 +27,7 @@ from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IM
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 
 
-class InContainers(InsideContainers, ProcessCluster):
+class InContainers(InsideContainers, RealCluster):
     """What both have: where nodes, ZooKeeper, relays and proxies are."""
 
     forks = False
@@ -46,7 +46,7 @@ class InContainers(InsideContainers, ProcessCluster):
 
     @property
     def relayed(self) -> range:
-        return range(self.settings.nodes + MOST_ADDED)
+        return range(self.settings.nodes + MAX_ADDED_NODES)
 
     async def _start_zookeeper_and_links(self) -> None:
         logs = self.directory / "logs"
@@ -122,9 +122,9 @@ def _check_local(running: ContainedProcess) -> None:
 
 
 class ContainedCluster(InContainers):
-    """See ProcessCluster."""
+    """See RealCluster."""
 
-    offers = (*ProcessCluster.offers, SIZED_DISKS, CONTAINERS)
+    offers = (*RealCluster.offers, SIZED_DISKS, CONTAINERS)
 
     def _new_process(self, node: int) -> SupervisedNode:
         work, keeper = self._work / f"node-{node}", self.relays.pid

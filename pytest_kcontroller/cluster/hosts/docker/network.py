@@ -13,10 +13,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from pytest_kcontroller.cluster.network.links import Link, Links
+from pytest_kcontroller.cluster.network.session_relays import MODULE
 from pytest_kcontroller.cluster.nodes.program.peers import MODULE as PEER_MODULE
 from pytest_kcontroller.cluster.nodes.program.peers import WHAT
-from pytest_kcontroller.cluster.real.links import Link, Links
-from pytest_kcontroller.cluster.real.session_relays import MODULE
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.network import Network

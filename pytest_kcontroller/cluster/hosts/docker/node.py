@@ -15,7 +15,7 @@ import psutil
 
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.network import NODES, OWN_PYTHON, Room, disk
-from pytest_kcontroller.cluster.nodes.builtin import POLL_S, STOP_S, Child, NodeProcess, SupervisedNode
+from pytest_kcontroller.cluster.nodes.builtin import POLL_S, STOP_S, BuiltinNode, Child, SupervisedNode
 from pytest_kcontroller.cluster.nodes.program.node import NO_ZOOKEEPER, ProgramNode
 from pytest_kcontroller.cluster.usage_errors import not_running
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -86,7 +86,7 @@ class InContainer(SupervisedNode):
                 await self._last.stop()
 
 
-class ContainedNode(InContainer, NodeProcess):
+class ContainedNode(InContainer, BuiltinNode):
     """A node of ours. What it keeps is on a disk of its own (ContainerSpec.disks), which is reached here by what the kernel
     shows of the container `keeper`, the pid of one that has it for as long as the cluster is there."""
 

@@ -14,14 +14,14 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.cluster.capabilities import PEERS, Capability
+from pytest_kcontroller.cluster.network.connections import established
+from pytest_kcontroller.cluster.network.session_relays import Child
 from pytest_kcontroller.cluster.nodes.builtin import SupervisedNode
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
 from pytest_kcontroller.cluster.nodes.program.peers import WHAT, LookTransport, run_here, start_relays
 from pytest_kcontroller.cluster.program import Program, peer
-from pytest_kcontroller.cluster.real.cluster import ProcessCluster
-from pytest_kcontroller.cluster.real.connections import established
-from pytest_kcontroller.cluster.real.session_relays import Child
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -36,8 +36,8 @@ HEAR_S = 30.0
 """What programs have printed is read within this time, unscaled, or it is too much."""
 
 
-class SystemCluster(ProcessCluster):
-    """See ProcessCluster; `settings.program` are its nodes."""
+class SystemCluster(RealCluster):
+    """See RealCluster; `settings.program` are its nodes."""
 
     python = sys.executable
     """Its {python}."""
@@ -64,7 +64,7 @@ class SystemCluster(ProcessCluster):
         return self.settings.program
 
     def has(self, wanted: Capability[object]) -> bool:
-        return wanted in self.program.offers
+        return wanted in self.program.capabilities
 
     async def _start(self) -> None:
         loop = asyncio.get_running_loop()
@@ -173,7 +173,7 @@ class SystemCluster(ProcessCluster):
             self.process(other).values = self._values_of(other, (*self.nodes, node))
 
     @property
-    def fallen(self) -> tuple[int, ...]:
+    def crashed(self) -> tuple[int, ...]:
         return tuple(node for node in self.nodes if node not in self.running and node not in self._wanted_down)
 
     @property
@@ -195,17 +195,17 @@ class SystemCluster(ProcessCluster):
         found = [session.timeout_ms for node in self.nodes for session in self.sessions(node)[-1:]]
         return max(found, default=self.settings.session_timeout_ms)
 
-    def said_otherwise(self, node: int) -> str:
+    def non_json_stdout(self, node: int) -> str:
         return "" if self._output is None else self._output.others(node)
 
-    async def hear_out(self) -> None:
+    async def drain_output(self) -> None:
         assert self._output is not None
         await self._output.catch_up(scaled(HEAR_S))
         if self._output.failure:  # the thread that found it has told the loop, which may have had no turn since
             self._flooded(self._output.failure)
         self._check()
 
-    async def unready(self, node: int) -> str | None:
+    async def not_ready_reason(self, node: int) -> str | None:
         session = self.session(node)
         if session is None:
             return "it has no ZooKeeper session yet"
@@ -231,7 +231,7 @@ class SystemCluster(ProcessCluster):
 
         found = await self._with_admin(owner)
         if found is None:
-            return f"there is no znode {path}; {await self.around(path)}"
+            return f"there is no znode {path}; {await self.describe_znodes(path)}"
         mine = found in [each.session_id for each in self.relays.open_sessions(node)]
         return f"{path} belongs to another session ({found:#x})" if own and found and not mine else None
 
@@ -277,7 +277,11 @@ class SystemCluster(ProcessCluster):
             return
 
         async def check() -> str | None:
-            return await self.unready(node) if self.process(node).alive else "it has ended, and is to be started again"
+            return (
+                await self.not_ready_reason(node)
+                if self.process(node).alive
+                else "it has ended, and is to be started again"
+            )
 
         await self.wait_until(f"node {node} is ready", check, timeout_s=scaled(self.program.ready_s))
 
@@ -301,12 +305,12 @@ class SystemCluster(ProcessCluster):
         await self.wait_until("every running node is ready", self._unconverged, timeout_s=timeout_s)
 
     async def _unconverged(self) -> str | None:
-        if self.program.respawn and self.fallen:
-            return f"node {self.fallen[0]} has ended, and is to be started again"
+        if self.program.respawn and self.crashed:
+            return f"node {self.crashed[0]} has ended, and is to be started again"
         for node in self.running:
             if self.process_state(node) == "T":
                 return f"node {node} is paused"
-            if (why := await self.unready(node)) is not None:
+            if (why := await self.not_ready_reason(node)) is not None:
                 return f"node {node}: {why}"
         return None
 

@@ -8,8 +8,8 @@ import sys
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from pytest_kcontroller.cluster.network.session_relays import Child, Run
 from pytest_kcontroller.cluster.nodes.program.peer_relay import WORD
-from pytest_kcontroller.cluster.real.session_relays import Child, Run
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.supervision.deadline import Patience
 from pytest_kcontroller.infra.supervision.processes import Supervised

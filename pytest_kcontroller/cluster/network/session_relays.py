@@ -18,7 +18,7 @@ from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 
-MODULE = "pytest_kcontroller.cluster.real.session_relay"
+MODULE = "pytest_kcontroller.cluster.network.session_relay"
 START_S = 15.0
 POLL_S = 0.02
 

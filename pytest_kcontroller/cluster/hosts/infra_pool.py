@@ -18,9 +18,9 @@ from pathlib import Path
 from typing import Any, cast
 
 from pytest_kcontroller.cluster.admin.session import AdminSession
-from pytest_kcontroller.cluster.base import MOST_ADDED, ClusterSettings
-from pytest_kcontroller.cluster.real.links import Links
-from pytest_kcontroller.cluster.real.session_relays import SessionRelays
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, ClusterSettings
+from pytest_kcontroller.cluster.network.links import Links
+from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import end_all
 from pytest_kcontroller.infra.timing import scaled
@@ -107,7 +107,7 @@ class Ground:
     def fits(self, settings: ClusterSettings) -> bool:
         """Whether it is what such a cluster would start itself, and is enough for it. The seed is told to the proxies when
         it is taken over."""
-        is_enough = len(self.relays.nodes) >= settings.nodes + MOST_ADDED
+        is_enough = len(self.relays.nodes) >= settings.nodes + MAX_ADDED_NODES
         same = (self.image, self.choices) == (settings.zookeeper_image, choices_now())
         return same and is_enough and settings.zookeeper == 1
 
@@ -251,7 +251,7 @@ def _raise_refused(answers: Any) -> Sequence[Any]:
     return cast("Sequence[Any]", answers)
 
 
-class Grounds:
+class InfraPool:
     """Those that nobody stands on, for clusters of one loop: at most `most`."""
 
     def __init__(self, most: int = 1) -> None:
