@@ -17,7 +17,7 @@ from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import withheld_s
-from pytest_kcontroller.model.toxics import STREAMS, TIMEOUT, Stream, Toxic, contains_toxic, streams_of
+from pytest_kcontroller.model.toxics import STREAMS, Stream, Toxic, contains_toxic, cut_toxics, streams_of
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
@@ -113,7 +113,7 @@ def ways_to_zookeeper(on: Injection, direction: str = BOTH) -> list[Way]:
 
 def cut(stream: Stream) -> Toxic:
     """Nothing passes, and connections stay open."""
-    return Toxic(TIMEOUT, stream, {"timeout": 0})
+    return cut_toxics(stream)[0]
 
 
 async def impair(on: Injection, ways: Iterable[Way], toxic: Callable[[Stream], Toxic]) -> None:

@@ -14,6 +14,7 @@ from kcontroller_chaos.faults._links import Pair
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPER_BYTES
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
+from pytest_kcontroller.infra.link_faults import MAX_PAYLOAD_BYTES
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Stream
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Transport
@@ -34,10 +35,6 @@ NOT_OF_THIS_SERVER = b"\x00" * 4 + b"\x7f" * 8
 SHORT_WORD, LONGEST_WORD = b"srvr", b"mntr"
 """Four-letter words: ZooKeeper answers some hundred bytes, or more than LEAST_HEARD, and closes the connection."""
 LEAST_HEARD = 10_000
-MOST_SAID = 900_000
-"""In one piece ZooKeeper takes a little more (jute.maxbuffer)."""
-PATIENCE_MS = 9_000
-"""ZooKeeper closes a connection without a session after 10 to 20 s of silence: what one is to show it shows before."""
 AT_ONCE = 50
 """So many requests are made before their answers are read: each by itself would take its way to the node and back."""
 
@@ -102,7 +99,7 @@ class Line:
     async def _saying(self, size: int, limit_us: int) -> Seen:
         """That all of it is there shows the end of the connection, or the first byte of the last answer."""
         if self.to_zookeeper:
-            return await self.say(_refused(min(size, MOST_SAID)), limit_us=limit_us)
+            return await self.say(_refused(min(size, MAX_PAYLOAD_BYTES)), limit_us=limit_us)
 
         async def script(link: Connection, seen: Seen) -> None:
             began_us, count = self.on.clock.now_us(), -(-size // LONGEST_NAME)

@@ -10,11 +10,10 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
+from pytest_kcontroller.infra.link_faults import TRANSFER_S, bandwidth_toxic, is_throttled, transfer_size, transfer_us
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.toxics import BANDWIDTH, Stream, Toxic
+from pytest_kcontroller.model.toxics import Stream, Toxic
 
-LOOK_S = 0.3
-"""So long the bytes of a look take at least, in each direction: we choose how many."""
 SHORTEST_S = 0.1
 """What would take less shows nothing, as the few words of who refuses to answer."""
 
@@ -36,17 +35,16 @@ duration_s = 3
     rate_kb_s: int = parameter(5, "thousands of bytes a second, of each connection", unit="kB/s", least=1, most=100)
 
     def toxic(self, stream: Stream) -> Toxic:
-        return Toxic(BANDWIDTH, stream, {"rate": self.rate_kb_s})
+        return bandwidth_toxic(stream, self.rate_kb_s)
 
     async def look(self, line: Line) -> Evidence | None:
         """So many bytes took as long as they must, or nearly: servers count in steps."""
-        size = round(self.rate_kb_s * 1000 * scaled(LOOK_S))
-        passed = await line.transfers(size, limit_us=round(scaled(10 * LOOK_S) * 1e6))
+        size = transfer_size(self.rate_kb_s)
+        passed = await line.transfers(size, limit_us=round(scaled(10 * TRANSFER_S) * 1e6))
         if passed is None:
             return None
         for size, took_us in passed:
-            least_us = size * 1000 / self.rate_kb_s
-            if least_us < SHORTEST_S * 1e6 or took_us < 0.8 * least_us:
+            if transfer_us(size, self.rate_kb_s) < SHORTEST_S * 1e6 or not is_throttled(size, took_us, self.rate_kb_s):
                 return None
         size, took_us = passed[0]
         return {"bytes": size, "took_us": took_us}

@@ -10,7 +10,8 @@ from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import Line
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.model.toxics import LATENCY, Stream, Toxic
+from pytest_kcontroller.infra.link_faults import min_delay_us
+from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
 
 ANSWER_US = 1_000_000
 LONGEST_MS = 220_000
@@ -47,12 +48,12 @@ duration_s = 3
     )
 
     def toxic(self, stream: Stream) -> Toxic:
-        return Toxic(LATENCY, stream, {"latency": self.delay_ms, "jitter": self.jitter_ms})
+        return slow_toxics(self.delay_ms, self.jitter_ms, stream)[0]
 
     async def look(self, line: Line) -> Evidence | None:
         """A question and its answer took the delay, once for each direction that has it."""
-        count, late_us = (TRIPS_WITH_JITTER if self.jitter_ms else 1), len(line.streams) * self.delay_ms * 1000
-        least_us = late_us - len(line.streams) * self.jitter_ms * 1000 // 2
+        count = TRIPS_WITH_JITTER if self.jitter_ms else 1
+        least_us = min_delay_us(len(line.streams), self.delay_ms, self.jitter_ms)
         longest_us = len(line.streams) * (self.delay_ms + self.jitter_ms) * 1000
         limit_us = count * (2 * longest_us + ANSWER_US)
         trips = await line.trips(count, limit_us=limit_us)

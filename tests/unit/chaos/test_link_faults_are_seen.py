@@ -19,13 +19,13 @@ from hypothesis import strategies as st
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.observable import check_placement
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._probes import PATIENCE_MS
 from kcontroller_chaos.faults._toxics import ToxicFault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection, Placement
 from kcontroller_chaos.runner.fault_runner import LONGEST_S
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
 from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.infra.link_faults import MAX_HANDSHAKE_DELAY_MS
 from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
@@ -177,7 +177,7 @@ def possible(one: type[Fault], given: Mapping[str, Any]) -> Fault | None:
         fault = one(**given)
     except ValueError:
         return None
-    if called(one) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > PATIENCE_MS:
+    if called(one) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > MAX_HANDSHAKE_DELAY_MS:
         return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/faults.md)
     return fault if check_placement(fault, AT) is None else None
 
