@@ -37,7 +37,7 @@ from pytest_kcontroller.broker.registration import register
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka.broker import BrokerSettings, KafkaBroker
-from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.supervision.directories import session_directory
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
@@ -276,7 +276,7 @@ async def measure(options: argparse.Namespace, system: str) -> dict[str, float]:
         log = directory / "zookeeper.log"
         start: Callable[[Bench, int], Awaitable[Any]] = start_ours
         if system == "Kafka":
-            start = partial(start_kafka, jars=await release_jars(options.release, KafkaPlaces.of()))
+            start = partial(start_kafka, jars=await release_jars(options.release, KafkaJarPaths.of()))
         zookeeper = await EmbeddedZooKeeper.start(directory / "zookeeper", log=log, tick_ms=2000, heap="2g")
         bench, running = Bench(options, zookeeper, directory, start), list[Any]()
         try:

@@ -47,7 +47,7 @@ from pytest_kcontroller.fixtures.zk.server_fixtures import (
     _kc_zookeeper_server,
     _kc_zookeeper_starts,
 )
-from pytest_kcontroller.infra.zookeeper import PLACES
+from pytest_kcontroller.infra.zookeeper import ZOOKEEPER_KINDS
 
 if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
@@ -258,7 +258,7 @@ def pytest_report_collectionfinish(config: pytest.Config) -> str | None:
 
 def pytest_report_header(config: pytest.Config) -> str | None:
     """A server that is named is not that of all tests."""
-    if (named := read_settings(config).zookeeper) in PLACES:
+    if (named := read_settings(config).zookeeper) in ZOOKEEPER_KINDS:
         return None
     return (
         f"kcontroller: {named} is for the fixtures zookeeper, zk and zk_proxy; kcluster, kc_system and campaigns start "

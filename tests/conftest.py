@@ -11,7 +11,7 @@ import pytest
 from hypothesis import settings
 
 from kcontroller_chaos.backends import Backend
-from pytest_kcontroller.infra.cache import CACHE, cache_directory
+from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
 from tests.tools.required import not_here
 
 pytest_plugins = ["pytester"]
@@ -43,7 +43,7 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 @pytest.fixture
 def pytester(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
     """It has a home of its own, where each JVM would write its classes anew: that takes as long as ten starts."""
-    monkeypatch.setenv(CACHE, KEPT)
+    monkeypatch.setenv(CACHE_VARIABLE, KEPT)
     return pytester
 
 

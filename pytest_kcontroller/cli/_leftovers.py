@@ -29,14 +29,14 @@ from pytest_kcontroller.infra.docker.leftovers import (
     remove_volume,
 )
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.proxy.server_choice import CHOICE, URL, chosen
+from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, URL_VARIABLE, configured_server
 from pytest_kcontroller.infra.proxy.shared import leftover_proxies
 from pytest_kcontroller.infra.supervision.directories import owner_of_temporary
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Leftover, leftovers, owner_lives
 
 NAMED_BY = {
     **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST", "DOCKER_CONTEXT")),
-    "proxies": (CHOICE, URL),
+    "proxies": (CHOICE_VARIABLE, URL_VARIABLE),
 }
 """Kinds that are somewhere else when one of these variables names the place."""
 END_S, END_TRIES = 5.0, 100
@@ -150,9 +150,9 @@ def _removed(remove: Callable[[str], None], name: str) -> str:
 
 def _proxies() -> list[Item]:
     """On the server that a variable names (proxy_server.py); one that a cluster started has ended with it."""
-    if (choice := chosen()).kind != "url":
+    if (choice := configured_server()).kind != "url":
         return []
-    url = choice.what
+    url = choice.location
     with contextlib.closing(ToxiproxyClient(url)) as client:
         return [
             Item(

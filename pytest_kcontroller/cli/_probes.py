@@ -51,8 +51,8 @@ def _safely(probe: tuple[str, Callable[[str], Finding]]) -> Finding:
     try:
         return work(name)
     except (UsageError, EnvironmentFailure) as lacking:
-        where = f"{lacking.where}: " if lacking.where else ""
-        return Finding(name, MISSING, f"{where}{lacking.what}", lacking.hint)
+        where = f"{missing_packages.where}: " if missing_packages.where else ""
+        return Finding(name, MISSING, f"{where}{missing_packages.what}", missing_packages.hint)
     except Exception as failed:  # noqa: BLE001 - a doctor that dies helps nobody
         return Finding(name, MISSING, f"it could not be looked at: {failed!r}")
 
@@ -62,10 +62,10 @@ def _python(name: str) -> Finding:
 
 
 def _java(name: str) -> Finding:
-    from pytest_kcontroller.infra.jvm.java import find_java, java_version, whence_java
+    from pytest_kcontroller.infra.jvm.java import find_java, java_source, java_version
 
     java = find_java()
-    return Finding(name, OK, f"{java_version()} at {java} ({whence_java(java)})")
+    return Finding(name, OK, f"{java_version()} at {java} ({java_source(java)})")
 
 
 def _zookeeper(name: str) -> Finding:
@@ -89,24 +89,24 @@ def _zookeeper(name: str) -> Finding:
 
 def _proxies(name: str) -> Finding:
     """What the links between nodes go through: see cluster.links."""
-    from pytest_kcontroller.infra.proxy.server import lacking, version_of
-    from pytest_kcontroller.infra.proxy.server_choice import CHOICE, chosen
+    from pytest_kcontroller.infra.proxy.server import missing_packages, version_of
+    from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, configured_server
 
     try:
-        choice = chosen()
+        choice = configured_server()
     except UsageError as bad:
-        return Finding(name, MISSING, bad.what, f"correct ${CHOICE}, or unset it")
-    if missing := lacking(choice):
+        return Finding(name, MISSING, bad.what, f"correct ${CHOICE_VARIABLE}, or unset it")
+    if missing := missing_packages(choice):
         return _without(name, missing, "toxiproxy")
     if choice.kind == "url":
-        return _asked_server(name, choice.what)
-    if choice.kind == "path" and shutil.which(choice.what) is None:
-        how = f"install it, or set ${CHOICE} to embedded, or unset it"
-        return Finding(name, MISSING, f"{choice.what} is not on the path (${CHOICE})", how)
+        return _asked_server(name, choice.location)
+    if choice.kind == "path" and shutil.which(choice.location) is None:
+        how = f"install it, or set ${CHOICE_VARIABLE} to embedded, or unset it"
+        return Finding(name, MISSING, f"{choice.location} is not on the path (${CHOICE_VARIABLE})", how)
     if choice.kind == "path":
-        return Finding(name, OK, f"toxiproxy-server {version_of(choice.what)} at {choice.what} (on the path)")
+        return Finding(name, OK, f"toxiproxy-server {version_of(choice.location)} at {choice.location} (on the path)")
     if choice.kind == "container":
-        return Finding(name, OK, f"toxiproxy in a container of {choice.what} (${CHOICE})")
+        return Finding(name, OK, f"toxiproxy in a container of {choice.location} (${CHOICE_VARIABLE})")
     real = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
     beside = f"; for the conformance tests {real} ({version_of(real)})" if real else "; no real toxiproxy is needed"
     return Finding(name, OK, f"the embedded toxiproxy, aiohttp {_version('aiohttp')}{beside}")
@@ -118,7 +118,7 @@ def _asked_server(name: str, url: str) -> Finding:
     client = ToxiproxyClient(url)
     try:
         version = client.call("GET", "/version")["version"]
-        return Finding(name, OK, f"toxiproxy {version} at {client.shown} (named by the environment)")
+        return Finding(name, OK, f"toxiproxy {version} at {client.display_url} (named by the environment)")
     except EnvironmentFailure as silent:
         how = "start it, or unset KCONTROLLER_TOXIPROXY_URL and KCONTROLLER_TOXIPROXY: then one is started for each cluster"
         return Finding(name, MISSING, silent.what, how)
@@ -145,10 +145,10 @@ def _docker_engine(name: str) -> Finding:
 
 def _kafka(name: str) -> Finding:
     """Where releases of Kafka come from."""
-    from pytest_kcontroller.infra.kafka.jars import JARS_VARIABLE, KafkaPlaces, find_maven
+    from pytest_kcontroller.infra.kafka.jars import JARS_VARIABLE, KafkaJarPaths, find_maven
 
-    places = KafkaPlaces.of()
-    here = ", ".join(places.here())
+    places = KafkaJarPaths.of()
+    here = ", ".join(places.installed())
     if places.jars is not None:
         return Finding(name, OK, f"releases in {places.jars} (${JARS_VARIABLE}): {here or 'none'}")
     if here and shutil.which("mvn") is None:

@@ -21,7 +21,7 @@ from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.server import answering
+from pytest_kcontroller.infra.zookeeper.server import any_responds
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
@@ -144,7 +144,7 @@ async def _guard(cluster: RealCluster, watcher: Watcher) -> None:
     """Raises EnvironmentFailure when the connection is lost and ZooKeeper, though it has not ended, does not answer."""
     while True:
         state = await watcher.states.get()
-        if state == SessionState.SUSPENDED and not await answering(cluster.zookeeper.addresses):
+        if state == SessionState.SUSPENDED and not await any_responds(cluster.zookeeper.addresses):
             log = cluster.directory / "logs" / "zookeeper.log"
             raise EnvironmentFailure("ZooKeeper does not answer: was it stopped?", where=str(log))
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import _choices, _plan, explain
-from pytest_kcontroller.infra.zookeeper import EMBEDDED, PLACES
+from pytest_kcontroller.infra.zookeeper import EMBEDDED, ZOOKEEPER_KINDS
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli._playing import Playing
@@ -52,7 +52,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         help="inject nothing for this fault, or for these with commas between: a test of observation",
     )
     run_parser.add_argument(
-        "--zookeeper", choices=PLACES, default=EMBEDDED, help="where it runs (default: %(default)s)"
+        "--zookeeper", choices=ZOOKEEPER_KINDS, default=EMBEDDED, help="where it runs (default: %(default)s)"
     )
     run_parser.add_argument("--zookeeper-image", metavar="IMAGE", help="of the container (default: zookeeper:3.9)")
     _choices.add_output(run_parser)

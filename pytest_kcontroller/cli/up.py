@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import INTERRUPTED, explain
 from pytest_kcontroller.cli._choices import named_path
-from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
-from pytest_kcontroller.infra.zookeeper import EMBEDDED, PLACES
+from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
+from pytest_kcontroller.infra.zookeeper import EMBEDDED, ZOOKEEPER_KINDS
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 
 if TYPE_CHECKING:
@@ -46,7 +46,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     )
     parser.add_argument(
         "--zookeeper",
-        choices=PLACES,
+        choices=ZOOKEEPER_KINDS,
         default=EMBEDDED,
         help="where ZooKeeper runs (default: %(default)s)",
     )
@@ -78,12 +78,12 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.errors import StartError, UsageError
     from pytest_kcontroller.infra.zookeeper.source import check_zookeeper, image_of
 
-    if not 1 <= args.nodes <= MOST_NODES:
-        raise UsageError(f"1 to {MOST_NODES} nodes are possible, not {args.nodes}", where="--nodes")
+    if not 1 <= args.nodes <= MAX_NODES:
+        raise UsageError(f"1 to {MAX_NODES} nodes are possible, not {args.nodes}", where="--nodes")
     if not 1 <= args.log_dirs <= MAX_LOG_DIRS:
         raise UsageError(f"1 to {MAX_LOG_DIRS} are possible, not {args.log_dirs}", where="--log-dirs")
-    if not 1 <= args.session_timeout_ms <= LONGEST_SESSION_MS:
-        what = f"1 to {LONGEST_SESSION_MS} ms are possible, not {args.session_timeout_ms}"
+    if not 1 <= args.session_timeout_ms <= MAX_SESSION_MS:
+        what = f"1 to {MAX_SESSION_MS} ms are possible, not {args.session_timeout_ms}"
         raise UsageError(what, where="--session-timeout-ms", hint="1000, for example")
     topics = _topics(args.topic, args.nodes)
     image = image_of(args.zookeeper, args.zookeeper_image, option="--zookeeper-image")

@@ -8,7 +8,7 @@ import tempfile
 from contextlib import suppress
 from pathlib import Path
 
-CACHE = "KCONTROLLER_CACHE"
+CACHE_VARIABLE = "KCONTROLLER_CACHE"
 """Names another directory; empty: nothing is kept."""
 
 
@@ -17,7 +17,7 @@ def cache_directory() -> Path | None:
 
     None: nowhere. It need not exist yet.
     """
-    if (named := os.environ.get(CACHE)) is not None:
+    if (named := os.environ.get(CACHE_VARIABLE)) is not None:
         return Path(named).absolute() if named else None
     try:
         base = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")

@@ -10,7 +10,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 End = Callable[[], Awaitable[object]]
 
 
-async def end_all(*stages: Sequence[End]) -> None:
+async def stop_all(*stages: Sequence[End]) -> None:
     """One stage after the other; what is in one ends at once.
 
     Raises what one of them raised; of several failures of ours, an EnvironmentFailure with all their sentences; before

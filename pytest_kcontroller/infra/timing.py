@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pytest_kcontroller.runtime.scale import VARIABLE, scale_timeout
 from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, starved_s
 
-__all__ = ["VARIABLE", "scale_timeout", "scaled", "unscaled", "withheld_s"]
+__all__ = ["VARIABLE", "cpu_wait_s", "scale_timeout", "scaled", "unscaled"]
 
 _stretched = True
 
@@ -18,7 +18,7 @@ def scaled(seconds: float) -> float:
     return scale_timeout(seconds) if _stretched else seconds
 
 
-def withheld_s() -> float:
+def cpu_wait_s() -> float:
     """How long this thread was ready to run and had no core, since it began. It stands still where time is simulated."""
     return starved_s(CURRENT_THREAD) if _stretched else 0.0
 

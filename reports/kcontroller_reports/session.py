@@ -99,7 +99,7 @@ def spark_session(
     with session_directory() as folder, _without_traces_of_py4j():
         java = find_java(spark_requirement())
         classes = ClassData.of("spark", java, spark_jars(), folder, after=KEEPING_PAYS)
-        if classes.writing_s and shutil.disk_usage(folder).free < _ROOM_FOR_CLASSES:
+        if classes.write_timeout_s and shutil.disk_usage(folder).free < _ROOM_FOR_CLASSES:
             classes = ClassData(None, classes.made)
         with _Watched(folder) as watched:
             settings = {"spark.app.name": name, **_settings(folder, runs)}
@@ -108,12 +108,12 @@ def spark_session(
             try:
                 with _failures_of_spark(folder / _LOG):
                     yield spark
-                if classes.writing_s:
+                if classes.write_timeout_s:
                     tell("keeping what Spark has loaded: later reports take less time")
                 whole = True
             finally:
                 # A JVM that is to write its classes does so however it is ended: after a failure nobody waits for that.
-                limit_s = END_S if not classes.writing_s else KEEPING_S if whole else 0.0
+                limit_s = END_S if not classes.write_timeout_s else KEEPING_S if whole else 0.0
                 ended = _stop(spark, limit_s)
         if ended:
             classes.keep()

@@ -25,7 +25,7 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
-from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.timing import scaled
 
 SEEN = Path(__file__).parents[1] / "data" / "faults_seen.json"
@@ -93,7 +93,7 @@ def holes(backend: Backend) -> dict[str, str]:
 def cluster_for(name: str, backend: Backend) -> tuple[int, int]:
     """How many servers ZooKeeper has for this fault, and how many milliseconds a session lives."""
     if name == "bounce" and backend.containers:
-        return 1, min(round(scaled(BOUNCED_MS)), LONGEST_SESSION_MS)
+        return 1, min(round(scaled(BOUNCED_MS)), MAX_SESSION_MS)
     return 3 if ZOOKEEPERS in FAULTS[name].needs else 1, SESSION_MS[backend.name]
 
 

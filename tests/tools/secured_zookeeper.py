@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
 
 USERS = {"alice": "in-wonderland", "bob": "builder"}
@@ -46,7 +46,7 @@ def _pair(directory: Path, name: str, *more: str) -> tuple[Path, Path]:
 
 async def start_secured(directory: Path, certificates: Certificates, *config: str) -> tuple[EmbeddedZooKeeper, Address]:
     """The server, whose `address` is without TLS, and where it speaks TLS. `config`: further lines of its own."""
-    held = HeldPort()
+    held = ReservedPort()
     jaas = directory / "jaas.conf"
     users = " ".join(f'user_{user}="{password}"' for user, password in USERS.items())
     jaas.write_text(f"Server {{ org.apache.zookeeper.server.auth.DigestLoginModule required {users}; }};")

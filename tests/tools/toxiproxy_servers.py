@@ -17,7 +17,7 @@ import requests
 
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.runtime.timeouts import within
 
 REAL = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
@@ -52,7 +52,7 @@ def _embedded(*options: str) -> tuple[subprocess.Popen[bytes], int]:
 
 
 def _real(binary: str) -> tuple[subprocess.Popen[bytes], int]:
-    held = HeldPort()
+    held = ReservedPort()
     port = held.number
     process = subprocess.Popen([binary, "-host", "127.0.0.1", "-port", str(port)], stdout=subprocess.DEVNULL)
 

@@ -31,7 +31,7 @@ from pytest_kcontroller.cluster.capabilities import (
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
-from pytest_kcontroller.infra.zookeeper import CONTAINER, PLACES
+from pytest_kcontroller.infra.zookeeper import CONTAINER, ZOOKEEPER_KINDS
 from pytest_kcontroller.runtime.platforms import require_linux
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ class Backend:
     """Its time is virtual: a seed is one history, runs are played side by side and hunted, nothing has a socket."""
     needs: tuple[str, ...] = PLUGINS
     """What must be on a machine, by the names of `kcontroller doctor`."""
-    zookeepers: tuple[str, ...] = PLACES
+    zookeepers: tuple[str, ...] = ZOOKEEPER_KINDS
     """Where its ZooKeeper may run (`--zookeeper`); empty: nowhere else."""
     lacks: tuple[Capability[object], ...] = ()
     programs: bool = False

@@ -8,7 +8,7 @@ from pytest_kcontroller.cluster.hosts.docker.image import base
 from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.proxy import server
-from pytest_kcontroller.infra.proxy.server_choice import Choice
+from pytest_kcontroller.infra.proxy.server_choice import ServerChoice
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 
@@ -24,7 +24,7 @@ class DockerRun(ProcessRun):
 
 def check(zookeeper_image: str | None) -> None:
     chosen_here()
-    server.check(Choice("embedded"))  # the nodes' image has what that needs, whichever is chosen
+    server.check_packages(ServerChoice("embedded"))  # the nodes' image has what that needs, whichever is chosen
     check_zookeeper(zookeeper_image or DEFAULT_IMAGE)
 
 

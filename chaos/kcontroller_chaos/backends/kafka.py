@@ -6,7 +6,7 @@ from kcontroller_chaos.backends import process
 from kcontroller_chaos.backends.process import ProcessRun, start_of
 from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster, selected_release
 from pytest_kcontroller.infra.jvm import java
-from pytest_kcontroller.infra.kafka.jars import check_places
+from pytest_kcontroller.infra.kafka.jars import check_jars_available
 
 __all__ = ("check", "new_run", "play", "start_of", "versions")
 
@@ -20,7 +20,7 @@ class KafkaRun(ProcessRun):
 def check(zookeeper_image: str | None) -> None:
     process.check(zookeeper_image)
     java.find_java()
-    check_places(selected_release())
+    check_jars_available(selected_release())
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:

@@ -21,7 +21,7 @@ from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.proxy import server
-from pytest_kcontroller.infra.proxy.server_choice import chosen
+from pytest_kcontroller.infra.proxy.server_choice import configured_server
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 from pytest_kcontroller.model.history import HistoryEvent, NodeRespawned, SessionGranted
@@ -35,11 +35,11 @@ __all__ = ("check", "new_run", "play", "start_of", "versions")
 
 def check(zookeeper_image: str | None) -> None:
     check_zookeeper(zookeeper_image)
-    server.check(chosen())
+    server.check_packages(configured_server())
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
-    return {**java.versions(zookeeper_image), **server.versions(chosen())}
+    return {**java.versions(zookeeper_image), **server.versions(configured_server())}
 
 
 SESSIONS_S = 0.05

@@ -11,8 +11,8 @@ from kcontroller_chaos.catalogue.key import REQUIRED, Key, merged
 from kcontroller_chaos.catalogue.placement import DAY_S, FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
-from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS, MOST_NODES
-from pytest_kcontroller.infra.zookeeper import SIZES
+from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
+from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
@@ -65,14 +65,14 @@ CLUSTER = Section(
     "cluster",
     "what it is played on",
     (
-        Key("nodes", "integer", "number of nodes, ids from 0", 3, least=1, most=MOST_NODES),
+        Key("nodes", "integer", "number of nodes, ids from 0", 3, least=1, most=MAX_NODES),
         Key("log_dirs", "integer", "log directories of each node (JBOD)", 1, least=1, most=MAX_LOG_DIRS),
         Key(
             "zookeeper",
             "integer",
             "number of ZooKeeper servers: 3 are an ensemble, which simulated time has not",
             1,
-            choices=tuple(map(str, SIZES)),
+            choices=tuple(map(str, ENSEMBLE_SIZES)),
         ),
         Key(
             "session_timeout_ms",
@@ -81,7 +81,7 @@ CLUSTER = Section(
             3000,
             "ms",
             least=1,
-            most=LONGEST_SESSION_MS,
+            most=MAX_SESSION_MS,
         ),
         Key("assignment", "plugin", "assignment strategy, or {name = ..., options}", "striped"),
         Key("selectors", "object", "reason -> leader selector, or {name = ..., options}", {}, choices=REASONS),

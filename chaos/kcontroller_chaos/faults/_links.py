@@ -16,7 +16,7 @@ from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.timing import withheld_s
+from pytest_kcontroller.infra.timing import cpu_wait_s
 from pytest_kcontroller.model.toxics import STREAMS, Stream, Toxic, contains_toxic, cut_toxics, streams_of
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
@@ -190,12 +190,12 @@ async def silence_us(clock: Clock, unanswered: Callable[[int], Awaitable[bool]])
     meanwhile, so was whoever answers: then the next look has much more time, and is the last."""
     limit_us = PROBE_US
     while True:
-        before_s = withheld_s()
+        before_s = cpu_wait_s()
         if not await unanswered(limit_us):
             limit_us = PROBE_US
             await clock.sleep_us(RETRY_US)
             continue
-        late_us = ON_ITS_WAY * (withheld_s() - before_s) * 1e6
+        late_us = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6
         if late_us <= PROBE_US / 2 or limit_us == LONGEST_PROBE_US:
             return limit_us
         limit_us = LONGEST_PROBE_US

@@ -26,7 +26,7 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS
-from pytest_kcontroller.infra.timing import withheld_s
+from pytest_kcontroller.infra.timing import cpu_wait_s
 
 ANSWER_US = 100_000
 LATE_ANSWER_US = 400_000
@@ -84,9 +84,9 @@ duration_s = 5
         that found none, and the next one has more time."""
         seen, busy = 0, False
         while seen < (1 if passes else QUIET):
-            patient, before_s = busy, withheld_s()
+            patient, before_s = busy, cpu_wait_s()
             found = await self.answers(on, LATE_ANSWER_US if patient else ANSWER_US)
-            busy = ON_ITS_WAY * (withheld_s() - before_s) * 1e6 > ANSWER_US / 2
+            busy = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6 > ANSWER_US / 2
             if found and (all(found) if passes else not any(found)):
                 seen += QUIET if patient else 0 if busy and not passes else 1
                 continue

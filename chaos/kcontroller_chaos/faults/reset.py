@@ -21,7 +21,7 @@ from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.timing import withheld_s
+from pytest_kcontroller.infra.timing import cpu_wait_s
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import ZkState
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream, Transport
@@ -134,13 +134,13 @@ def _connection(on: Injection) -> int:
 
 async def _connect(transport: Transport, address: Address) -> Stream | None:
     """None: this link does not pass anything now, as the one of a request that stands at a crash point."""
-    before_s = withheld_s()
+    before_s = cpu_wait_s()
     for limit_s in (CONNECT_S, LATE_S):
         try:
             async with within(limit_s):
                 return await transport.connect(address)
         except TimeoutError:
-            if withheld_s() == before_s:
+            if cpu_wait_s() == before_s:
                 return None
         except ConnectionClosedError:
             return None

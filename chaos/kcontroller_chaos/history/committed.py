@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Protocol
 
 from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
-from pytest_kcontroller.infra.zookeeper.server import LogPlace
+from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.zookeeper.txn import Txn
 
 SERVERS = "server-*"
@@ -67,7 +67,7 @@ class CommittedReader:
         return found
 
 
-def reader_of(directories: Sequence[Path], since: LogPlace | None = None) -> LogReader:
+def reader_of(directories: Sequence[Path], since: LogPosition | None = None) -> LogReader:
     """Of one server's log, from `since` on, or of an ensemble's."""
     return TxnLogReader(directories[0], since) if len(directories) == 1 else CommittedReader(directories)
 

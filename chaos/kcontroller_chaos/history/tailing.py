@@ -14,7 +14,7 @@ from kcontroller_chaos.history.clocks import WallClockConverter
 from kcontroller_chaos.history.committed import LogReader, reader_of
 from kcontroller_chaos.history.transactions import txn_event
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.zookeeper.server import LogPlace
+from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.model.history import ClockStepped, Record
 from pytest_kcontroller.runtime.real import RunStart
 
@@ -64,7 +64,7 @@ class TxnLogFollower:
         self._last, self._step = _Look(), _NO_STEP
         self.events: list[dict[str, Any]] = []
 
-    def open(self, directories: Sequence[Path], since: LogPlace | None = None) -> None:
+    def open(self, directories: Sequence[Path], since: LogPosition | None = None) -> None:
         """Where each of ZooKeeper's servers writes its own, once that is known, and from where on it is this run's (of one
         server)."""
         self._reader = reader_of(directories, since)

@@ -15,7 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.zookeeper.server import LogPlace
+from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 MAGIC = b"ZKLG"
@@ -121,7 +121,7 @@ def _op(number: int, body: _Bytes) -> Op | None:
 class TxnLogReader:
     """Reads a directory of log files from `since` on, also while ZooKeeper writes it."""
 
-    def __init__(self, directory: Path, since: LogPlace | None = None) -> None:
+    def __init__(self, directory: Path, since: LogPosition | None = None) -> None:
         self._directory = directory
         self._path = None if since is None else directory / since.file
         self._offset = 0 if since is None else since.offset

@@ -22,12 +22,12 @@ from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, ClusterSettings
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.cleanup import end_all
+from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_dump
-from pytest_kcontroller.infra.zookeeper.server import LogPlace, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.server import LogPosition, ZooKeeper
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import (
     Create,
@@ -101,7 +101,7 @@ class Ground:
     work: Path
     logs: dict[str, LogSlice] = field(default_factory=dict)
     """File name -> what the cluster that stands here has of it."""
-    since: LogPlace | None = None
+    since: LogPosition | None = None
     """Where in ZooKeeper's transaction log the cluster that stands here begins."""
 
     def fits(self, settings: ClusterSettings) -> bool:
@@ -163,7 +163,7 @@ class Ground:
             raise NotAsNewError(f"the session {min(left):#x} lives, which no node of the cluster had")
 
     def _check_runs(self) -> None:
-        if self.zookeeper.was_touched or len(self.zookeeper.servers) > 1:
+        if self.zookeeper.ever_faulted or len(self.zookeeper.servers) > 1:
             raise NotAsNewError("ZooKeeper was stopped, or started again, or is an ensemble")
         if not (self.relays.alive and self.links.alive):
             raise NotAsNewError("the relays or the proxies have ended")
@@ -205,7 +205,7 @@ class Ground:
         """Ends it all."""
         self.close_logs()
         ends = [self.links.stop], [self.relays.stop], [self.zookeeper.stop], [partial(_remove, self.work)]
-        await end_all(*ends)
+        await stop_all(*ends)
 
 
 async def _remove(work: Path) -> None:
@@ -292,4 +292,4 @@ class InfraPool:
     async def close(self) -> None:
         """Ends them all."""
         free, self._free = self._free, []
-        await end_all([ground.end for ground in free])
+        await stop_all([ground.end for ground in free])

@@ -23,11 +23,11 @@ from typing import Any, Self
 from pytest_kcontroller.cluster.contract import CLIENT, ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.proxy.operations import OnProxies
-from pytest_kcontroller.infra.proxy.server import Serving, find_server
+from pytest_kcontroller.infra.proxy.operations import ProxyOperations
+from pytest_kcontroller.infra.proxy.server import ServerProcess, find_server
 from pytest_kcontroller.infra.proxy.shared import prefix
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Direction, Toxic, contains_toxic, cut_toxics
 from pytest_kcontroller.runtime.nursery import shielded
@@ -47,7 +47,7 @@ class Links:
         self,
         zookeeper: Mapping[int, Sequence[Address]],
         client: ToxiproxyClient,
-        process: Serving | None,
+        process: ServerProcess | None,
         *,
         by_name: bool,
         relayed: bool,
@@ -57,12 +57,12 @@ class Links:
         self._addresses: dict[Link, Address] = {}
         self._asked: list[str] = []
         """The names of all proxies that may be there: one that was being made when its start was cancelled, too."""
-        self._held: list[HeldPort] = []
+        self._held: list[ReservedPort] = []
         self._ports: dict[tuple[int, str], int] = {}
         """By node and plane; without a port for clients they share the nodes'."""
         # On a server that others use too, and after a run of ours that was killed, a bare name may be taken.
         self._prefix = "" if process is not None else prefix(next(_shared))
-        self._on = OnProxies(client)
+        self._on = ProxyOperations(client)
 
     @classmethod
     async def start(
@@ -116,7 +116,7 @@ class Links:
             self._reserve((node, plane))
 
     def _reserve(self, end: tuple[int, str]) -> None:
-        held = HeldPort()
+        held = ReservedPort()
         self._held.append(held)
         self._ports[end] = held.number
 
@@ -147,11 +147,13 @@ class Links:
         await self._on.call("POST", "/reset")
         proxies = await self._on.call("GET", "/proxies")
         if proxies.keys() != {self._name(link) for link in self._addresses}:
-            raise EnvironmentFailure("the proxies are others than were made", where=self._client.shown)
+            raise EnvironmentFailure("the proxies are others than were made", where=self._client.display_url)
         for link, address in self._addresses.items():
             now = proxies[self._name(link)]
             if not now["enabled"] or now["toxics"] or Address.parse(now["listen"]) != address:
-                raise EnvironmentFailure(f"the proxy {now['name']} is not as it was made", where=self._client.shown)
+                raise EnvironmentFailure(
+                    f"the proxy {now['name']} is not as it was made", where=self._client.display_url
+                )
 
     async def draw_from(self, seed: int) -> None:
         """Anew, as a server that was started with it; the real one draws from none, and heals alone."""

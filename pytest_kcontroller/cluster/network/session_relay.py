@@ -26,21 +26,21 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.infra.zookeeper.handshake import Granted, Handshake
-from pytest_kcontroller.infra.zookeeper.relay import LOOPBACK, Relay, Witness
+from pytest_kcontroller.infra.zookeeper.handshake import ConnectResponseParser, Granted
+from pytest_kcontroller.infra.zookeeper.relay import LOOPBACK, ConnectionObserver, Relay
 from pytest_kcontroller.model.cluster import Address
 
 
-class SessionWitness(Witness):
+class SessionWitness(ConnectionObserver):
     """See relay.Witness; `say` writes a line."""
 
     def __init__(self, say: Callable[..., None], node: int, connection: int) -> None:
         self._say = partial(say, node=node, connection=connection)
-        self._handshake = Handshake()
+        self._handshake = ConnectResponseParser()
         self._say(opened=True)
 
-    def hear(self, data: bytes) -> None:
-        match self._handshake.hear(data):
+    def from_server(self, data: bytes) -> None:
+        match self._handshake.feed(data):
             case None:
                 return
             case Granted() as granted:

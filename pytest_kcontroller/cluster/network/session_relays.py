@@ -13,7 +13,7 @@ from typing import Any, Protocol, Self
 
 from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -41,7 +41,7 @@ OURS = (sys.executable, "-m", MODULE)
 
 
 async def _run(arguments: Sequence[str], log: Path) -> Child:
-    return await Supervised.start("the relays to ZooKeeper", [*OURS, *arguments], log=log, is_ours=True)
+    return await Supervised.start("the relays to ZooKeeper", [*OURS, *arguments], log=log, forkable=True)
 
 
 class LinkSessions:
@@ -137,8 +137,8 @@ class SessionRelays:
         return relays
 
     async def _ready(self, log: Path, command: str) -> None:
-        patience, phase = Patience(scaled(START_S), self._process.pid), "no answer"
-        while patience.left_s:
+        patience, phase = Deadline(scaled(START_S), self._process.pid), "no answer"
+        while patience.remaining_s:
             if self._process.returncode is not None:
                 phase = f"it ended with status {self._process.returncode}"
                 break
@@ -146,7 +146,7 @@ class SessionRelays:
             if self.addresses:
                 return
             await asyncio.sleep(POLL_S)
-        raise StartError("the relays to ZooKeeper", phase=phase, seconds=patience.seconds, log=log, command=command)
+        raise StartError("the relays to ZooKeeper", phase=phase, seconds=patience.elapsed_s, log=log, command=command)
 
     @property
     def pid(self) -> int | None:

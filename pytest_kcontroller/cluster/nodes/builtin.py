@@ -22,7 +22,7 @@ from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_
 from pytest_kcontroller.cluster.nodes import disk_faults
 from pytest_kcontroller.cluster.usage_errors import check_log_dir, failed_already, not_running, running_already
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, UsageError
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.directories import temporary_name
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
@@ -114,19 +114,19 @@ class SupervisedNode(ABC):
     async def wait_ready(self, ready: Callable[[int], Awaitable[str | None]]) -> None:
         """Returns when `ready(node)` gives None. Raises StartError at once if the process ends before, or in time."""
         assert self._process is not None
-        patience = Patience(scaled(self._start_s), self._process.pid)
+        patience = Deadline(scaled(self._start_s), self._process.pid)
         why: str | None = "it was not looked at"
         await self._until_worth_a_look()
         while self.alive:
-            if not (left_s := patience.left_s):
-                raise self.start_error(f"{why}{self._too_late}", patience.seconds)
+            if not (left_s := patience.remaining_s):
+                raise self.start_error(f"{why}{self._too_late}", patience.elapsed_s)
             with contextlib.suppress(TimeoutError):
                 async with within(left_s):
                     why = await ready(self.node)
             if why is None:
                 return
             await asyncio.sleep(POLL_S)
-        raise self.start_error(f"it ended with status {self._process.returncode}", patience.seconds)
+        raise self.start_error(f"it ended with status {self._process.returncode}", patience.elapsed_s)
 
     async def _until_worth_a_look(self) -> None:  # noqa: B027 - at once, where nothing is known of the program
         """Looks take the cores from those who start."""
@@ -155,7 +155,7 @@ class SupervisedNode(ABC):
             cwd=self._work,
             env=self._environment,
             cleanup=[self._work],
-            is_ours=self._is_ours,
+            forkable=self._is_ours,
         )
 
     def start_error(self, phase: str, seconds: float) -> StartError:

@@ -19,7 +19,7 @@ from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.broker import JVM, BrokerSettings, property_text
-from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.kafka.releases import check_log_dirs, check_release
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
@@ -55,7 +55,7 @@ class KafkaCluster(RealCluster):
                 )
         self._version = selected_release()
         check_log_dirs(self._version, self.log_dirs)
-        self._jars = await release_jars(self._version, KafkaPlaces.of())
+        self._jars = await release_jars(self._version, KafkaJarPaths.of())
         await super()._start()
 
     @property

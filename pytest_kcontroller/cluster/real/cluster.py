@@ -30,13 +30,13 @@ from pytest_kcontroller.cluster.nodes.node_control import ANSWER_S, NodesInside
 from pytest_kcontroller.cluster.real.zookeepers import OwnZooKeepers
 from pytest_kcontroller.cluster.usage_errors import unknown_node
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.cleanup import end_all
+from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
-from pytest_kcontroller.infra.supervision.processes import expect_ours
+from pytest_kcontroller.infra.supervision.processes import prestart_fork_server
 from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
-from pytest_kcontroller.infra.zookeeper.server import SUPERUSER, LogPlace, four_letter_word
+from pytest_kcontroller.infra.zookeeper.server import SUPERUSER, LogPosition, four_letter_word
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.node.settings import NodeSettings
@@ -129,7 +129,7 @@ class RealCluster(NodesInside, OwnZooKeepers, BaseCluster):
         for name in ("history", "logs"):
             (self.directory / name).mkdir(parents=True, exist_ok=True)
         if self.forks:
-            expect_ours()
+            prestart_fork_server()
         if self._grounds is not None and (ground := await self._grounds.take(self.settings)) is not None:
             await self._take_over(ground)
         else:
@@ -446,7 +446,7 @@ class RealCluster(NodesInside, OwnZooKeepers, BaseCluster):
 
     async def _stop(self, keep_log_in: Path | None) -> None:
         """Raises what could not be ended; all the others have been."""
-        await end_all(
+        await stop_all(
             [partial(node.end, scaled(3)) for node in self._nodes.values()],
             [self._watch_no_more],
             [self._admin.close] if self._admin is not None else [],
@@ -467,7 +467,7 @@ class RealCluster(NodesInside, OwnZooKeepers, BaseCluster):
             self._handed_on = await self._hand_on()
         finally:
             if not self._handed_on:
-                await end_all(
+                await stop_all(
                     [self._links.stop] if self._links is not None else [],
                     [self._relays.stop] if self._relays is not None else [],
                     [self._zookeeper.stop] if self._zookeeper is not None else [],
@@ -491,7 +491,7 @@ class RealCluster(NodesInside, OwnZooKeepers, BaseCluster):
             self.zookeeper.export_log(to, self.log_since)
 
     @property
-    def log_since(self) -> LogPlace | None:
+    def log_since(self) -> LogPosition | None:
         """Where in ZooKeeper's transaction log this cluster begins; None: with the log."""
         return None if self._ground is None else self._ground.since
 

@@ -8,12 +8,12 @@ from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.cluster.usage_errors import session_to_close
-from pytest_kcontroller.infra.cleanup import end_all
+from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.relay import Relay
-from pytest_kcontroller.infra.zookeeper.server import serving
+from pytest_kcontroller.infra.zookeeper.server import find_serving
 
 LOOK_S, STILL_S = 0.25, 5.0
 """Who is stopped by hand, and goes on, is no host that has failed."""
@@ -41,7 +41,7 @@ class OwnZooKeepers(ABC):
 
     async def close_ways(self) -> None:
         """Idempotent."""
-        await end_all([way.stop for way in self._ways.values()])
+        await stop_all([way.stop for way in self._ways.values()])
 
     @abstractmethod
     def session(self, node: int) -> NodeSession | None:
@@ -54,7 +54,7 @@ class OwnZooKeepers(ABC):
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
         """See contract.Sessions."""
         session = session_to_close(node, self.session(node), self.sessions(node), session_id)
-        server = await serving(self.zookeeper.addresses)
+        server = await find_serving(self.zookeeper.addresses)
         await close_session(server, session.session_id, session.password, timeout_s=scaled(5))
         return session.session_id
 
@@ -86,10 +86,10 @@ class OwnZooKeepers(ABC):
         self._paused |= {server}
         await self.zookeeper.pause(server)
         if server in self._ways:
-            self._ways[server].refuse()
+            self._ways[server].reject_connections()
 
     async def recover_zookeeper(self, servers: Sequence[int]) -> None:
-        await self.zookeeper.mend(servers)
+        await self.zookeeper.heal(servers)
         self._paused -= {*servers}
         for server in servers:
             if server in self._ways:

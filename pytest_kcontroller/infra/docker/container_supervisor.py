@@ -68,7 +68,7 @@ def get_image(client: Any, spec: ContainerSpec, status: int) -> None:
     try:
         pull(client, image)
     except APIError as refused:
-        another = f", or name another image ({spec.named_by})" if spec.named_by else ""
+        another = f", or name another image ({spec.image_option})" if spec.image_option else ""
         raise EnvironmentFailure(
             f"the image {image} is not here and cannot be pulled: {refused.explanation}",
             hint=f"try `docker pull {image}`{another}",

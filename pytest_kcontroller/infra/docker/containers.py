@@ -42,11 +42,11 @@ class ContainerSpec:
     there, a file system of DISK_MB in memory, which is made if it is not there, is empty again when no container runs that
     has it, and goes with the last of these; `cleanup`: directories to remove if the owner dies; `command`: in place of the
     image's own; `user`: UID:GID, which `volumes` belong to already; `init`: its first process is the engine's, which passes
-    signals on; `named_by`: what a person says to have another image, if anything."""
+    signals on; `image_option`: what a person says to have another image, if anything."""
 
     name: str
     image: str
-    named_by: str = ""
+    image_option: str = ""
     port: int = 0
     published: int | None = None
     more_ports: tuple[int, ...] = ()
@@ -63,7 +63,7 @@ class ContainerSpec:
     command: tuple[str, ...] = ()
 
     @property
-    def by_hand(self) -> str:
+    def shell_command(self) -> str:
         """The same in a shell, but for a network of ours: that is gone when somebody reads this."""
         words = ["docker", "run", "--rm"]
         if self.host_network:
@@ -129,7 +129,7 @@ def labels(cluster: str = "") -> dict[str, str]:
     return ours | ({CLUSTER_LABEL: cluster} if cluster else {})
 
 
-class Contained:
+class Container:
     """One running container, from its owner's side; container_process is the other. Made by `start`, ended by `stop`."""
 
     def __init__(self, name: str, process: asyncio.subprocess.Process, owner_pipe: int) -> None:

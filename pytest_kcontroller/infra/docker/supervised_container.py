@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.docker.containers import Contained, ContainerSpec
+from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -18,21 +18,21 @@ KILLED_BY = 128
 """A status above it is a signal's number, as shells say it."""
 
 
-class ContainedProcess:
+class SupervisedContainer:
     """Made by `start`. `pid` is its first process, as this machine sees it; None: it never ran."""
 
-    def __init__(self, contained: Contained) -> None:
+    def __init__(self, contained: Container) -> None:
         self._contained = contained
 
     @classmethod
     async def start(
-        cls, what: str, spec: ContainerSpec, *, log: Path, output: Path | None = None, by_hand: str | None = None
+        cls, what: str, spec: ContainerSpec, *, log: Path, output: Path | None = None, shell_command: str | None = None
     ) -> Self:
-        """Returns when it runs, or has ended already. `by_hand`: what is said of how a person starts it, instead of the
+        """Returns when it runs, or has ended already. `shell_command`: what is said of how a person starts it, instead of the
         spec's. Raises StartError: the engine refuses."""
         loop = asyncio.get_running_loop()
         began = loop.time()
-        contained = await Contained.start(spec, log=log, output=output)
+        contained = await Container.start(spec, log=log, output=output)
         try:
             try:
                 async with within(scaled(START_S)):
@@ -44,14 +44,14 @@ class ContainedProcess:
                     return cls(contained)
                 phase, hint = contained.error
             seconds = loop.time() - began
-            by_hand = spec.by_hand if by_hand is None else by_hand
-            raise StartError(what, phase=phase, seconds=seconds, log=log, command=by_hand, hint=hint)
+            shell_command = spec.shell_command if shell_command is None else shell_command
+            raise StartError(what, phase=phase, seconds=seconds, log=log, command=shell_command, hint=hint)
         except BaseException:
             await contained.stop()
             raise
 
     @property
-    def contained(self) -> Contained:
+    def container(self) -> Container:
         return self._contained
 
     @property

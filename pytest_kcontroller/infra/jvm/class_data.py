@@ -62,7 +62,7 @@ class ClassData:
         return *_QUIET, f"-XX:SharedArchiveFile={self.kept}"
 
     @property
-    def writing_s(self) -> float:
+    def write_timeout_s(self) -> float:
         """So much longer the JVM may take to end."""
         return WRITE_S if self.kept is not None and not self.kept.exists() else 0.0
 

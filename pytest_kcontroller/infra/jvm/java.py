@@ -77,7 +77,7 @@ def find_java(required: JavaRequirement | None = None) -> Path:
     raise MissingExtraError("Java (none is in JAVA_HOME or on the path)", "embedded")
 
 
-def whence_java(java: Path) -> str:
+def java_source(java: Path) -> str:
     """Where `find_java` has found it."""
     return next((whence for path, whence in _candidates() if path == java), "somewhere")
 

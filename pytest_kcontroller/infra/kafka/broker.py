@@ -13,7 +13,7 @@ from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, UsageError
 from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.java import UTF_8, in_properties
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
@@ -163,9 +163,9 @@ class KafkaBroker:
         zookeeper = await self._session()
         try:
             path = broker_path(self.id)
-            patience = Patience(scaled(START_S), None)
+            patience = Deadline(scaled(START_S), None)
             while isinstance(await _seen(zookeeper.submit(Exists(path))), Stat):
-                if not patience.left_s:
+                if not patience.remaining_s:
                     what = f"{self.name} cannot start: another broker of that id is registered"
                     raise EnvironmentFailure(what, where=path, hint="give it another id, or stop the other one")
                 await asyncio.sleep(POLL_S)
@@ -178,13 +178,13 @@ class KafkaBroker:
                 env=UTF_8,
                 cleanup=[self.settings.directory],
             )
-            patience = Patience(scaled(START_S), self._process.pid)
+            patience = Deadline(scaled(START_S), self._process.pid)
             while self.running:
                 node = await _seen(zookeeper.submit(GetData(path)))
                 if isinstance(node, Node) and self.settings.has_started(self.log, mark):
                     self.registered = decode_broker(self.id, node.data, node.stat.czxid)
                     return
-                if not patience.left_s:
+                if not patience.remaining_s:
                     await self._process.kill()
                     raise self._not_started("it did not register", patience)
                 await asyncio.sleep(POLL_S)
@@ -206,14 +206,14 @@ class KafkaBroker:
                 hint="does one run there, and is it neither paused nor cut off?",
             ) from None
 
-    def _not_started(self, phase: str, patience: Patience) -> StartError:
+    def _not_started(self, phase: str, patience: Deadline) -> StartError:
         command = shlex.join(self.settings.command)
-        return StartError(self.name, phase=phase, seconds=patience.seconds, log=self.log, command=command)
+        return StartError(self.name, phase=phase, seconds=patience.elapsed_s, log=self.log, command=command)
 
     async def stop(self) -> None:
         """SIGTERM, with its controlled shutdown; killed if that takes too long. Idempotent."""
         if self._process is not None:
-            status = await self._process.stop(scaled(STOP_S + self._classes.writing_s))
+            status = await self._process.stop(scaled(STOP_S + self._classes.write_timeout_s))
             if status == TERMINATED:
                 self._classes.keep()
 

@@ -35,21 +35,21 @@ GOAL = "dependency:copy-dependencies"
 
 
 @dataclass(frozen=True, slots=True)
-class KafkaPlaces:
+class KafkaJarPaths:
     """`jars`: a directory of jars, or one of such directories; then nothing is fetched. `cache`: where Maven puts them."""
 
     jars: Path | None
     cache: Path
 
     @classmethod
-    def of(cls) -> KafkaPlaces:
+    def of(cls) -> KafkaJarPaths:
         """As the environment says; without a word of it what is kept between runs (infra/cache.py)."""
         jars = os.environ.get(JARS_VARIABLE)
         kept = cache_directory() or Path("~/.cache/pytest-kcontroller")
         cache = os.environ.get(CACHE_VARIABLE) or str(kept / "kafka")
         return cls(Path(jars).expanduser().absolute() if jars else None, Path(cache).expanduser().absolute())
 
-    def here(self) -> list[str]:
+    def installed(self) -> list[str]:
         """The releases that need not be fetched."""
         found = {jar.stem.partition("-")[2] for jar in _brokers(self.jars or self.cache)}
         return sorted(found, key=lambda version: [int(part) if part.isdigit() else 0 for part in version.split(".")])
@@ -67,24 +67,24 @@ def _brokers(folder: Path) -> Iterator[Path]:
             yield jar
 
 
-def check_places(version: str) -> None:
+def check_jars_available(version: str) -> None:
     """That `release_jars` has a way to it. Raises UsageError, EnvironmentFailure."""
-    places = KafkaPlaces.of()
+    places = KafkaJarPaths.of()
     if places.find(version) is None and places.jars is not None:
         raise _not_there(version, places.jars, places)
     if places.find(version) is None:
         find_maven(version)
 
 
-def _not_there(version: str, jars: Path, places: KafkaPlaces) -> EnvironmentFailure:
+def _not_there(version: str, jars: Path, places: KafkaJarPaths) -> EnvironmentFailure:
     return EnvironmentFailure(
-        f"Kafka {version} is not there; releases that are: {', '.join(places.here()) or 'none'}",
+        f"Kafka {version} is not there; releases that are: {', '.join(places.installed()) or 'none'}",
         where=str(jars),
         hint=f"put its jars there, kafka_*-{version}.jar among them, or unset {JARS_VARIABLE}: then Maven gets it",
     )
 
 
-async def release_jars(version: str, places: KafkaPlaces) -> Path:
+async def release_jars(version: str, places: KafkaJarPaths) -> Path:
     """The directory with the jars of a release; fetched if need be. Raises UsageError: there is no such release;
     EnvironmentFailure: it is not in the directory that was named, Maven is not here, or did not get it."""
     if (found := places.find(version)) is not None:

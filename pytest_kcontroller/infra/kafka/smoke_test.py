@@ -8,7 +8,7 @@ from pathlib import Path
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.kafka.broker import BrokerSettings, KafkaBroker
-from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.supervision.directories import session_directory
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
@@ -27,7 +27,7 @@ async def try_release(version: str) -> tuple[float, Path]:
 
     Raises UsageError, EnvironmentFailure (a StartError has the last lines of the log).
     """
-    java, jars = find_java(), await release_jars(version, KafkaPlaces.of())
+    java, jars = find_java(), await release_jars(version, KafkaJarPaths.of())
     with session_directory() as directory:
         zookeeper = await EmbeddedZooKeeper.start(directory / "zookeeper", log=directory / "zookeeper.log")
         try:

@@ -7,7 +7,7 @@ import json
 from typing import Any
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
-from pytest_kcontroller.infra.proxy.server_choice import shown
+from pytest_kcontroller.infra.proxy.server_choice import without_credentials
 from pytest_kcontroller.infra.timing import scaled
 
 HTTP_TIMEOUT_S = 10.0
@@ -39,7 +39,7 @@ class ToxiproxyClient:
         except ImportError:
             raise MissingExtraError("the proxies between nodes", "toxiproxy") from None
         self.url, self._broken = url.rstrip("/"), requests.RequestException
-        self.shown = shown(self.url)
+        self.display_url = without_credentials(self.url)
         """What messages and logs say."""
         self._http = requests.Session()
         self._http.trust_env = False  # a proxy of the environment is not for the loopback
@@ -51,15 +51,15 @@ class ToxiproxyClient:
             answer = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_TIMEOUT_S))
         except self._broken as broken:
             raise EnvironmentFailure(
-                f"no response from toxiproxy: {broken}", where=f"{method} {self.shown}{path}"
+                f"no response from toxiproxy: {broken}", where=f"{method} {self.display_url}{path}"
             ) from None
         if answer.status_code >= 400:
-            raise ToxiproxyRefusal(answer.status_code, answer.text.strip(), where=f"{method} {self.shown}{path}")
+            raise ToxiproxyRefusal(answer.status_code, answer.text.strip(), where=f"{method} {self.display_url}{path}")
         try:
             return answer.json() if answer.content else None
         except ValueError:
             what = f"this is no toxiproxy of 2.7 or newer; it said {answer.text[:80]!r}"
-            raise NoToxiproxyError(what, where=f"{method} {self.shown}{path}") from None
+            raise NoToxiproxyError(what, where=f"{method} {self.display_url}{path}") from None
 
     def close(self) -> None:
         self._http.close()

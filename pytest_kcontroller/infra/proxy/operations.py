@@ -15,7 +15,7 @@ from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.nursery import shielded
 
 
-class OnProxies:
+class ProxyOperations:
     """Every call raises EnvironmentFailure: the server does not do it."""
 
     def __init__(self, client: ToxiproxyClient) -> None:

@@ -20,13 +20,13 @@ from urllib.parse import urlsplit
 
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
-from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.proxy.client import NoToxiproxyError, ToxiproxyClient
-from pytest_kcontroller.infra.proxy.server_choice import BINARY, OPTION, Choice, chosen, parse_choice
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.proxy.server_choice import BINARY, OPTION, ServerChoice, configured_server, parse_choice
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised, session_id
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
 
 START_S = 15.0
@@ -36,7 +36,7 @@ VERSION_S = 30.0
 T = TypeVar("T")
 
 
-class Serving(Protocol):
+class ServerProcess(Protocol):
     """A server of our own: a process, or a container."""
 
     @property
@@ -51,29 +51,29 @@ class Serving(Protocol):
         ...
 
 
-def lacking(choice: Choice, *besides: str) -> list[str]:
+def missing_packages(choice: ServerChoice, *besides: str) -> list[str]:
     """What is not installed of the packages that it needs, and who talks to it, and of these."""
     needed = ("requests", *(("aiohttp",) if choice.kind == "embedded" else ()), *besides)
     return [package for package in needed if importlib.util.find_spec(package) is None]
 
 
-def check(choice: Choice, feature: str = "the network of a cluster", *besides: str) -> None:
+def check_packages(choice: ServerChoice, feature: str = "the network of a cluster", *besides: str) -> None:
     """Raises MissingExtraError."""
-    if lacking(choice, *besides):
+    if missing_packages(choice, *besides):
         raise MissingExtraError(feature, "toxiproxy")
 
 
-def versions(choice: Choice) -> dict[str, str]:
+def versions(choice: ServerChoice) -> dict[str, str]:
     """Which server it is, for run.json; a version is what the server itself says."""
     if choice.kind == "path":
-        return {"toxiproxy": f"{BINARY} {version_of(choice.what)} at {choice.what}"}
+        return {"toxiproxy": f"{BINARY} {version_of(choice.location)} at {choice.location}"}
     if choice.kind == "container":
-        return {"toxiproxy": f"container of {choice.what}"}
+        return {"toxiproxy": f"container of {choice.location}"}
     if choice.kind == "embedded":
         return {"toxiproxy": "embedded"}
-    parts = urlsplit(choice.what)
+    parts = urlsplit(choice.location)
     place = f"{parts.hostname}:{parts.port}" if parts.port else str(parts.hostname)  # without a password
-    client = ToxiproxyClient(choice.what)
+    client = ToxiproxyClient(choice.location)
     try:
         return {"toxiproxy": f"{client.call('GET', '/version')['version']} at {place}"}
     except EnvironmentFailure:
@@ -91,68 +91,68 @@ def version_of(binary: str) -> str:
     return found.group() if found else "of unknown version"
 
 
-async def find_server(log: Path, seed: int) -> tuple[Serving | None, str]:
+async def find_server(log: Path, seed: int) -> tuple[ServerProcess | None, str]:
     """The server that was chosen, and its URL; None: somebody else's. Raises UsageError, StartError, MissingExtraError."""
-    choice = chosen()
-    check(choice)
-    return (None, choice.what) if choice.kind == "url" else await start_server(log, seed, choice)
+    choice = configured_server()
+    check_packages(choice)
+    return (None, choice.location) if choice.kind == "url" else await start_server(log, seed, choice)
 
 
-async def start_server(log: Path, seed: int, choice: Choice | None = None) -> tuple[Serving, str]:
+async def start_server(log: Path, seed: int, choice: ServerChoice | None = None) -> tuple[ServerProcess, str]:
     """A server of our own and its URL. The embedded one draws from `seed`: the real one's `-seed` has no effect. Raises
     StartError."""
     choice = choice or parse_choice("")
-    held = HeldPort()  # until it listens there: the real one cannot say which port it has got
+    held = ReservedPort()  # until it listens there: the real one cannot say which port it has got
     try:
         if choice.kind == "container":
-            return await _start_container(choice.what, held.number, log)
+            return await _start_container(choice.location, held.number, log)
         return await _start_process(choice, held.number, log, seed)
     finally:
         held.release()
 
 
-async def _start_process(choice: Choice, port: int, log: Path, seed: int) -> tuple[Serving, str]:
+async def _start_process(choice: ServerChoice, port: int, log: Path, seed: int) -> tuple[ServerProcess, str]:
     if choice.kind == "path":
-        command = [choice.what, "-host", "127.0.0.1", "-port", str(port)]
+        command = [choice.location, "-host", "127.0.0.1", "-port", str(port)]
     else:
         port = 0
         command = [sys.executable, "-m", "pytest_kcontroller.infra.toxiproxy", "--port", "0", "--seed", str(seed)]
-    process = await Supervised.start("toxiproxy", command, log=log, is_ours=choice.kind == "embedded")
-    url = await answering(process, process.pid, Address("127.0.0.1", port), log, shlex.join(command))
+    process = await Supervised.start("toxiproxy", command, log=log, forkable=choice.kind == "embedded")
+    url = await wait_ready(process, process.pid, Address("127.0.0.1", port), log, shlex.join(command))
     return process, url
 
 
-async def _start_container(image: str, port: int, log: Path) -> tuple[Serving, str]:
+async def _start_container(image: str, port: int, log: Path) -> tuple[ServerProcess, str]:
     """It listens on this machine's loopback, as its proxies do: a port that is published is not what they could be told."""
     spec = ContainerSpec(
         name=f"kcontroller-toxiproxy-{session_id()}-{secrets.token_hex(4)}",
         image=image,
-        named_by=OPTION,
+        image_option=OPTION,
         port=port,
         host_network=True,
         command=("-host", "127.0.0.1", "-port", str(port)),
     )
-    server = await ContainedProcess.start("toxiproxy", spec, log=log)
-    return server, await answering(server, server.pid, Address("127.0.0.1", port), log, spec.by_hand)
+    server = await SupervisedContainer.start("toxiproxy", spec, log=log)
+    return server, await wait_ready(server, server.pid, Address("127.0.0.1", port), log, spec.shell_command)
 
 
-async def answering(server: Serving, pid: int | None, api: Address, log: Path, by_hand: str) -> str:
+async def wait_ready(server: ServerProcess, pid: int | None, api: Address, log: Path, shell_command: str) -> str:
     """Its URL, once it answers; else it is ended. `api` with port 0: its log says where. Raises StartError."""
-    patience = Patience(scaled(START_S), pid)
+    patience = Deadline(scaled(START_S), pid)
     try:
-        while patience.left_s:
+        while patience.remaining_s:
             if server.returncode is not None:
                 phase = f"it ended with status {server.returncode}"
-                raise StartError("toxiproxy", phase=phase, seconds=patience.seconds, log=log, command=by_hand)
+                raise StartError("toxiproxy", phase=phase, seconds=patience.elapsed_s, log=log, command=shell_command)
             if (url := await _ready(log, api)) is not None:
                 return url
             await asyncio.sleep(POLL_S)
-        raise StartError("toxiproxy", phase="no answer", seconds=patience.seconds, log=log, command=by_hand)
+        raise StartError("toxiproxy", phase="no answer", seconds=patience.elapsed_s, log=log, command=shell_command)
     except NoToxiproxyError as other:
         await server.stop(0)
         how = f"another one: {OPTION}"
         raise StartError(
-            "toxiproxy", phase=other.what, seconds=patience.seconds, log=log, command=by_hand, hint=how
+            "toxiproxy", phase=other.what, seconds=patience.elapsed_s, log=log, command=shell_command, hint=how
         ) from None
     except BaseException:
         await server.stop(0)

@@ -19,9 +19,9 @@ from urllib.parse import urlsplit
 
 from pytest_kcontroller.errors import UsageError
 
-CHOICE = "KCONTROLLER_TOXIPROXY"
-URL = "KCONTROLLER_TOXIPROXY_URL"
-OPTION = f"--kc-toxiproxy or ${CHOICE}"
+CHOICE_VARIABLE = "KCONTROLLER_TOXIPROXY"
+URL_VARIABLE = "KCONTROLLER_TOXIPROXY_URL"
+OPTION = f"--kc-toxiproxy or ${CHOICE_VARIABLE}"
 """What a person says."""
 BINARY = "toxiproxy-server"
 IMAGE = "ghcr.io/shopify/toxiproxy:2.12.0"
@@ -29,38 +29,40 @@ IMAGE = "ghcr.io/shopify/toxiproxy:2.12.0"
 
 
 @dataclass(frozen=True, slots=True)
-class Choice:
+class ServerChoice:
     """`what`: the URL, the binary, the image, or nothing."""
 
     kind: Literal["url", "path", "container", "embedded"]
-    what: str = ""
+    location: str = ""
 
 
-def parse_choice(text: str) -> Choice:
+def parse_choice(text: str) -> ServerChoice:
     """Raises ValueError: what it must be."""
     kind, _, image = text.partition("=")
     if kind == "container":
-        return Choice("container", image or IMAGE)
+        return ServerChoice("container", image or IMAGE)
     if text == "embedded":
-        return Choice("embedded")
+        return ServerChoice("embedded")
     if text == "path":
-        return Choice("path", shutil.which(BINARY) or BINARY)
+        return ServerChoice("path", shutil.which(BINARY) or BINARY)
     if not text:
-        return Choice("path", binary) if (binary := shutil.which(BINARY)) is not None else Choice("embedded")
+        return (
+            ServerChoice("path", binary) if (binary := shutil.which(BINARY)) is not None else ServerChoice("embedded")
+        )
     if urlsplit(text).scheme in ("http", "https") and urlsplit(text).hostname:
-        return Choice("url", text.rstrip("/"))
+        return ServerChoice("url", text.rstrip("/"))
     raise ValueError("must be embedded, path, container, container=IMAGE or http://HOST:PORT")
 
 
-def shown(url: str) -> str:
+def without_credentials(url: str) -> str:
     """For others to read: without a password."""
     parts = urlsplit(url)
     return parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl() if parts.netloc else url
 
 
-def chosen() -> Choice:
+def configured_server() -> ServerChoice:
     """Raises UsageError."""
-    for name in (CHOICE, URL):
+    for name in (CHOICE_VARIABLE, URL_VARIABLE):
         if text := os.environ.get(name):
             try:
                 return parse_choice(text)

@@ -8,7 +8,7 @@ from pathlib import Path
 from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION_FACTOR, starved_s
 
 
-class Patience:
+class Deadline:
     """With the process `pid`, from now on; None: with one that is not on this machine's own list.
 
     `limit_s` is of the time in which the process could run; where the kernel does not count that, of all time. What we
@@ -21,15 +21,15 @@ class Patience:
         self._began_s, self._ours_s = self._loop.time(), starved_s(CURRENT_THREAD)
 
     @property
-    def seconds(self) -> float:
+    def elapsed_s(self) -> float:
         """Since its beginning, all in all."""
         return self._loop.time() - self._began_s
 
     @property
-    def left_s(self) -> float:
+    def remaining_s(self) -> float:
         """0: it is over. As long as the limit is not reached, nobody asks the kernel."""
-        if (left_s := self._limit_s - self.seconds) > 0:
+        if (left_s := self._limit_s - self.elapsed_s) > 0:
             return left_s
         tasks = () if self._pid is None else Path(f"/proc/{self._pid}/task").glob("*")
         withheld_s = max([starved_s(CURRENT_THREAD) - self._ours_s, *map(starved_s, tasks)])
-        return max(0.0, min(self._limit_s + withheld_s, MAX_STARVATION_FACTOR * self._limit_s) - self.seconds)
+        return max(0.0, min(self._limit_s + withheld_s, MAX_STARVATION_FACTOR * self._limit_s) - self.elapsed_s)

@@ -92,16 +92,16 @@ class Supervised:
         cwd: Path | None = None,
         env: Mapping[str, str] | None = None,
         cleanup: Sequence[Path] = (),
-        is_ours: bool = False,
+        forkable: bool = False,
     ) -> Self:
         """Starts `command` with stdout and stderr appended to `log`, or stdout to `output`; `env` is added to ours.
 
-        `cleanup`: directories to remove if the owner dies. `is_ours`: it is `python -m MODULE ...` of this project, of which
+        `cleanup`: directories to remove if the owner dies. `forkable`: it is `python -m MODULE ...` of this project, of which
         it may be a fork (forked.py). Raises EnvironmentFailure if no process can be made; a command that cannot be executed
         ends with status 127 and says so in its log.
         """
         cleanup = [_whole(directory) for directory in cleanup]
-        if is_ours:
+        if forkable:
             child = await cls._fork(name, command, log, cwd, env, cleanup)
             if child is not None:
                 return child
@@ -324,8 +324,8 @@ async def start_guard(
         raise
 
 
-def expect_ours() -> None:
-    """Programs of ours will be started soon (Supervised.start, `is_ours`)."""
+def prestart_fork_server() -> None:
+    """Programs of ours will be started soon (Supervised.start, `forkable`)."""
     expect(_environment(None))
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.proxy.operations import OnProxies
+from pytest_kcontroller.infra.proxy.operations import ProxyOperations
 from pytest_kcontroller.infra.proxy.shared import prefix
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
@@ -18,7 +18,7 @@ class Proxies:
     """Made by `add`, taken away by `close`."""
 
     def __init__(self, client: ToxiproxyClient) -> None:
-        self._on, self._prefix = OnProxies(client), prefix(next(_numbers))
+        self._on, self._prefix = ProxyOperations(client), prefix(next(_numbers))
         self._names: list[str] = []
 
     async def add(self, upstream: Address) -> Address:

@@ -18,7 +18,7 @@ from kazoo.protocol.serialization import (
 from kazoo.security import OPEN_ACL_UNSAFE
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zk_proxy.probe import Probe
 from pytest_kcontroller.infra.zk_proxy.traffic import Passing
@@ -31,7 +31,7 @@ MOST_BYTES = 900_000
 """ZooKeeper takes a little more in one piece (jute.maxbuffer)."""
 MOST_KB_PER_S = 10_000
 """More would take no longer than a machine that is busy."""
-TIMEOUT_MS = LONGEST_SESSION_MS
+TIMEOUT_MS = MAX_SESSION_MS
 """A question and its answer may be as late. Servers of others grant 20 of their ticks, mostly 40 s."""
 EPHEMERAL = 1
 XID = 1

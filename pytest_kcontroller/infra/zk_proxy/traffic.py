@@ -7,8 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from pytest_kcontroller.infra.zk_proxy.child_watches import ChildWatches
-from pytest_kcontroller.infra.zookeeper.handshake import Granted, Handshake, Question, Refused
-from pytest_kcontroller.infra.zookeeper.relay import Witness
+from pytest_kcontroller.infra.zookeeper.handshake import ConnectResponseParser, Granted, Question, Refused
+from pytest_kcontroller.infra.zookeeper.relay import ConnectionObserver
 from pytest_kcontroller.model.cluster import Address
 
 
@@ -94,7 +94,7 @@ class Passing:
         async with self._released:
             self._released.notify_all()
 
-    def witness(self, member: Address) -> Witness:
+    def witness(self, member: Address) -> ConnectionObserver:
         """Of a new connection to `member`."""
         return _Connection(self, member)
 
@@ -128,26 +128,26 @@ class Passing:
             await self._released.wait_for(lambda: session_id not in self._held)
 
 
-class _Connection(Witness):
+class _Connection(ConnectionObserver):
     def __init__(self, passing: Passing, member: Address) -> None:
         self._passing, self._member = passing, member
-        self._question, self._answer = Question(), Handshake()
+        self._question, self._answer = Question(), ConnectResponseParser()
         self._child_watches = ChildWatches()
         self._asks_for = 0
         self._session: Passed | None = None
         passing.connections += 1
         passing._opened(member, +1)
 
-    def ask(self, data: bytes) -> None:
+    def from_client(self, data: bytes) -> None:
         self._child_watches.from_client(data)
-        if (session_id := self._question.hear(data)) is not None:
+        if (session_id := self._question.feed(data)) is not None:
             self._asks_for = session_id
             if (trace := self._passing._traces.get(session_id)) is not None:
                 trace.asked.set()
 
-    def hear(self, data: bytes) -> None:
+    def from_server(self, data: bytes) -> None:
         self._child_watches.from_server(data)
-        match self._answer.hear(data):
+        match self._answer.feed(data):
             case Granted() as granted:
                 self._session = self._passing._granted(self._member, granted)
                 self._session.child_watches = self._child_watches

@@ -33,10 +33,10 @@ from pytest_kcontroller.infra.zk_proxy.observation import (
 from pytest_kcontroller.infra.zk_proxy.probe import ask
 from pytest_kcontroller.infra.zk_proxy.proxies import Proxies
 from pytest_kcontroller.infra.zk_proxy.traffic import Passed, Passing
-from pytest_kcontroller.infra.zookeeper.access import Access, Place
-from pytest_kcontroller.infra.zookeeper.end_session import close_session, resumes
+from pytest_kcontroller.infra.zookeeper.access import Access, ZooKeeperTarget
+from pytest_kcontroller.infra.zookeeper.end_session import can_resume, close_session
 from pytest_kcontroller.infra.zookeeper.relay import Relay
-from pytest_kcontroller.infra.zookeeper.server import serving
+from pytest_kcontroller.infra.zookeeper.server import find_serving
 from pytest_kcontroller.infra.zookeeper.view import ServerView, WordNotAllowedError
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import BANDWIDTH, Direction, Toxic, cut_toxics, slow_toxics, streams_of
@@ -81,7 +81,7 @@ class ProxiedZooKeeper:
     @classmethod
     async def start(
         cls,
-        place: Place,
+        place: ZooKeeperTarget,
         client: ToxiproxyClient,
         *,
         below: str,
@@ -153,7 +153,7 @@ class ProxiedZooKeeper:
                 return None
             return members[server]
 
-        if not (there := await self.view.servers.ask(answers)):
+        if not (there := await self.view.servers.query(answers)):
             where = ",".join(map(str, members))
             raise EnvironmentFailure("ZooKeeper does not answer, with the proxy or without", where=where)
         return list(there.values())
@@ -291,13 +291,13 @@ class ProxiedZooKeeper:
             await self.passing.release(session.session_id)
 
     async def _close(self, session: Passed) -> None:
-        server, limit_s = await serving(self.view.members, access=self._access), scaled(EXPIRE_S)
+        server, limit_s = await find_serving(self.view.members, access=self._access), scaled(EXPIRE_S)
         who = session.session_id, session.password
         await close_session(server, *who, timeout_s=limit_s, access=self._known)
         try:
             await self._until_gone(session, limit_s)
         except WordNotAllowedError:
-            if await resumes(server, *who, timeout_s=limit_s, access=self._known):
+            if await can_resume(server, *who, timeout_s=limit_s, access=self._known):
                 what = f"session {session.session_id:#x} was closed, and can be resumed all the same"
                 raise EnvironmentFailure(what, where=str(server)) from None
 

@@ -161,14 +161,14 @@ def tls_context(
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class ZooKeeperTarget:
     """A server or an ensemble, and the path there that tests may use."""
 
     members: tuple[Address, ...]
     chroot: str = ""
     """Empty, or `/a/b`: it exists."""
     access: Access = PLAIN
-    closed: bool = False
+    creator_only: bool = False
     """Whether what tests make is their user's alone (ACL `auth`), instead of everybody's."""
 
     def __str__(self) -> str:
@@ -180,7 +180,7 @@ class Place:
 
     @property
     def acl(self) -> list[ACL]:
-        return [ACL(ALL, Id("auth", ""))] if self.closed else OPEN_ACL_UNSAFE
+        return [ACL(ALL, Id("auth", ""))] if self.creator_only else OPEN_ACL_UNSAFE
 
 
 def frame(body: bytes | bytearray) -> bytes:

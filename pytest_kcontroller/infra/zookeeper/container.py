@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.docker.containers import Contained, ContainerSpec
+from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, HeldPort, Seat
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, MAX_SESSION_MS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, EnsembleMember, ReservedPort
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SESSION_LIMIT_MS, SNAP_COUNT, TICK_MS, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -28,7 +28,7 @@ takes ownership of its mounts."""
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class NetworkAddress:
     """In a network of the engine's."""
 
     network: str
@@ -47,8 +47,8 @@ class ContainerZooKeeper(ZooKeeper):
         tick_ms: int = TICK_MS,
         cleanup: Path | None = None,
         txn_log: Path | None = None,
-        seat: Seat | None = None,
-        place: Place | None = None,
+        seat: EnsembleMember | None = None,
+        place: NetworkAddress | None = None,
     ) -> None:
         """See start. `seat`: in an ensemble, whose servers have this machine's network and speak on its loopback, since a
         published port is not what they could tell each other; None: it is alone. With `place` it is there in any case, and
@@ -56,7 +56,7 @@ class ContainerZooKeeper(ZooKeeper):
         directory = directory.absolute()
         data = directory / "data" / FILES
         log_data = data if txn_log is None else txn_log.absolute() / FILES
-        self._port = None if seat is None or place is not None else HeldPort()
+        self._port = None if seat is None or place is not None else ReservedPort()
         port = CLIENT_PORT if self._port is None else self._port.number
         host = "" if self._port is None else "127.0.0.1"
         super().__init__(Address("127.0.0.1", port), log_data, log)
@@ -64,7 +64,7 @@ class ContainerZooKeeper(ZooKeeper):
         self._spec = ContainerSpec(
             name="",
             image=image,
-            named_by="--kc-zookeeper-image; of kcontroller --zookeeper-image",
+            image_option="--kc-zookeeper-image; of kcontroller --zookeeper-image",
             port=port,
             host_network=self._port is not None,
             network="" if place is None else place.network,
@@ -73,7 +73,7 @@ class ContainerZooKeeper(ZooKeeper):
             volumes={str(data): f"/data/{FILES}"} | ({} if log_data == data else {str(log_data): f"/datalog/{FILES}"}),
             cleanup=(str(cleanup or directory),),
         )
-        self._contained: Contained | None = None
+        self._contained: Container | None = None
 
     @classmethod
     async def start(
@@ -107,13 +107,13 @@ class ContainerZooKeeper(ZooKeeper):
 
     @property
     def _by_hand(self) -> str:
-        return self._spec.by_hand
+        return self._spec.shell_command
 
     async def _launch(self) -> None:
         for mounted in self._directories:
             _make_mount(mounted)
         self._spec = replace(self._spec, name=f"kcontroller-zookeeper-{session_id()}-{secrets.token_hex(4)}")
-        self._contained = await Contained.start(self._spec, log=self.log)
+        self._contained = await Container.start(self._spec, log=self.log)
         await self._running(self._contained)
         if not self._spec.host_network:
             self.address = self._contained.address
@@ -125,7 +125,7 @@ class ContainerZooKeeper(ZooKeeper):
         await super().wait_serving()
         self._check_files(loop.time() - began)
 
-    async def _running(self, contained: Contained) -> None:
+    async def _running(self, contained: Container) -> None:
         loop = asyncio.get_running_loop()
         began = loop.time()
         phase, hint = "", ""
@@ -198,9 +198,11 @@ def _make_mount(directory: Path) -> None:
         directory.chmod(directory.stat().st_mode | stat.S_IRWXG)
 
 
-def _environment(tick_ms: int, port: int, seat: Seat | None, *, one_directory: bool, host: str) -> dict[str, str]:
+def _environment(
+    tick_ms: int, port: int, seat: EnsembleMember | None, *, one_directory: bool, host: str
+) -> dict[str, str]:
     """The variables that the official image documents. `host`: where clients may come alone; empty: from everywhere."""
-    extra = [f"minSessionTimeout={2 * tick_ms}", f"maxSessionTimeout={MAX_SESSION_MS}", f"snapCount={SNAP_COUNT}"]
+    extra = [f"minSessionTimeout={2 * tick_ms}", f"maxSessionTimeout={SESSION_LIMIT_MS}", f"snapCount={SNAP_COUNT}"]
     ensemble = {}
     if seat is not None:
         extra += [f"clientPort={port}", *([f"clientPortAddress={host}"] if host else [])]

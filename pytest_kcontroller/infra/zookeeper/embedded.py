@@ -13,8 +13,8 @@ from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.java import UTF_8, find_java, in_properties, zookeeper_classpath
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort, Seat
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, MAX_SESSION_MS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember, ReservedPort
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SESSION_LIMIT_MS, SNAP_COUNT, TICK_MS, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 
 STOP_S = 5.0
@@ -67,7 +67,7 @@ class EmbeddedZooKeeper(ZooKeeper):
         cleanup: Path | None = None,
         txn_log: Path | None = None,
         heap: str = HEAP,
-        seat: Seat | None = None,
+        seat: EnsembleMember | None = None,
         config: Sequence[str] = (),
         jvm: Sequence[str] = (),
     ) -> None:
@@ -75,7 +75,7 @@ class EmbeddedZooKeeper(ZooKeeper):
         java, classpath = find_java(), zookeeper_classpath()
         self.directory = directory.absolute()
         log_data = self.directory / "data" if txn_log is None else txn_log.absolute()
-        self._port = HeldPort()
+        self._port = ReservedPort()
         super().__init__(Address("127.0.0.1", self._port.number), log_data / "version-2", log)
         self._cleanup = cleanup or self.directory
         self._process: Supervised | None = None
@@ -157,7 +157,7 @@ class EmbeddedZooKeeper(ZooKeeper):
 
     async def _stop(self) -> None:
         if self._process is not None:
-            status = await self._process.stop(scaled(STOP_S + self._classes.writing_s))
+            status = await self._process.stop(scaled(STOP_S + self._classes.write_timeout_s))
             if status == TERMINATED:
                 self._classes.keep()
         self.close()
@@ -171,7 +171,7 @@ class EmbeddedZooKeeper(ZooKeeper):
         self._port.release()
 
 
-def _write(config: Path, alone: str, seat: Seat | None) -> None:
+def _write(config: Path, alone: str, seat: EnsembleMember | None) -> None:
     """What the server reads at each start."""
     directory = config.parent
     config.write_text(alone if seat is None else alone + seat.configuration, encoding="latin-1")
@@ -186,7 +186,7 @@ def _configuration(directory: Path, log_data: Path, port: int, tick_ms: int) -> 
     return _CONFIG.format(
         tick_ms=tick_ms,
         min_ms=2 * tick_ms,
-        max_ms=MAX_SESSION_MS,
+        max_ms=SESSION_LIMIT_MS,
         snap_count=SNAP_COUNT,
         data=in_properties(directory / "data"),
         log_data=in_properties(log_data),

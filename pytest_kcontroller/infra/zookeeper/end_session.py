@@ -49,7 +49,7 @@ async def close_session(
         raise EnvironmentFailure(f"a second client could not close it: {broken}", where=where) from None
 
 
-async def resumes(
+async def can_resume(
     server: Address, session_id: int, password: bytes, *, timeout_s: float, access: Access = PLAIN
 ) -> bool:
     """Whether ZooKeeper gives the session to whoever knows its password, which takes it from its owner.

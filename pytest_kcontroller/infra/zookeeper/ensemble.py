@@ -14,11 +14,11 @@ from pathlib import Path
 from typing import Any, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from pytest_kcontroller.infra.cleanup import end_all
+from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.container import Place
-from pytest_kcontroller.infra.zookeeper.ports import Seat
-from pytest_kcontroller.infra.zookeeper.server import ANSWER_S, POLL_S, START_S, LogPlace, ZooKeeper, modes_of
+from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
+from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember
+from pytest_kcontroller.infra.zookeeper.server import ANSWER_S, POLL_S, START_S, LogPosition, ZooKeeper, modes_of
 from pytest_kcontroller.infra.zookeeper.source import make_zookeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
@@ -30,12 +30,12 @@ SIGNAL_S = 2.0
 class Ensemble:
     """`servers` by their numbers, from 1. Made by `start`."""
 
-    def __init__(self, servers: Sequence[ZooKeeper], seats: Sequence[Seat]) -> None:
+    def __init__(self, servers: Sequence[ZooKeeper], seats: Sequence[EnsembleMember]) -> None:
         self.servers = dict(enumerate(servers, 1))
         self._seats = seats
-        self.touched = False
+        self.needs_heal = False
         """Something was done to one of them, and `mend` has not been called since."""
-        self.was_touched = False
+        self.ever_faulted = False
         """The same, whether or not that was mended."""
 
     @classmethod
@@ -48,16 +48,16 @@ class Ensemble:
         logs: Path,
         cleanup: Path | None = None,
         txn_log: Path | None = None,
-        places: Sequence[Place] = (),
+        places: Sequence[NetworkAddress] = (),
     ) -> Self:
         """Returns when each of them serves clients. `logs` gets a file of each; the others as EmbeddedZooKeeper.start.
         `places`: where each is, if they have addresses of their own; of an image, then.
 
         Raises StartError, and what make_zookeeper raises; nothing is left running then.
         """
-        seats: Sequence[Seat] = ()
+        seats: Sequence[EnsembleMember] = ()
         if count > 1:
-            seats = Seat.on([place.ip for place in places]) if places else Seat.of(count)
+            seats = EnsembleMember.on([place.ip for place in places]) if places else EnsembleMember.of(count)
         servers: list[ZooKeeper] = []
         for seat in seats or (None,):
             name = "zookeeper" if seat is None else f"zookeeper-{seat.number}"
@@ -109,7 +109,7 @@ class Ensemble:
 
     async def kill(self, number: int) -> None:
         """SIGKILL; returns when it has ended. Raises UsageError."""
-        server, self.touched, self.was_touched = self.server(number), True, True
+        server, self.needs_heal, self.ever_faulted = self.server(number), True, True
         await server.kill()
 
     async def restart(self, number: int) -> None:
@@ -132,14 +132,14 @@ class Ensemble:
         server = self.server(number)
         if server.process_state() is None:
             raise UsageError(f"the ZooKeeper server {number} does not run, so it cannot get {sent.name}")
-        self.touched = self.was_touched = True
+        self.needs_heal = self.ever_faulted = True
         await server.signal(sent)
         with contextlib.suppress(TimeoutError):  # somebody else may have undone it, which its state shows
             async with within(scaled(SIGNAL_S)):
                 while server.process_state() not in (then, None):  # noqa: ASYNC110 - nobody tells
                     await asyncio.sleep(POLL_S)
 
-    async def mend(self, numbers: Sequence[int] | None = None) -> None:
+    async def heal(self, numbers: Sequence[int] | None = None) -> None:
         """These servers (default: all) go on or are started again; returns when they serve, if those that are still down or
         stopped leave a majority, and if none is, under one leader. Raises StartError, EnvironmentFailure.
         """
@@ -153,7 +153,7 @@ class Ensemble:
             await _together([server.wait_serving for server in mended])
         if len(up) == len(self.servers):
             await self.wait_settled()
-            self.touched = False
+            self.needs_heal = False
 
     async def wait_settled(self) -> None:
         """Until each serves clients, and no more than one leads: one that stood still goes on to lead for a moment.
@@ -179,7 +179,7 @@ class Ensemble:
         """Where each writes its transaction log."""
         return tuple(server.txn_log_directory for server in self.servers.values())
 
-    def export_log(self, to: Path, since: LogPlace | None = None) -> None:
+    def export_log(self, to: Path, since: LogPosition | None = None) -> None:
         """See ZooKeeper.export_log; of several into `to`/server-N, and all of it."""
         for number, server in self.servers.items():
             server.export_log(self._log_in(to, number), since)
@@ -195,7 +195,7 @@ class Ensemble:
     async def stop(self) -> None:
         """Ends them all; their files stay. Idempotent."""
         try:
-            await end_all([server.stop for server in self.servers.values()])
+            await stop_all([server.stop for server in self.servers.values()])
         finally:
             for seat in self._seats:
                 seat.release()

@@ -41,7 +41,7 @@ class Question:
         self._head = bytearray()
         self._over = False
 
-    def hear(self, data: bytes) -> int | None:
+    def feed(self, data: bytes) -> int | None:
         """The session that is asked for, unsigned, with the chunk that says it; 0: a new one."""
         if self._over:
             return None
@@ -53,14 +53,14 @@ class Question:
         return int(session_id) & ((1 << 64) - 1)
 
 
-class Handshake:
+class ConnectResponseParser:
     """Of one connection: is given what ZooKeeper says, chunk by chunk, and keeps none of it."""
 
     def __init__(self) -> None:
         self._head = bytearray()
         self._over = False
 
-    def hear(self, data: bytes) -> Granted | Refused | None:
+    def feed(self, data: bytes) -> Granted | Refused | None:
         """What the answer says, with the chunk that completes it."""
         if self._over:
             return None

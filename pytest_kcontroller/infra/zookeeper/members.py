@@ -25,7 +25,7 @@ class Members:
         self._silent: set[Address] = set()
         """Servers that were slow to fail their last request."""
 
-    async def ask(self, request: Callable[[Address], Coroutine[Any, Any, T | None]]) -> dict[Address, T]:
+    async def query(self, request: Callable[[Address], Coroutine[Any, Any, T | None]]) -> dict[Address, T]:
         """Returns the responses by server. `request` has its own timeout, and returns None if there is no response.
 
         Paused servers are skipped. A server that timed out is asked again each time, so that its return is noticed, but it

@@ -12,7 +12,7 @@ INIT_TICKS, SYNC_TICKS = 50, 10
 stands still is given up after SYNC_TICKS."""
 
 
-class HeldPort:
+class ReservedPort:
     """A port that is free on every address of the loopback, as the proxies of links to one node listen on several. Until
     `release` the system gives it nobody else on any of them: neither to who asks for any port, with SO_REUSEADDR or without,
     nor as the near end of a connection. A server with SO_REUSEADDR that asks for this one, as each of Java's is on Linux,
@@ -34,13 +34,13 @@ PEER_PORTS = (2888, 3888)
 
 
 @dataclass(frozen=True, slots=True)
-class Seat:
+class EnsembleMember:
     """One server's place in an ensemble. `ports`: of each, in the order of their numbers, that for followers and that for
     elections; where each has an address of its own, that is in `hosts` instead."""
 
     number: int
     """From 1, as the file `myid` has it."""
-    ports: tuple[tuple[HeldPort, HeldPort], ...]
+    ports: tuple[tuple[ReservedPort, ReservedPort], ...]
     hosts: tuple[str, ...] = ()
 
     @classmethod
@@ -51,7 +51,7 @@ class Seat:
     @classmethod
     def of(cls, count: int) -> Sequence[Self]:
         """All of an ensemble of so many."""
-        ports = tuple((HeldPort(), HeldPort()) for _ in range(count))
+        ports = tuple((ReservedPort(), ReservedPort()) for _ in range(count))
         return [cls(number, ports) for number in range(1, count + 1)]
 
     @property

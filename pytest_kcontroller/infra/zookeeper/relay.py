@@ -15,13 +15,13 @@ from pytest_kcontroller.model.cluster import Address
 LOOPBACK = "127.0.0.1"
 
 
-class Witness:
+class ConnectionObserver:
     """Of one connection. This one takes no notice."""
 
-    def ask(self, data: bytes) -> None:
+    def from_client(self, data: bytes) -> None:
         """The client says this; ZooKeeper has not got it yet."""
 
-    def hear(self, data: bytes) -> None:
+    def from_server(self, data: bytes) -> None:
         """ZooKeeper says this; the client has not got it yet."""
 
     async def wait_passable(self) -> None:
@@ -40,7 +40,7 @@ class Relay:
     def __init__(
         self,
         target: Address,
-        witness: Callable[[], Witness] = Witness,
+        witness: Callable[[], ConnectionObserver] = ConnectionObserver,
         *,
         access: Access = PLAIN,
         host: str = LOOPBACK,
@@ -62,7 +62,7 @@ class Relay:
         """Connections stay open (new ones are accepted), and nothing passes in either direction."""
         self._open.clear()
 
-    def refuse(self) -> None:
+    def reject_connections(self) -> None:
         """Connections are closed, new ones at once: whoever has another way takes it."""
         self._refusing = True
         for connection in self._connections:
@@ -96,8 +96,8 @@ class Relay:
             except OSError:
                 return
             ends = [
-                asyncio.ensure_future(self._pump(reader, far_writer, witness, witness.ask)),
-                asyncio.ensure_future(self._pump(far_reader, writer, witness, witness.hear)),
+                asyncio.ensure_future(self._pump(reader, far_writer, witness, witness.from_client)),
+                asyncio.ensure_future(self._pump(far_reader, writer, witness, witness.from_server)),
             ]
             try:
                 await asyncio.gather(*ends)
@@ -118,7 +118,7 @@ class Relay:
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        witness: Witness,
+        witness: ConnectionObserver,
         tell: Callable[[bytes], None],
     ) -> None:
         """Passes on until the end; the end itself closes both directions, as ZooKeeper's protocol expects."""

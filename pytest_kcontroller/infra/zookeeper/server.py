@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.limits import LONGEST_SESSION_MS
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_connections
@@ -28,7 +28,7 @@ ANSWER_S = 2.0
 
 TICK_MS = 200
 """Sessions may be 2 to 20 ticks by default: with a short tick the shortest is 400 ms; the longest is set apart."""
-MAX_SESSION_MS = LONGEST_SESSION_MS
+SESSION_LIMIT_MS = MAX_SESSION_MS
 SNAP_COUNT = 1_000_000
 """So many transactions are in one log file: none of a test is cut off by a snapshot."""
 SUPERUSER = "super:kcontroller"
@@ -46,7 +46,7 @@ LOG_HEADER = 16
 
 
 @dataclass(frozen=True, slots=True)
-class LogPlace:
+class LogPosition:
     """In the transaction log: the name of a file, and how many of its bytes are before."""
 
     file: str
@@ -130,9 +130,9 @@ class ZooKeeper(ABC):
 
     async def wait_serving(self) -> None:
         """Until it serves clients: alone at once, in an ensemble when that has a leader. Raises StartError, and stops it."""
-        patience = Patience(scaled(START_S), self._pid)
+        patience = Deadline(scaled(START_S), self._pid)
         limit_s = ANSWER_S / 10  # a port may be open before the server is there to answer: ask again soon
-        while patience.left_s:
+        while patience.remaining_s:
             if (ended := self._how_it_ended()) is not None:
                 raise self._not_started(ended, patience)
             if await self.mode(limit_s) is not None:
@@ -143,8 +143,8 @@ class ZooKeeper(ABC):
         await self.stop()
         raise failed
 
-    def _not_started(self, phase: str, patience: Patience) -> StartError:
-        return StartError("ZooKeeper", phase=phase, seconds=patience.seconds, log=self.log, command=self._by_hand)
+    def _not_started(self, phase: str, patience: Deadline) -> StartError:
+        return StartError("ZooKeeper", phase=phase, seconds=patience.elapsed_s, log=self.log, command=self._by_hand)
 
     async def mode(self, limit_s: float = ANSWER_S) -> str | None:
         """What it says that it is: `standalone`, `leader`, `follower`; None: it does not answer, or serves nobody (one of
@@ -165,7 +165,7 @@ class ZooKeeper(ABC):
         connections = read_connections(await self.four_letter_word("cons"))
         return {session: connection.timeout_ms for session, connection in connections.items()}
 
-    def export_log(self, to: Path, since: LogPlace | None = None) -> None:
+    def export_log(self, to: Path, since: LogPosition | None = None) -> None:
         """Copies the transaction log files into `to`, cut after the last record, without what was logged before `since`."""
         to.mkdir(parents=True, exist_ok=True)
         for file in self._log_files():
@@ -173,10 +173,10 @@ class ZooKeeper(ABC):
                 data, skipped = _written(file), since.offset if since and file.name == since.file else LOG_HEADER
                 (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
 
-    def log_end(self, known: LogPlace | None = None) -> LogPlace | None:
+    def log_end(self, known: LogPosition | None = None) -> LogPosition | None:
         """Where the next transaction is logged. `known` is such a place of before; None: nothing was logged yet."""
         files = self._log_files()
-        return LogPlace(files[-1].name, len(_written(files[-1]))) if files else known
+        return LogPosition(files[-1].name, len(_written(files[-1]))) if files else known
 
     def _log_files(self) -> list[Path]:
         return sorted(self.txn_log_directory.glob("log.*"), key=lambda file: _number(file.name))
@@ -225,14 +225,14 @@ async def modes_of(
     return dict(enumerate(await asyncio.gather(*(mode_of(server, limit_s, access) for server in servers)), 1))
 
 
-async def serving(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> Address:
+async def find_serving(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> Address:
     """The quickest server that serves clients. If none does, or there is only one, the first."""
     if len(servers) == 1:
         return servers[0]
     return await _first_to_respond(servers, lambda server: mode_of(server, limit_s, access)) or servers[0]
 
 
-async def answering(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> bool:
+async def any_responds(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> bool:
     """Whether any server responds to `srvr`, even if only to reject it."""
     found = await _first_to_respond(servers, lambda server: four_letter_word(server, "srvr", limit_s, access))
     return found is not None

@@ -35,7 +35,7 @@ END_S = 10.0
 POLL_S = 0.02
 
 
-class RunServer:
+class SharedServerHandle:
     """`directory` is the run's: the same one for all of its workers, and nobody else's. `image` as in ClusterSettings."""
 
     def __init__(self, directory: Path, image: str | None) -> None:

@@ -8,9 +8,9 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.jvm.java import find_java, zookeeper_classpath
 from pytest_kcontroller.infra.zookeeper import CONTAINER
-from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE, ContainerZooKeeper, Place
+from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE, ContainerZooKeeper, NetworkAddress
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
-from pytest_kcontroller.infra.zookeeper.ports import Seat
+from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember
 from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
 
 
@@ -41,8 +41,8 @@ def make_zookeeper(
     log: Path,
     cleanup: Path | None = None,
     txn_log: Path | None = None,
-    seat: Seat | None = None,
-    place: Place | None = None,
+    seat: EnsembleMember | None = None,
+    place: NetworkAddress | None = None,
 ) -> ZooKeeper:
     """One server, not launched yet: see EmbeddedZooKeeper and ContainerZooKeeper, which alone can be in a `place`."""
     if image is None:

@@ -62,7 +62,7 @@ class ServerView:
         async def ask(member: Address) -> str | None:
             return await four_letter_word(member, word, access=self.access) or None
 
-        answers = await self.servers.ask(ask)
+        answers = await self.servers.query(ask)
         for member, answer in answers.items():
             if NOT_ALLOWED in answer:
                 raise WordNotAllowedError(

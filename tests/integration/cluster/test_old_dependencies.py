@@ -10,7 +10,7 @@ from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
-from pytest_kcontroller.infra.zookeeper.shared_server import RunServer
+from pytest_kcontroller.infra.zookeeper.shared_server import SharedServerHandle
 
 
 def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkeypatch):
@@ -26,7 +26,7 @@ def test_a_cluster_rejects_zookeeper_3_5_before_any_node_starts(tmp_path, monkey
 @pytest.mark.slow
 def test_the_shared_server_stops_on_a_python_without_pidfd_open(tmp_path, monkeypatch):
     monkeypatch.delattr(os, "pidfd_open", raising=False)
-    server = RunServer(tmp_path / "shared", None)
+    server = SharedServerHandle(tmp_path / "shared", None)
     keeper = int(server.join().keeper.partition("-")[0])
     server.leave()
     assert state_of(keeper) is None

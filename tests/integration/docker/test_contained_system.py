@@ -24,7 +24,7 @@ from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.image import base, image_name, last_used, node_image, use_again
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker import container_supervisor
-from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Contained, ContainerSpec, engine
+from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
 from tests.integration.chaos.test_campaign_run import campaign, only_run, verdicts
@@ -154,7 +154,7 @@ def test_no_command_line_on_this_machine_has_its_environment(image: str, tmp_pat
 
     async def run() -> list[str]:
         spec = ContainerSpec(name=name, image=image, environment={"TOKEN": secret}, command=program)
-        container = await Contained.start(spec, log=log)
+        container = await Container.start(spec, log=log)
         try:
             assert await container.wait_ended() == 0, container.error
             commands = [" ".join(process.info["cmdline"] or ()) for process in psutil.process_iter(["cmdline"])]

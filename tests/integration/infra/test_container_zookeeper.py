@@ -19,14 +19,14 @@ from pytest_kcontroller.infra.docker.container_supervisor import created
 from pytest_kcontroller.infra.docker.containers import (
     HOST_LABEL,
     SESSION_LABEL,
-    Contained,
+    Container,
     ContainerSpec,
     engine,
     host,
 )
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers, remove_container
 from pytest_kcontroller.infra.docker.network import Network
-from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import ContainerZooKeeper
@@ -122,7 +122,7 @@ def test_no_engine_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     log = tmp_path / "log"
     starts: list[Callable[[], Awaitable[object]]] = [
         lambda: ContainerZooKeeper.start("any", tmp_path / "zk", log=log),
-        lambda: ContainedProcess.start("it", ContainerSpec(name="n", image="any"), log=log),
+        lambda: SupervisedContainer.start("it", ContainerSpec(name="n", image="any"), log=log),
         lambda: Network.start(log=log),
     ]
     for start in starts:
@@ -222,7 +222,7 @@ def test_a_container_of_another_host_is_left_alone(zookeeper_image: str) -> None
 
 def test_what_a_person_types_to_start_it_by_hand() -> None:
     spec = ContainerSpec(name="n", image="zookeeper:3.9", port=2181, environment={"A": "b c"})
-    assert spec.by_hand == "docker run --rm --publish 127.0.0.1::2181 --env 'A=b c' zookeeper:3.9"
+    assert spec.shell_command == "docker run --rm --publish 127.0.0.1::2181 --env 'A=b c' zookeeper:3.9"
 
 
 @pytest.mark.usefixtures("zookeeper_image")
@@ -230,7 +230,7 @@ def test_a_process_that_cannot_run_is_an_error(tmp_path: Path, monkeypatch: pyte
     monkeypatch.setattr(sys, "executable", str(tmp_path / "none"))
 
     async def run() -> None:
-        await Contained.start(ContainerSpec(name="n", image="i", port=1), log=tmp_path / "log")
+        await Container.start(ContainerSpec(name="n", image="i", port=1), log=tmp_path / "log")
 
     with pytest.raises(EnvironmentFailure, match="could not be started"):
         asyncio.run(run())

@@ -10,15 +10,15 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.infra.supervision.deadline import MAX_STARVATION_FACTOR, Patience
+from pytest_kcontroller.infra.supervision.deadline import MAX_STARVATION_FACTOR, Deadline
 
 LIMIT_S = 0.1
 
 
-async def waited(pid: int | None, limit_s: float = LIMIT_S) -> Patience:
+async def waited(pid: int | None, limit_s: float = LIMIT_S) -> Deadline:
     """Until it is over."""
-    patience = Patience(limit_s, pid)
-    while left_s := patience.left_s:  # noqa: ASYNC110 - it is time that is waited for
+    patience = Deadline(limit_s, pid)
+    while left_s := patience.remaining_s:  # noqa: ASYNC110 - it is time that is waited for
         await asyncio.sleep(left_s)
     return patience
 
@@ -29,7 +29,7 @@ def test_a_process_that_does_nothing_has_the_limit_and_no_more_than_its_own_wait
             patience = asyncio.run(waited(idle.pid))
         finally:
             idle.kill()
-    assert patience.seconds >= LIMIT_S
+    assert patience.elapsed_s >= LIMIT_S
 
 
 @pytest.mark.slow
@@ -47,15 +47,15 @@ def test_a_process_that_had_no_core_has_as_much_longer() -> None:
         finally:
             first.kill()
             second.kill()
-    assert patience.seconds > 1.5 * LIMIT_S
-    assert patience.left_s == 0
+    assert patience.elapsed_s > 1.5 * LIMIT_S
+    assert patience.remaining_s == 0
 
 
 def test_nobody_waits_for_ever() -> None:
     async def main() -> None:
-        patience = Patience(LIMIT_S, os.getpid())
+        patience = Deadline(LIMIT_S, os.getpid())
         patience._began_s -= MAX_STARVATION_FACTOR * LIMIT_S
-        assert patience.left_s == 0
+        assert patience.remaining_s == 0
 
     asyncio.run(main())
 

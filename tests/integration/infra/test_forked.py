@@ -49,7 +49,7 @@ def probe(tmp_path: Path, end: str = "") -> list[str]:
 async def ended(tmp_path: Path, name: str, end: str = "", **env: str) -> tuple[int, list[str]]:
     """Status and lines of a program that has ended by itself."""
     log = tmp_path / f"{name}.log"
-    child = await Supervised.start(name, probe(tmp_path, end), log=log, cwd=tmp_path, env=env, is_ours=True)
+    child = await Supervised.start(name, probe(tmp_path, end), log=log, cwd=tmp_path, env=env, forkable=True)
     async with within(scaled(LIMIT_S)):
         return await child.wait(), log.read_text().splitlines()
 
@@ -159,7 +159,7 @@ from pytest_kcontroller.infra.supervision.processes import Supervised
 async def main(at):
     (at / "sleeper.py").write_text("import time; print('up', flush=True); time.sleep(600)")
     child = await Supervised.start(
-        "sleeper", [sys.executable, "-m", "sleeper"], log=at / "log", cwd=at, cleanup=[at / "trash"], is_ours=True
+        "sleeper", [sys.executable, "-m", "sleeper"], log=at / "log", cwd=at, cleanup=[at / "trash"], forkable=True
     )
     print(child.pid, child._supervisor, flush=True)
     await asyncio.Event().wait()

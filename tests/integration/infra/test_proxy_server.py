@@ -18,7 +18,13 @@ from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers
 from pytest_kcontroller.infra.proxy import server as proxy_server
 from pytest_kcontroller.infra.proxy.server import find_server
-from pytest_kcontroller.infra.proxy.server_choice import CHOICE, IMAGE, URL, Choice, chosen
+from pytest_kcontroller.infra.proxy.server_choice import (
+    CHOICE_VARIABLE,
+    IMAGE,
+    URL_VARIABLE,
+    ServerChoice,
+    configured_server,
+)
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.cluster import Address
 from tests.tools.toxiproxy_servers import REAL, embedded
@@ -26,28 +32,28 @@ from tests.tools.toxiproxy_servers import REAL, embedded
 
 @pytest.fixture(autouse=True)
 def nothing_said(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in (CHOICE, URL):
+    for name in (CHOICE_VARIABLE, URL_VARIABLE):
         monkeypatch.delenv(name, raising=False)
 
 
 @pytest.mark.parametrize(
     ("said", "choice"),
     [
-        ("embedded", Choice("embedded")),
-        ("container", Choice("container", IMAGE)),
-        ("container=other:1", Choice("container", "other:1")),
-        ("http://127.0.0.1:8474/", Choice("url", "http://127.0.0.1:8474")),
+        ("embedded", ServerChoice("embedded")),
+        ("container", ServerChoice("container", IMAGE)),
+        ("container=other:1", ServerChoice("container", "other:1")),
+        ("http://127.0.0.1:8474/", ServerChoice("url", "http://127.0.0.1:8474")),
     ],
 )
-def test_the_environment_says_which(said: str, choice: Choice, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(CHOICE, said)
-    assert chosen() == choice
+def test_the_environment_says_which(said: str, choice: ServerChoice, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(CHOICE_VARIABLE, said)
+    assert configured_server() == choice
 
 
 def test_nonsense_is_refused_where_it_was_said(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(CHOICE, "127.0.0.1:8474")
+    monkeypatch.setenv(CHOICE_VARIABLE, "127.0.0.1:8474")
     with pytest.raises(UsageError, match=r"\$KCONTROLLER_TOXIPROXY.*must be embedded, path, container"):
-        chosen()
+        configured_server()
 
 
 OLD = """#!{python}
@@ -71,7 +77,7 @@ def test_a_server_that_is_too_old_is_told_so_at_once(tmp_path: Path, monkeypatch
     binary.write_text(OLD.format(python=sys.executable))
     binary.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    monkeypatch.setenv(CHOICE, "path")
+    monkeypatch.setenv(CHOICE_VARIABLE, "path")
     monkeypatch.setattr(proxy_server, "START_S", float("inf"))  # it need not wait for it
     with pytest.raises(StartError, match=r"not start: this is no toxiproxy of 2\.7 or newer; it said '2\.6\.0'") as old:
         asyncio.run(find_server(tmp_path / "log", 0))
@@ -79,20 +85,20 @@ def test_a_server_that_is_too_old_is_told_so_at_once(tmp_path: Path, monkeypatch
 
 
 def test_the_history_says_which(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(CHOICE, "embedded")
-    assert proxy_server.versions(chosen()) == {"toxiproxy": "embedded"}
+    monkeypatch.setenv(CHOICE_VARIABLE, "embedded")
+    assert proxy_server.versions(configured_server()) == {"toxiproxy": "embedded"}
     with embedded() as server:
-        monkeypatch.setenv(CHOICE, f"http://user:secret@{server.host}:{server.port}")
-        assert proxy_server.versions(chosen()) == {"toxiproxy": f"2.12.0 at {server.host}:{server.port}"}
-    assert proxy_server.versions(chosen()) == {"toxiproxy": f"at {server.host}:{server.port}"}
-    monkeypatch.setenv(CHOICE, "container=some:1")
-    assert proxy_server.versions(chosen()) == {"toxiproxy": "container of some:1"}
+        monkeypatch.setenv(CHOICE_VARIABLE, f"http://user:secret@{server.host}:{server.port}")
+        assert proxy_server.versions(configured_server()) == {"toxiproxy": f"2.12.0 at {server.host}:{server.port}"}
+    assert proxy_server.versions(configured_server()) == {"toxiproxy": f"at {server.host}:{server.port}"}
+    monkeypatch.setenv(CHOICE_VARIABLE, "container=some:1")
+    assert proxy_server.versions(configured_server()) == {"toxiproxy": "container of some:1"}
     binary = tmp_path / "toxiproxy-server"
     binary.write_text("#!/bin/sh\necho toxiproxy-server version 2.9.0\n")
     binary.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
-    monkeypatch.setenv(CHOICE, "path")
-    assert proxy_server.versions(chosen()) == {"toxiproxy": f"toxiproxy-server 2.9.0 at {binary}"}
+    monkeypatch.setenv(CHOICE_VARIABLE, "path")
+    assert proxy_server.versions(configured_server()) == {"toxiproxy": f"toxiproxy-server 2.9.0 at {binary}"}
 
 
 @pytest.fixture
@@ -120,7 +126,7 @@ def ours() -> list[str]:
 
 
 def test_a_server_in_a_container(image_with_toxiproxy: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(CHOICE, f"container={image_with_toxiproxy}")
+    monkeypatch.setenv(CHOICE_VARIABLE, f"container={image_with_toxiproxy}")
 
     async def cut() -> None:
         links = await Links.start({0: (Address("127.0.0.1", 1),)}, log=tmp_path / "log", seed=0)
@@ -138,7 +144,7 @@ def test_a_server_in_a_container(image_with_toxiproxy: str, tmp_path: Path, monk
 def test_an_image_that_cannot_be_had_is_a_start_error(
     zookeeper_image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(CHOICE, "container=127.0.0.1:1/no-such-image:1")  # nobody listens there
+    monkeypatch.setenv(CHOICE_VARIABLE, "container=127.0.0.1:1/no-such-image:1")  # nobody listens there
     with pytest.raises(StartError, match=r"toxiproxy did not start: the image .* cannot be pulled"):
         asyncio.run(find_server(tmp_path / "log", 0))
     assert ours() == []

@@ -11,12 +11,12 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
-from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.timing import scaled
 
 ASK = """
 import asyncio
-from pytest_kcontroller.infra.kafka.jars import KafkaPlaces, release_jars
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 print(asyncio.run(release_jars("3.9.1", KafkaPlaces.of())))
 """
 
@@ -39,7 +39,7 @@ def does(program: Path, *lines: str) -> None:
 
 
 def get(version: str = "3.9.1") -> Path:
-    return asyncio.run(release_jars(version, KafkaPlaces.of()))
+    return asyncio.run(release_jars(version, KafkaJarPaths.of()))
 
 
 @pytest.mark.slow
@@ -51,7 +51,7 @@ def test_many_who_ask_at_once_get_what_one_fetches(maven: Path, tmp_path: Path) 
     printed = {other.communicate(timeout=scaled(60))[0].strip() for other in others}
     assert printed == {str(get())} == {str(tmp_path / "cache" / "kafka-3.9.1")}
     assert asked.read_text() == "asked\n"
-    assert KafkaPlaces.of().here() == ["3.9.1"]
+    assert KafkaJarPaths.of().installed() == ["3.9.1"]
     assert sorted(path.name for path in (tmp_path / "cache").iterdir()) == [".3.9.1.lock", "kafka-3.9.1"]
 
 
@@ -62,7 +62,7 @@ def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> 
         EnvironmentFailure, match=r"(?s)Maven ended with status 1; it said:\n +\[ERROR\] no such artifact"
     ):
         get()
-    assert KafkaPlaces.of().here() == []
+    assert KafkaJarPaths.of().installed() == []
     begun = tmp_path / "begun"
     os.mkfifo(begun)
     does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', f"echo > {begun}", "exec sleep 600")
@@ -70,7 +70,7 @@ def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> 
     begun.read_bytes()  # waits for it
     killed.kill()
     killed.wait()
-    assert KafkaPlaces.of().here() == []
+    assert KafkaJarPaths.of().installed() == []
     does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"')
     assert get().name == "kafka-3.9.1"
 
@@ -86,7 +86,7 @@ def test_a_directory_that_is_named_is_all_that_there_is(
         (tmp_path / "jars" / version / f"kafka_2.13-{version}-sources.jar").touch()
     monkeypatch.setenv("KCONTROLLER_KAFKA_JARS", str(tmp_path / "jars"))
     assert get("2.8.2") == tmp_path / "jars" / "2.8.2"
-    assert KafkaPlaces.of().here() == ["0.10.2.2", "2.8.2"]
+    assert KafkaJarPaths.of().installed() == ["0.10.2.2", "2.8.2"]
     with pytest.raises(EnvironmentFailure, match=r"Kafka 3.9.1 is not there; releases that are: 0.10.2.2, 2.8.2"):
         get()
     monkeypatch.setenv("KCONTROLLER_KAFKA_JARS", str(tmp_path / "jars" / "2.8.2"))

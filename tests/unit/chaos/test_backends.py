@@ -13,7 +13,13 @@ from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONAL
 from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
-from pytest_kcontroller.infra.proxy.server_choice import BINARY, CHOICE, URL, Choice, chosen
+from pytest_kcontroller.infra.proxy.server_choice import (
+    BINARY,
+    CHOICE_VARIABLE,
+    URL_VARIABLE,
+    ServerChoice,
+    configured_server,
+)
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\nseeds = "1"\n\n[cluster]\nnodes = 3\n\n'
 
@@ -77,7 +83,7 @@ def test_programs_are_told_nothing_that_is_for_our_nodes(
 
 @pytest.fixture
 def no_proxies_named(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in (CHOICE, URL):
+    for name in (CHOICE_VARIABLE, URL_VARIABLE):
         monkeypatch.delenv(name, raising=False)
 
 
@@ -85,9 +91,9 @@ def no_proxies_named(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("variable", "said", "other"),
     [
-        (CHOICE, "http://127.0.0.1:8474", "a server of others"),
-        (URL, "http://127.0.0.1:8474", "a server of others"),
-        (CHOICE, "path", "a program of this machine"),
+        (CHOICE_VARIABLE, "http://127.0.0.1:8474", "a server of others"),
+        (URL_VARIABLE, "http://127.0.0.1:8474", "a server of others"),
+        (CHOICE_VARIABLE, "path", "a program of this machine"),
     ],
 )
 def test_nodes_in_containers_have_no_proxies_outside_of_them(
@@ -108,7 +114,7 @@ def test_nodes_in_containers_have_the_embedded_proxies_whatever_is_on_the_path(
     binary = tmp_path / BINARY
     binary.touch(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert (chosen(), chosen_here()) == (Choice("path", str(binary)), Choice("embedded"))
+    assert (configured_server(), chosen_here()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
 
 
 def test_an_unknown_backend_is_a_usage_error() -> None:

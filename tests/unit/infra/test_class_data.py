@@ -39,19 +39,19 @@ def of(jars: Path, directory: Path) -> ClassData:
 def test_the_first_jvm_writes_what_the_next_ones_map(jars: Path, tmp_path: Path) -> None:
     first = of(jars, tmp_path)
     assert first.options[-1] == f"-XX:ArchiveClassesAtExit={tmp_path}/server.jsa"
-    assert first.writing_s > 0
+    assert first.write_timeout_s > 0
     (tmp_path / "server.jsa").write_bytes(b"classes")
     first.keep()
     second = of(jars, tmp_path)
     assert second.options[-1] == f"-XX:SharedArchiveFile={second.kept}"
-    assert second.writing_s == 0
+    assert second.write_timeout_s == 0
     assert second.kept is not None
     assert second.kept.read_bytes() == b"classes"
 
 
 def test_of_a_kind_that_takes_long_to_write_only_one_of_many_does(jars: Path, tmp_path: Path) -> None:
     made = [ClassData.of("large", jars / "java", f"{jars}/*", tmp_path, after=2) for _ in range(5)]
-    assert [one.writing_s > 0 for one in made] == [False, False, True, False, False]
+    assert [one.write_timeout_s > 0 for one in made] == [False, False, True, False, False]
     assert made[0].options == ()
     made[0].keep()
     (tmp_path / "large.jsa").write_bytes(b"classes")
@@ -63,7 +63,7 @@ def test_of_a_kind_that_takes_long_to_write_only_one_of_many_does(jars: Path, tm
 def test_a_java_without_a_base_archive_is_not_asked_to_write_one(jars: Path, tmp_path: Path) -> None:
     write_java(jars / "java", "mixed mode")
     assert of(jars, tmp_path).options == ()
-    assert of(jars, tmp_path).writing_s == 0
+    assert of(jars, tmp_path).write_timeout_s == 0
 
 
 def test_other_jars_have_classes_of_their_own(jars: Path, tmp_path: Path) -> None:
@@ -95,8 +95,8 @@ def test_a_cache_that_cannot_be_written_costs_nothing_but_time(cache: Path, jars
     cache.write_text("a file, no directory")
     (tmp_path / "server.jsa").write_bytes(b"classes")
     of(jars, tmp_path).keep()
-    assert of(jars, tmp_path).writing_s > 0
-    assert ClassData.of("large", jars / "java", f"{jars}/*", tmp_path, after=1).writing_s == 0
+    assert of(jars, tmp_path).write_timeout_s > 0
+    assert ClassData.of("large", jars / "java", f"{jars}/*", tmp_path, after=1).write_timeout_s == 0
 
 
 def test_nothing_is_kept_when_the_cache_is_switched_off(
@@ -104,4 +104,4 @@ def test_nothing_is_kept_when_the_cache_is_switched_off(
 ) -> None:
     monkeypatch.setenv("KCONTROLLER_CACHE", "")
     assert of(jars, tmp_path).options == ()
-    assert of(jars, tmp_path).writing_s == 0
+    assert of(jars, tmp_path).write_timeout_s == 0

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from pytest_kcontroller.infra.zookeeper.ports import HeldPort
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 
 IP_LOCAL_PORT_RANGE = 51
 """Linux 6.3: from which ports the system chooses one for this socket."""
@@ -19,8 +19,8 @@ ADDRESSES = ("127.0.0.1", "127.2.1.2")
 
 
 @pytest.fixture
-def held() -> Iterator[HeldPort]:
-    port = HeldPort()
+def held() -> Iterator[ReservedPort]:
+    port = ReservedPort()
     yield port
     port.release()
 
@@ -40,7 +40,7 @@ def with_that_port_alone(number: int, *, reuse: bool) -> socket.socket:
 
 @pytest.mark.parametrize("address", ADDRESSES)
 @pytest.mark.parametrize("reuse", [False, True])
-def test_who_asks_for_any_port_is_not_given_it(held: HeldPort, reuse: bool, address: str) -> None:
+def test_who_asks_for_any_port_is_not_given_it(held: ReservedPort, reuse: bool, address: str) -> None:
     with with_that_port_alone(held.number, reuse=reuse) as other, pytest.raises(OSError) as refused:
         other.bind((address, 0))
     assert refused.value.errno == errno.EADDRINUSE
@@ -52,12 +52,12 @@ def test_no_port_is_held_that_somebody_listens_on(address: str, monkeypatch: pyt
         narrow = with_that_port_alone(server.getsockname()[1], reuse=False)
         monkeypatch.setattr(socket, "socket", lambda: narrow)
         with narrow, pytest.raises(OSError) as refused:
-            HeldPort()
+            ReservedPort()
     assert refused.value.errno == errno.EADDRINUSE
 
 
 @pytest.mark.parametrize("reuse", [False, True])
-def test_a_connection_does_not_begin_there(held: HeldPort, reuse: bool) -> None:
+def test_a_connection_does_not_begin_there(held: ReservedPort, reuse: bool) -> None:
     with (
         socket.create_server(("127.0.0.1", 0)) as server,
         with_that_port_alone(held.number, reuse=reuse) as other,
@@ -67,7 +67,7 @@ def test_a_connection_does_not_begin_there(held: HeldPort, reuse: bool) -> None:
     assert refused.value.errno == errno.EADDRNOTAVAIL
 
 
-def test_who_asks_for_it_may_listen_there(held: HeldPort) -> None:
+def test_who_asks_for_it_may_listen_there(held: ReservedPort) -> None:
     with contextlib.ExitStack() as servers:
         for address in ADDRESSES:
             server = servers.enter_context(socket.create_server((address, held.number)))  # with SO_REUSEADDR

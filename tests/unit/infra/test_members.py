@@ -6,7 +6,7 @@ import pytest
 
 from pytest_kcontroller.infra.zookeeper import members
 from pytest_kcontroller.infra.zookeeper.members import Members
-from pytest_kcontroller.infra.zookeeper.server import answering, serving
+from pytest_kcontroller.infra.zookeeper.server import any_responds, find_serving
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -31,7 +31,7 @@ def ask(servers, behaviour):
 
     async def run():
         async with within(60):
-            return await servers.ask(request)
+            return await servers.query(request)
 
     return asyncio.run(run())
 
@@ -74,7 +74,7 @@ def test_finding_one_server_does_not_wait_for_a_silent_one():
             within(60),
         ):
             servers = [Address(*server.sockets[0].getsockname()) for server in (silent, healthy)]
-            assert await serving(servers, NEVER_S) == servers[1]
-            assert await answering(servers, NEVER_S)
+            assert await find_serving(servers, NEVER_S) == servers[1]
+            assert await any_responds(servers, NEVER_S)
 
     asyncio.run(run())

@@ -22,7 +22,7 @@ from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.network import Network
-from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 
@@ -66,7 +66,7 @@ class InContainers(InsideContainers, RealCluster):
         )
         places = room.places(self.settings.zookeeper)
         servers = ",".join(f"{place.ip}:{CLIENT_PORT}" for place in places)
-        proxies: list[tuple[ContainedProcess, str]] = []
+        proxies: list[tuple[SupervisedContainer, str]] = []
 
         async def zookeeper() -> None:
             self._zookeeper = await Ensemble.start(
@@ -111,9 +111,9 @@ class InContainers(InsideContainers, RealCluster):
         return found
 
 
-def _check_local(running: ContainedProcess) -> None:
+def _check_local(running: SupervisedContainer) -> None:
     """Nodes are signalled and inspected by process id, which would reach an unrelated process if the id is not ours."""
-    if not running.contained.pid_is_local:
+    if not running.container.pid_is_local:
         raise EnvironmentFailure(
             "this backend cannot see the processes of its containers: the Docker engine is in a virtual machine or "
             "on another host, or this program runs in a container",

@@ -20,12 +20,18 @@ from pytest_kcontroller.cluster.nodes.program.peers import WHAT
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.network import Network
-from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.proxy.server import answering
-from pytest_kcontroller.infra.proxy.server_choice import CHOICE, OPTION, URL, Choice, chosen
+from pytest_kcontroller.infra.proxy.server import wait_ready
+from pytest_kcontroller.infra.proxy.server_choice import (
+    CHOICE_VARIABLE,
+    OPTION,
+    URL_VARIABLE,
+    ServerChoice,
+    configured_server,
+)
 from pytest_kcontroller.infra.supervision.processes import session_id
-from pytest_kcontroller.infra.zookeeper.container import Place
+from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.model.cluster import Address
 
 PROXIES, RELAYS, PEER_RELAYS, ZOOKEEPERS, NODES = 2, 3, 4, 10, 20
@@ -43,18 +49,21 @@ def disk(node: int) -> Path:
     return Path("/disks") / str(node)
 
 
-def chosen_here() -> Choice:
+def chosen_here() -> ServerChoice:
     """Which toxiproxy server proxies are on: what happens to be on this machine's path does not count. Raises UsageError;
     NotOnThisBackend, if it is to be one that cannot be in the containers' network."""
-    choice, said = chosen(), next((name for name in (CHOICE, URL) if os.environ.get(name)), None)
+    choice, said = (
+        configured_server(),
+        next((name for name in (CHOICE_VARIABLE, URL_VARIABLE) if os.environ.get(name)), None),
+    )
     if said is not None and choice.kind in ("url", "path"):
         other = "a server of others" if choice.kind == "url" else "a program of this machine"
         raise NotOnThisBackend(
             f"the proxies of nodes in containers are in the containers' network, and not on {other}",
             where=f"${said}",
-            hint=f"leave it out, or set ${CHOICE} to container or embedded (--kc-toxiproxy)",
+            hint=f"leave it out, or set ${CHOICE_VARIABLE} to container or embedded (--kc-toxiproxy)",
         )
-    return Choice("embedded") if choice.kind == "path" else choice
+    return ServerChoice("embedded") if choice.kind == "path" else choice
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,28 +90,28 @@ class Room:
         }
         return ContainerSpec(**{**values, **more})  # type: ignore[arg-type]
 
-    def places(self, count: int) -> Sequence[Place]:
+    def places(self, count: int) -> Sequence[NetworkAddress]:
         """Of ZooKeeper's servers."""
-        return [Place(self.network.name, self.network.address(ZOOKEEPERS + number)) for number in range(count)]
+        return [NetworkAddress(self.network.name, self.network.address(ZOOKEEPERS + number)) for number in range(count)]
 
     def disk_volumes(self, nodes: Sequence[int]) -> Mapping[str, str]:
         """See ContainerSpec.disks."""
         return {f"{self.network.name}-disk-{node}": str(disk(node)) for node in nodes}
 
-    async def relays(self, arguments: Sequence[str], log: Path) -> ContainedProcess:
+    async def relays(self, arguments: Sequence[str], log: Path) -> SupervisedContainer:
         """See session_relays.Run; the work directory has the file. They begin before every node and end after all, so they
         have the nodes' disks too: else a disk would be empty when its node is started again."""
         command = (*OWN_PYTHON, MODULE, *arguments, self.network.address(RELAYS))
         disks = self.disk_volumes(self.disks)
         spec = self.spec("relays", RELAYS, command=command, volumes={str(self.work): str(self.work)}, disks=disks)
-        return await ContainedProcess.start("the relays to ZooKeeper", spec, log=log)
+        return await SupervisedContainer.start("the relays to ZooKeeper", spec, log=log)
 
-    async def peer_relays(self, arguments: Sequence[str], log: Path) -> ContainedProcess:
+    async def peer_relays(self, arguments: Sequence[str], log: Path) -> SupervisedContainer:
         """See peers.start_relays."""
         spec = self.spec("peer-relays", PEER_RELAYS, command=(*OWN_PYTHON, PEER_MODULE, *arguments))
-        return await ContainedProcess.start(WHAT, spec, log=log)
+        return await SupervisedContainer.start(WHAT, spec, log=log)
 
-    async def proxies(self, seed: int) -> tuple[ContainedProcess, str]:
+    async def proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
         """And the URL of their API. Raises StartError."""
         choice, log = chosen_here(), self.logs / "toxiproxy.log"
         server: dict[str, object] = {
@@ -110,8 +119,8 @@ class Room:
         }
         if choice.kind == "container":
             server = {
-                "image": choice.what,
-                "named_by": OPTION,
+                "image": choice.location,
+                "image_option": OPTION,
                 "command": ("-host", EVERYWHERE, "-port", str(API_PORT)),
             }
         spec = self.spec(
@@ -121,8 +130,8 @@ class Room:
             more_ports=tuple(CLIENT_PORTS + node for node in range(self.published)),
             **server,
         )
-        process = await ContainedProcess.start("the proxies", spec, log=log)
-        return process, await answering(process, process.pid, process.contained.address, log, spec.by_hand)
+        process = await SupervisedContainer.start("the proxies", spec, log=log)
+        return process, await wait_ready(process, process.pid, process.container.address, log, spec.shell_command)
 
 
 class RoomLinks(Links):
@@ -132,13 +141,13 @@ class RoomLinks(Links):
         self,
         zookeeper: Mapping[int, Sequence[Address]],
         room: Room,
-        process: ContainedProcess,
+        process: SupervisedContainer,
         url: str,
         *,
         relayed: bool,
     ) -> None:
         super().__init__(zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed)
-        self._room, self._published = room, process.contained.published
+        self._room, self._published = room, process.container.published
 
     def _reserve_all(self, node: int) -> None:
         """Nobody else is at its address."""

@@ -20,7 +20,7 @@ from pytest_kcontroller.cluster.nodes.program.node import NO_ZOOKEEPER, ProgramN
 from pytest_kcontroller.cluster.usage_errors import not_running
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
-from pytest_kcontroller.infra.docker.supervised_container import ContainedProcess
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
@@ -36,7 +36,7 @@ QUIET_LOOKS = 3
 class InContainer(SupervisedNode):
     """See SupervisedNode: every start is a container of its own, at the same address, with the same directory."""
 
-    _last: ContainedProcess | None = None
+    _last: SupervisedContainer | None = None
 
     def __init__(self, room: Room, *more: Any, **named: Any) -> None:
         self._room = room
@@ -45,8 +45,8 @@ class InContainer(SupervisedNode):
     async def _spawn(self) -> Child:
         if self._last is not None:
             await self._last.stop()  # its address is free then
-        self._last = await ContainedProcess.start(
-            f"node {self.node}", self._spec, log=self.log, output=self._output_log, by_hand=self._by_hand
+        self._last = await SupervisedContainer.start(
+            f"node {self.node}", self._spec, log=self.log, output=self._output_log, shell_command=self._by_hand
         )
         return self._last
 
@@ -169,12 +169,12 @@ class ContainedProgram(InContainer, ProgramNode):
         own = {str(self._work): str(self._work)}
         directory = self._program.directory
         image = self._program.image
-        spec = replace(super()._spec, image=image, named_by="`image` of the program")
+        spec = replace(super()._spec, image=image, image_option="`image` of the program")
         return replace(spec, init=True, volumes=own, directory=directory)
 
     @property
     def _by_hand(self) -> str:
-        return f"{replace(self._spec, environment=self._shown_environment).by_hand}{NO_ZOOKEEPER}"
+        return f"{replace(self._spec, environment=self._shown_environment).shell_command}{NO_ZOOKEEPER}"
 
     @property
     def _output_log(self) -> Path:

@@ -11,7 +11,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.network.session_relays import Child, Run
 from pytest_kcontroller.cluster.nodes.program.peer_relay import WORD
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.supervision.deadline import Patience
+from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -35,16 +35,16 @@ class LookTransport(SocketTransport):
 
 
 async def run_here(arguments: Sequence[str], log: Path) -> Child:
-    return await Supervised.start(WHAT, [*OURS, *arguments], log=log, is_ours=True)
+    return await Supervised.start(WHAT, [*OURS, *arguments], log=log, forkable=True)
 
 
 async def start_relays(ways: Mapping[str, str], *, log: Path, run: Run) -> Child:
     """`ways`: where each listens, HOST:PORT, and where its program does. `run` starts MODULE. Raises StartError."""
     arguments = [f"{listen}={target}" for listen, target in ways.items()]
     process = await run(arguments, log)
-    patience, phase = Patience(scaled(START_S), process.pid), "no answer"
+    patience, phase = Deadline(scaled(START_S), process.pid), "no answer"
     try:
-        while patience.left_s:
+        while patience.remaining_s:
             if process.returncode is not None:
                 phase = f"it ended with status {process.returncode}"
                 break
@@ -52,7 +52,7 @@ async def start_relays(ways: Mapping[str, str], *, log: Path, run: Run) -> Child
                 return process
             await asyncio.sleep(POLL_S)
         command = shlex.join([*OURS, *arguments])
-        raise StartError(WHAT, phase=phase, seconds=patience.seconds, log=log, command=command)
+        raise StartError(WHAT, phase=phase, seconds=patience.elapsed_s, log=log, command=command)
     except BaseException:
         await process.kill()
         raise
