@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
     from pytest_kcontroller.fixtures.cluster.khistory import KHistory
     from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
-    from pytest_kcontroller.fixtures.cluster.system_fixture import KSystems
+    from pytest_kcontroller.fixtures.definitions.systems import KSystems
     from pytest_kcontroller.fixtures.options import KcSettings
     from pytest_kcontroller.fixtures.proxy.ktoxiproxy import InvalidProxy, KProxy, KToxic, KToxiproxy, ToxicExists
     from pytest_kcontroller.fixtures.proxy.zk_proxy import ProxySession, ZkProxy
@@ -76,7 +76,7 @@ _HOMES = {
     "KStubBrokers": "brokers.stub_brokers",
     "KStubs": "brokers.stub_brokers",
     "KSystem": "cluster.ksystem",
-    "KSystems": "cluster.system_fixture",
+    "KSystems": "definitions.systems",
     "KToxic": "proxy.ktoxiproxy",
     "KToxiproxy": "proxy.ktoxiproxy",
     "KafkaRelease": "brokers.kafka_release",

@@ -18,39 +18,35 @@ from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
 from pytest_kcontroller.fixtures.campaigns.run import HELD, NOT_KEPT
 from pytest_kcontroller.fixtures.cluster import marker
-from pytest_kcontroller.fixtures.cluster.system_fixture import kc_system
-from pytest_kcontroller.fixtures.definitions import (
-    _kc_grounds,
-    _kc_image,
-    _kc_loop,
-    _kc_proxy_server,
+from pytest_kcontroller.fixtures.definitions.brokers import kafka_release, kc_stub_brokers
+from pytest_kcontroller.fixtures.definitions.clusters import (
+    _kc_pool,
     _kc_simulation,
     chaos,
-    kafka_release,
-    kc_settings,
-    kc_stub_brokers,
+    clusters_key,
     kcluster,
     kcluster_class,
     kcluster_module,
     kcontroller,
-    toxiproxy,
+)
+from pytest_kcontroller.fixtures.definitions.common import _kc_image, _kc_loop, kc_settings
+from pytest_kcontroller.fixtures.definitions.proxies import _kc_proxy_server, toxiproxy, zk_proxy
+from pytest_kcontroller.fixtures.definitions.systems import kc_system
+from pytest_kcontroller.fixtures.definitions.zookeeper import (
+    _kc_failed_starts,
+    _kc_zookeeper_ensemble,
+    _kc_zookeeper_run_wide,
+    _kc_zookeeper_server,
     zk,
-    zk_proxy,
     zookeeper,
 )
 from pytest_kcontroller.fixtures.forks import exit_forked_child
 from pytest_kcontroller.fixtures.options import TIMEOUT_SCALE_VARIABLE, KcSettings, add_options, given, read_settings
-from pytest_kcontroller.fixtures.stash import clusters_key, failed_key, fixtures_of, left_key, logs_key
-from pytest_kcontroller.fixtures.zk.server_fixtures import (
-    _kc_zookeeper_ensemble,
-    _kc_zookeeper_of_run,
-    _kc_zookeeper_server,
-    _kc_zookeeper_starts,
-)
+from pytest_kcontroller.fixtures.stash import failed_key, fixtures_of, leaks_key, logs_key
 from pytest_kcontroller.infra.zookeeper import ZOOKEEPER_KINDS
 
 if TYPE_CHECKING:
-    from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
+    from pytest_kcontroller.fixtures.cluster.base import ClusterHandle
     from pytest_kcontroller.fixtures.leaks import Before
 
 MARKERS = (
@@ -75,15 +71,15 @@ a suite's own that has the name is not."""
 
 __all__ = [
     "_kc_campaign",
-    "_kc_grounds",
+    "_kc_failed_starts",
     "_kc_image",
     "_kc_loop",
+    "_kc_pool",
     "_kc_proxy_server",
     "_kc_simulation",
     "_kc_zookeeper_ensemble",
-    "_kc_zookeeper_of_run",
+    "_kc_zookeeper_run_wide",
     "_kc_zookeeper_server",
-    "_kc_zookeeper_starts",
     "chaos",
     "kafka_release",
     "kc_settings",
@@ -220,29 +216,29 @@ def pytest_runtest_teardown(item: pytest.Item) -> Generator[None]:
 
 
 def _found_left(item: pytest.Item) -> dict[str, list[str]]:
-    """By node id, what is in left_key since the last look. A cluster of `kcontroller` ends with its block, in a test."""
+    """By node id, what is in leaks_key since the last look. A cluster of `kcontroller` ends with its block, in a test."""
     found: dict[str, list[str]] = {}
     for node in item.listchain():
-        if left := node.stash.get(left_key, []):
+        if left := node.stash.get(leaks_key, []):
             found.setdefault(item.nodeid if isinstance(node, pytest.Session) else node.nodeid, []).extend(left)
             left.clear()
     return found
 
 
-def _clusters(item: pytest.Item, also_by: str = "") -> list[tuple[str, KCluster]]:
+def _clusters(item: pytest.Item, also_by: str = "") -> list[tuple[str, ClusterHandle]]:
     """Those that are there of its fixtures, the nearest first; of a test with the fixture `also_by` all."""
     names = fixtures_of(item)
     known = [each for node in reversed(item.listchain()) for each in node.stash.get(clusters_key, {}).items()]
     return [(name, each.cluster) for name, each in known if also_by in names or not names.isdisjoint(each.fixtures)]
 
 
-def _nearest(item: pytest.Item) -> list[tuple[str, KCluster]]:
+def _nearest(item: pytest.Item) -> list[tuple[str, ClusterHandle]]:
     """All that the nearest fixture has made: kc_system can be called twice."""
     found = _clusters(item)
     return [each for each in found if each[0].partition(" ")[0] == found[0][0].partition(" ")[0]]
 
 
-def _begin(name: str, cluster: KCluster) -> None:
+def _begin(name: str, cluster: ClusterHandle) -> None:
     """That of a class or module is whole when a test of it begins, whatever the one before has left."""
     from pytest_kcontroller.errors import KControllerError
 
@@ -278,7 +274,7 @@ def _again(item: pytest.Item, kept: object) -> tuple[str, str]:
     return "to run it again", f"{again}\nhistories and logs: {NOT_KEPT if settings.keep == 'never' else kept}"
 
 
-def _sections(item: pytest.Item, cluster: KCluster, failure: BaseException) -> list[tuple[str, str]]:
+def _sections(item: pytest.Item, cluster: ClusterHandle, failure: BaseException) -> list[tuple[str, str]]:
     """What a failed test shows of its cluster. That it cannot be read must not hide the failure itself."""
     nothing, no_moments = _needs_no_word(failure)
     if nothing:
