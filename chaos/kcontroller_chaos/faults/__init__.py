@@ -1,6 +1,6 @@
-"""Faults: what can be done to a cluster, one module per kind, offered through the public hook as a user's own are.
+"""The `Fault` base class and the built-in faults, one module per kind.
 
-Public: `Fault`, `parameter`.
+The built-in faults register through the same hook as plugins. Public: `Fault`, `parameter`.
 """
 
 from __future__ import annotations
@@ -32,8 +32,11 @@ def parameter(
     most: float | None = None,
     choices: Sequence[str] = (),
 ) -> Any:
-    """A field of a fault: a key of campaign files and an argument of `chaos.inject`. `least` and `most` are of a number,
-    `choices` the only texts that it takes. Only that of an admin action may have no default: then it must be given."""
+    """Declares a dataclass field of a fault as a campaign key and an argument of `chaos.inject`.
+
+    `least` and `most` are the minimum and maximum of a number. `choices` lists the allowed strings. A fault's
+    parameters need a default; an admin action's parameter without one is required.
+    """
     metadata = {"help": help, "unit": unit, "least": least, "most": most, "choices": tuple(choices)}
     return field(default=default, metadata=metadata)
 
@@ -41,116 +44,132 @@ def parameter(
 @with_former_names
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault(ABC):
-    """One fault, as it stands in a campaign: its fields are its parameters (str, int, float or bool; see `parameter`).
+    """Base class of all faults. Its dataclass fields are its parameters (str, int, float or bool; see `parameter`).
 
-    A kind with several modes has a class for each, below one with what they share: `kind`, `example`, and a docstring that
-    says what the kind does. The docstring of a mode's class says what this mode does. A fault keeps nothing that it has
-    done: `Injection.kept` is for that.
+    A kind with several modes has one class per mode. Their common base class holds `kind`, `example` and a docstring
+    that describes the kind; each subclass's docstring describes its mode. Instances are stateless: keep state in
+    `Injection.kept`.
     """
 
     kind: ClassVar[str]
-    """Its name in campaign files: small letters, digits, underscores."""
+    """The fault's name in campaign files: lowercase letters, digits and underscores."""
     mode: ClassVar[str | None] = None
-    """A way to do it, of several. The one that a plugin offers first is the kind's default."""
+    """The name of this variant, if the kind has several. The first mode that a plugin registers is the default."""
     mode_aliases: ClassVar[tuple[str, ...]] = ()
-    """Other names of the mode, as others call it: a campaign may say them, all else says `mode`."""
+    """Other names that a campaign may use for the mode. Histories and reports always show `mode`."""
     example: ClassVar[str] = ""
-    """One such fault as it stands in a campaign file; the catalogue shows it. Empty: one that is at the controller."""
+    """A campaign snippet that `kcontroller faults` prints. The default snippet targets the controller."""
     ends_session: ClassVar[bool] = False
-    """Whether it may cost the node its session; the end of any other session shows an overloaded host."""
+    """Whether the node may lose its session. A session expiry that no fault explains is recorded as host overload."""
     ends_process: ClassVar[bool] = False
-    """Whether the node's process may end by it; the end of any other violates `nodes-stay-up`."""
+    """Whether the node's process may exit. An exit that no fault explains violates `nodes-stay-up`."""
     exit_statuses: ClassVar[tuple[int, ...]] = ()
-    """How that process may end by it, -9 by SIGKILL, 0 in good order, whatever the status for that is on a backend; empty:
-    anyhow. Any other end violates `nodes-stay-up` too."""
+    """The allowed exit statuses: -9 for SIGKILL, 0 for a clean stop (whatever status the backend uses for that).
+
+    Empty allows any status. Any other status violates `nodes-stay-up`.
+    """
     on_zookeeper: ClassVar[bool] = False
-    """Whether it is on ZooKeeper's own servers, and so on no node: its target is `zookeeper`, and it needs ZOOKEEPERS."""
+    """Whether the fault affects ZooKeeper servers instead of a node. It then has the target `zookeeper` and needs
+    ZOOKEEPERS.
+    """
     targets_controller_only: ClassVar[bool] = False
-    """Whether there is nothing to be done to a node that is not the controller: the generator gives it no other target."""
+    """Whether the fault only makes sense on the controller. The generator then gives it no other target."""
     min_zookeeper_servers: ClassVar[int] = 1
-    """So many servers ZooKeeper must have."""
+    """The minimum number of ZooKeeper servers."""
     claims: ClassVar[tuple[str, ...]] = ()
-    """What of its node nobody else may touch meanwhile (injection.py): a drawn fault that meets one is skipped."""
+    """The resources that the fault needs exclusively (`injection.CLAIMS`). A conflicting generated fault waits or is
+    skipped.
+    """
     may_miss: ClassVar[bool] = False
-    """Whether it lies in wait for something that need not come; a drawn fault that missed is skipped."""
+    """Whether the fault is armed for an event that may not occur. A generated fault that misses its event is skipped.
+    """
     needs_workload: ClassVar[bool] = False
-    """Whether it is seen only once the cluster has something to do: a later admin action waits until it is in place."""
+    """Whether the effect only shows when the cluster has work to do. Later admin actions then wait until it is applied.
+    """
     needs: ClassVar[tuple[Capability[object], ...]] = ()
-    """What a backend must have so that this can be done, besides what every one has (cluster/capabilities.py)."""
+    """The optional backend capabilities that the fault requires (`cluster.capabilities`)."""
 
     min_cluster_nodes: ClassVar[int] = 1
-    """So many must there be: a fault on links between nodes has nothing to hit on one."""
+    """The minimum number of nodes. A fault on links between nodes needs two, for example."""
     keeps_session: ClassVar[bool] = False
-    """Its evidence is of a session that goes on, or that its client closes: a node that stands still for longer loses it."""
+    """Whether the evidence needs a session that survives or is closed by its client. A long `still_ms` would expire it.
+    """
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        """Why it can never be observed there; None: it can. Asked of what a file or a test says that it must happen."""
-        called = self.kind if self.mode is None else f"{self.kind}:{self.mode}"
+        """Returns why the fault could never be observed in this placement, or None. Not called for optional faults."""
+        name = self.kind if self.mode is None else f"{self.kind}:{self.mode}"
         if at.nodes < self.min_cluster_nodes:
-            what = f"{called} has nothing to hit on fewer than {self.min_cluster_nodes} nodes, and the cluster has {at.nodes}"
-            return "kind", what, "give it more `nodes`, or leave the fault out"
+            what = f"{name} needs at least {self.min_cluster_nodes} nodes, but the cluster has {at.nodes}"
+            return "kind", what, "increase `nodes`, or remove the fault"
         if self.keeps_session and at.still_ms > at.session_timeout_ms:
-            what = (
-                f"the node stands still for {at.still_ms:g} ms, and its session ends after {at.session_timeout_ms} ms"
-            )
-            return "still_ms", f"{what}: {called} cannot be observed then", "less than `session_timeout_ms`"
+            what = f"pausing the node for {at.still_ms:g} ms expires its session (timeout {at.session_timeout_ms} ms)"
+            return "still_ms", f"{what}, so {name} cannot be observed", "use less than `session_timeout_ms`"
         return None
 
     @abstractmethod
     async def inject(self, on: Injection) -> None:
-        """Does it. Raises EnvironmentFailure if it could not: the fault was not applied."""
+        """Applies the fault. Raises EnvironmentFailure if it cannot be applied."""
 
     @abstractmethod
     async def observe(self, on: Injection) -> Evidence:
-        """Waits for the evidence, by other means than `inject` used; its time is limited to `within_s`."""
+        """Waits for evidence of the fault, from a source independent of `inject`. Times out after `within_s`."""
 
-    async def verify_active(self, on: Injection) -> None:  # noqa: B027 - what is over by itself need not last
-        """Just before it is healed, once it has been observed: raises EnvironmentFailure if it is not in force any more,
-        with what was found. Of several nodes that are hit, one may not have shown it yet: that is none."""
+    async def verify_active(self, on: Injection) -> None:  # noqa: B027
+        """Raises EnvironmentFailure if the fault is no longer in effect. Called after `observe`, just before `heal`.
 
-    async def heal(self, on: Injection) -> None:  # noqa: B027 - what is over by itself has nothing to be taken back
-        """Takes it back; called exactly once, also after a failed or interrupted `inject`."""
+        With several targets it is also called for nodes that have not shown the effect yet. That is not a failure.
+        """
+
+    async def heal(self, on: Injection) -> None:  # noqa: B027
+        """Reverts the fault. Called exactly once, even after a failed or interrupted `inject`."""
 
     def within_s(self, on: Injection) -> float:
-        """The time that the observation may take, in seconds, unscaled."""
+        """Returns the timeout of `observe` in seconds, before `KC_TIMEOUT_SCALE` is applied."""
         return 2.0
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:
-        """One that the generator makes: with the defaults, unless the kind draws some."""
+        """Returns an instance for `[generator]`. Override it to randomize parameters; by default they keep their
+        defaults.
+        """
         return cls()
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
-        """How the processes that it hits may end by it; empty: anyhow, as a program of a user's that is asked to; None: they
-        may not."""
+        """Returns the exit statuses that the fault may cause on this cluster.
+
+        None means that the process must not exit. Empty allows any status, as for a user's program that is told to
+        stop.
+        """
         if not self.ends_process:
             return None
         if 0 not in self.exit_statuses:
             return self.exit_statuses
-        orderly = cluster.stop_statuses
-        return (*orderly, *(status for status in self.exit_statuses if status != 0)) if orderly else ()
+        clean = cluster.stop_statuses
+        return (*clean, *(status for status in self.exit_statuses if status != 0)) if clean else ()
 
     def may_end_session(self, cluster: Cluster) -> bool:
-        """Whether it may, on this cluster, end the session of a node whose process lives."""
+        """Returns whether, on this cluster, the fault may end the session of a node whose process keeps running."""
         return self.ends_session
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """As they are recorded."""
+        """The parameter values, as recorded in the history."""
         return asdict(self)
 
 
 @hookimpl
 def kcontroller_faults() -> list[type[Fault]]:
-    """Those of every module here, by module name, and of several modes in the order in which they stand in it."""
+    """Returns the built-in faults, sorted by module name. The modes of a kind keep their source order."""
     modules = sorted(module.name for module in pkgutil.iter_modules(__path__, f"{__name__}."))
     public = [name for name in modules if not name.rpartition(".")[2].startswith("_")]
-    return [fault for name in public for fault in _of(importlib.import_module(name))]
+    return [fault for name in public for fault in _faults_in(importlib.import_module(name))]
 
 
-def _of(module: ModuleType) -> list[type[Fault]]:
-    """Not what its modes have in common, which is none."""
-    made = [one for one in vars(module).values() if isinstance(one, type) and one.__module__ == module.__name__]
-    faults = [one for one in made if issubclass(one, Fault)]
-    shared = [base for base in faults if base.mode is None and any(base in one.__mro__[1:] for one in faults)]
-    return [one for one in faults if one not in shared]
+def _faults_in(module: ModuleType) -> list[type[Fault]]:
+    """Returns the module's fault classes, without the base classes that only group modes."""
+    classes = [
+        member for member in vars(module).values() if isinstance(member, type) and member.__module__ == module.__name__
+    ]
+    faults = [member for member in classes if issubclass(member, Fault)]
+    shared = [base for base in faults if base.mode is None and any(base in member.__mro__[1:] for member in faults)]
+    return [member for member in faults if member not in shared]

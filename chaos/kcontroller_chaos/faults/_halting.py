@@ -1,4 +1,4 @@
-"""What the faults share by which a broker loses its last log directory: it finds out by itself, and halts."""
+"""Base class for faults that take a broker's last log directory. The broker detects the failure itself and halts."""
 
 from __future__ import annotations
 
@@ -13,15 +13,14 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS, REPORTS, Cap
 from pytest_kcontroller.model.history import BrokerLogDirFailed, ProcessExited
 
 HALTED = 1
-"""Kafka's status: Exit.halt(1)."""
+"""The status of Kafka's Exit.halt(1)."""
 NOTICED_S = 3.0
-"""So long it may take until a broker that got an error has halted."""
+"""Maximum time from the I/O error to the broker's exit."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Halting(Down):
-    """Healing takes back what this fault did to the disk, and starts the node again that has halted by it, on what was there
-    before."""
+    """A disk fault that halts the broker. Healing repairs the disk and restarts the broker on its old data."""
 
     ends_session = ends_process = True
     exit_statuses = (HALTED,)
@@ -29,24 +28,22 @@ class Halting(Down):
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS, DISKS)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's own record of the error that it got; the supervisor saw the process end by itself, and ZooKeeper gave
-        up the session that nobody closed."""
-        found: dict[str, Any] = {}
+        """Waits for the node's I/O error event, for its process to halt, and for its session to expire."""
+        evidence: dict[str, Any] = {}
         if on.cluster.has(REPORTS):
-            said = await on.feed.wait(
+            failure = await on.feed.wait(
                 lambda e: e["kind"] == BrokerLogDirFailed.kind and writer_is(e["writer"], on.node), since=on.since
             )
-            found = {"code": said["code"], "file": said["file"]}
+            evidence = {"code": failure["code"], "file": failure["file"]}
         ended = await ended_with(on, HALTED)
-        return {**found, "status": HALTED, "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
+        return {**evidence, "status": HALTED, "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
 
     @abstractmethod
     def mend(self, on: Injection) -> None:
-        """Takes back what `inject` did to the disk, and nothing that another fault did; called once or twice."""
+        """Reverts this fault's change to the disk, but no other fault's. May be called twice."""
 
     async def heal(self, on: Injection) -> None:
-        """A node that somebody else has ended is started again by them, and one whose disk has failed by another fault, when
-        that is healed."""
+        """Restarts the node only if it halted and has a usable log directory. Otherwise another fault will restart it."""
         self.mend(on)
         if on.node in on.cluster.running or halted(on) is None:
             return
@@ -58,7 +55,7 @@ class Halting(Down):
 
 
 def halted(on: Injection) -> Event | None:
-    """That the node's process has halted since."""
+    """Returns the exit event if the node's process has halted since the injection."""
     on.feed.poll()
     return on.feed.find(
         lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node and e["status"] == HALTED, since=on.since

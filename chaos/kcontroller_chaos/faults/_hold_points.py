@@ -1,4 +1,4 @@
-"""What the faults inside a node of ours share: they arm a point of its code (runtime/holds.py), where a task then stands."""
+"""Shared code of faults that arm a hold point (runtime/holds.py) inside a built-in node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pytest_kcontroller.model.history import HoldReached
 
 WORKLOAD = """\
 
-[[workload]]                # the controller has something to do then
+[[workload]]                # gives the controller work to do
 kind = "admin"
 action = "create_topic"
 topic = "late"
@@ -24,7 +24,7 @@ at_s = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inside(Fault):
-    """Whatever comes to a point of the node's code waits there until it is healed; the rest of the node goes on."""
+    """Blocks every task that reaches a hold point until the fault is healed. The rest of the node keeps running."""
 
     claims = (TASKS,)
     may_miss = True
@@ -34,23 +34,23 @@ class Inside(Fault):
     @property
     @abstractmethod
     def armed(self) -> str:
-        """The point."""
+        """The name of the hold point to arm."""
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(HOLDS).hold(on.node, self.armed)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's own record that something waits there."""
+        """Waits for the node's event that a task has reached the hold point."""
         return said(await on.feed.wait(lambda e: is_said(e, HoldReached.kind, self.armed, on.node), since=on.since))
 
     async def verify_active(self, on: Injection) -> None:
-        """By the node's answer."""
+        """Checks that the node's status still lists the hold point as armed."""
         if is_gone(on):
             return
         status = await on.cluster.capability(REPORTS).status(on.node)
         if status is None or self.armed not in status.raw.get("armed", ()):
-            found = "does not answer" if status is None else "lets everything pass there"
-            raise EnvironmentFailure(f"node {on.node}, in which {self.armed} was held up, {found}")
+            reason = "the node does not respond" if status is None else "the hold point is no longer armed"
+            raise EnvironmentFailure(f"node {on.node} was held at {self.armed}, but {reason}")
 
     async def heal(self, on: Injection) -> None:
         await release(on, self.armed)
@@ -60,14 +60,16 @@ class Inside(Fault):
 
 
 def is_gone(on: Injection) -> bool:
-    """Whether the node's process has ended, also if there is another by now. What was done to it has gone with it:
-    that lasted as long as it could, and nothing is left to be taken back. Why it ended is for `nodes-stay-up` to judge."""
+    """Returns whether the target process has exited, even if a new one has started since.
+
+    The fault ended with the process, so there is nothing to verify or revert. `nodes-stay-up` evaluates the exit.
+    """
     on.feed.poll()
     return on.has_ended() or on.node not in on.cluster.running
 
 
 async def release(on: Injection, point: str) -> None:
-    """Raises EnvironmentFailure: it runs, and does not answer."""
+    """Releases the hold point. Raises EnvironmentFailure if the node is running but does not respond."""
     try:
         await on.cluster.capability(HOLDS).release(on.node, point)
     except EnvironmentFailure:

@@ -1,4 +1,4 @@
-"""What the faults on processes share: how one ended, as its supervisor saw it, and that the next one has begun."""
+"""Helpers for faults that stop a process: wait for its exit, restart it, and wait for its next session."""
 
 from __future__ import annotations
 
@@ -17,40 +17,42 @@ from pytest_kcontroller.runtime.timeouts import within
 
 SIGKILLED = -9
 START_S = 15.0
-"""A process that is started has a session within this time, unscaled."""
+"""Maximum time from starting a process to its first session, unscaled."""
 AFTER_S = 1.0
-"""Whoever looks whether a process has ended says that it has not, before its whole time is over."""
+"""Added to the observation timeout, so that the specific "did not stop" error is raised before the generic timeout."""
 POLL_US = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Down(Fault):
-    """A node whose process has ended stays so until it is healed."""
+    """A fault that keeps the node's process down until it is healed."""
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
         if on.has_ended() and on.node in on.cluster.running:
-            raise EnvironmentFailure(f"node {on.node}, whose process had ended, runs again")
+            raise EnvironmentFailure(f"node {on.node} had exited, but is running again")
 
 
 async def killed(on: Injection) -> Evidence:
-    """The supervisor saw the process end by the signal, and ZooKeeper gave up the session that nobody closed."""
+    """Waits until the process has died of SIGKILL and ZooKeeper has expired its session."""
     ended = await ended_with(on, SIGKILLED)
     return {"status": ended["status"], "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
 
 
 async def ended_with(on: Injection, *statuses: int) -> Event:
-    """That the node's process has ended with one of these."""
+    """Waits until the node's process exits with one of these statuses, and returns the event."""
     return await on.feed.wait(
         lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node and e["status"] in statuses, since=on.since
     )
 
 
 async def ended_by_itself(on: Injection) -> Event:
-    """That the node's process has ended as it was asked to: a broker with its backend's status for that; a program of a
-    user's, which may not have a word for it, by the signal perhaps."""
-    if orderly := on.cluster.stop_statuses:
-        return await ended_with(on, *orderly)
+    """Waits until the process exits after its stop signal, and returns the event.
+
+    A broker must exit with its backend's clean status. A user's program may exit in any way except by SIGKILL.
+    """
+    if clean := on.cluster.stop_statuses:
+        return await ended_with(on, *clean)
     limit_s = scaled(on.cluster.stop_s)
     with suppress(TimeoutError):
         async with within(limit_s):
@@ -59,13 +61,13 @@ async def ended_by_itself(on: Injection) -> Event:
                 since=on.since,
             )
     raise EnvironmentFailure(
-        f"node {on.node} has outlived its stop signal: it runs {limit_s:g} s after it",
-        hint="does it handle the signal, and is it the process that gets it (`exec` in a shell)? `stop_s` is its time",
+        f"node {on.node} is still running {limit_s:g} s after its stop signal",
+        hint="check that it handles the signal and receives it (use `exec` in a shell script), or increase `stop_s`",
     )
 
 
 async def start_again(on: Injection) -> None:
-    """A node whose process has ended; returns as `wait_ready` does."""
+    """Restarts a node whose process has exited, and waits as `wait_ready` does."""
     if on.cluster.has(BROKERS):
         await on.cluster.restart(on.node)
         return
@@ -74,8 +76,11 @@ async def start_again(on: Injection) -> None:
 
 
 async def wait_ready(on: Injection) -> None:
-    """Raises StartError. A program of a user's is given time, and no more: that it runs again is the end of the fault.
-    Whether it becomes ready is its own matter, and nodes-stay-up judges that."""
+    """Waits until the node is ready. Raises StartError if a broker fails to start.
+
+    For a user's program the wait is best effort: the fault ends once it runs again, and `nodes-stay-up` checks
+    readiness.
+    """
     if on.cluster.has(BROKERS):
         await on.cluster.wait_ready(on.node)
         return
@@ -85,7 +90,7 @@ async def wait_ready(on: Injection) -> None:
 
 
 async def session_over(on: Injection) -> Evidence:
-    """By its client, as ours do it; that of a program of a user's in any way."""
+    """Waits for the session to end. A broker must close it; the session of a user's program may also expire."""
     if on.cluster.has(BROKERS):
         return await on.wait_closed(by_client=True)
     event = await on.feed.wait(
@@ -95,20 +100,20 @@ async def session_over(on: Injection) -> Evidence:
 
 
 def end_s(on: Injection) -> float:
-    """So long it may take, unscaled, until both are seen."""
+    """Returns the maximum time until the process has exited and its session has ended, unscaled."""
     expiry_s = 0 if on.cluster.has(BROKERS) else 2 * on.cluster.session_timeout_ms / 1000
     return on.cluster.stop_s + expiry_s + AFTER_S
 
 
 async def next_session(on: Injection) -> Event:
-    """Its creation, in ZooKeeper's log, of the first that was granted on the node's link since."""
+    """Waits for the transaction that creates the node's first session after the injection."""
 
-    def is_ours(event: Event) -> bool:
+    def is_new_session(event: Event) -> bool:
         return bool(event["kind"] == ZkTxn.kind and event["type"] == "create-session" and event["session"] in granted)
 
     while True:
         on.feed.poll()
         granted = [hex(session.session_id) for session in on.cluster.sessions(on.node)]
-        if (event := on.feed.find(is_ours, since=on.since)) is not None:
+        if (event := on.feed.find(is_new_session, since=on.since)) is not None:
             return event
         await on.clock.sleep_us(POLL_US)

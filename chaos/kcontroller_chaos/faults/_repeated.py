@@ -1,4 +1,4 @@
-"""What goes on while a fault lasts: work of its own beside the engine's, begun by `inject`, ended by `heal`."""
+"""The background task of a fault that acts repeatedly. `inject` starts it and `heal` stops it."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ from pytest_kcontroller.runtime.nursery import wait_done
 
 
 def begin(on: Injection, work: Coroutine[Any, Any, None]) -> None:
-    """`work` goes on until `end`; of one injection there is only one."""
-    on.kept.append(asyncio.get_running_loop().create_task(work, name=f"{on.fault} goes on"))
+    """Runs `work` in the background. An injection can have only one such task."""
+    on.kept.append(asyncio.get_running_loop().create_task(work, name=f"{on.fault} background"))
 
 
 async def end(on: Injection) -> None:
-    """Once it returns, nothing more is done. What `work` raised is `must_go_on`'s."""
+    """Cancels the task and waits for it. Ignores its exception, which `verify_running` reports."""
     for task in on.kept:
         task.cancel()
         await wait_done(task)
@@ -25,8 +25,8 @@ async def end(on: Injection) -> None:
 
 
 def must_go_on(on: Injection) -> None:
-    """Raises EnvironmentFailure: it has ended by itself."""
+    """Raises EnvironmentFailure if the task has ended early."""
     for task in on.kept:
         if task.done():
             why = "" if task.cancelled() or task.exception() is None else f": {task.exception()}"
-            raise EnvironmentFailure(f"what was to go on until it is healed has ended{why}")
+            raise EnvironmentFailure(f"the fault's background task ended early{why}")

@@ -1,7 +1,6 @@
-"""Shapes of a partition, as Jepsen names them: who does not hear whom. Pure: from the nodes and whom it is about.
+"""Network partition shapes, named as in Jepsen. Each function returns the pairs of nodes to separate.
 
-Nodes are taken in the order of a ring that begins at the node that the fault is on, so the seed, which draws that one,
-draws the groups too.
+Nodes are arranged in a ring that starts at the target, so the seed that picks the target also picks the groups.
 """
 
 from __future__ import annotations
@@ -9,60 +8,56 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 Split = list[tuple[int, int]]
-"""Pairs of nodes that do not hear each other, each pair once."""
+"""Pairs of nodes that cannot reach each other, each pair listed once."""
 
 
 def halves(node: int, others: Sequence[int]) -> Split:
-    """`node` and so many of those after it that they are half of all; of an odd number the smaller half."""
-    around = ring(node, others)
-    return across(around[: max(1, len(around) // 2)], around[max(1, len(around) // 2) :])
+    """Splits the ring in two. With an odd number of nodes, `node` is in the smaller half."""
+    nodes = ring(node, others)
+    return across(nodes[: max(1, len(nodes) // 2)], nodes[max(1, len(nodes) // 2) :])
 
 
 def majority(node: int, others: Sequence[int]) -> Split:
-    """`node` is in the smallest majority; the others are cut off from it."""
-    around = ring(node, others)
-    return across(around[: least_majority(len(around))], around[least_majority(len(around)) :])
+    """Separates the smallest majority that contains `node` from the rest."""
+    nodes = ring(node, others)
+    return across(nodes[: quorum_size(len(nodes))], nodes[quorum_size(len(nodes)) :])
 
 
 def minority(node: int, others: Sequence[int]) -> Split:
-    """`node` is in the largest minority, cut off from the majority."""
-    around = ring(node, others)
-    return across(
-        around[: len(around) - least_majority(len(around))], around[len(around) - least_majority(len(around)) :]
-    )
+    """Separates the largest minority that contains `node` from the majority."""
+    nodes = ring(node, others)
+    size = len(nodes) - quorum_size(len(nodes))
+    return across(nodes[:size], nodes[size:])
 
 
 def majorities_ring(node: int, others: Sequence[int]) -> Split:
-    """Every node hears a majority, itself among them, and no two hear the same: its nearest ones on the ring.
-
-    Whom two nodes both hear differs from node to node. With fewer than four nodes everybody hears everybody.
-    """
-    around = ring(node, others)
-    count = len(around)
-    near = least_majority(count) // 2
-    apart: Split = []
-    for at, one in enumerate(around):
+    """Lets each node reach a different majority: itself and its nearest neighbours. Cuts nothing below four nodes."""
+    nodes = ring(node, others)
+    count = len(nodes)
+    near = quorum_size(count) // 2
+    pairs: Split = []
+    for at, one in enumerate(nodes):
         for step in range(near + 1, count - near):
-            other = around[(at + step) % count]
-            if (other, one) not in apart:
-                apart.append((one, other))
-    return apart
+            other = nodes[(at + step) % count]
+            if (other, one) not in pairs:
+                pairs.append((one, other))
+    return pairs
 
 
 def bridge(node: int, others: Sequence[int]) -> Split:
-    """Two halves that do not hear each other, and `node` between them that hears both."""
-    around = ring(node, others)[1:]
-    return across(around[: len(around) // 2], around[len(around) // 2 :])
+    """Separates two halves of the other nodes. `node` still reaches both."""
+    nodes = ring(node, others)[1:]
+    return across(nodes[: len(nodes) // 2], nodes[len(nodes) // 2 :])
 
 
 def ring(node: int, others: Sequence[int]) -> list[int]:
-    """All nodes, by their ids, beginning at `node`."""
+    """Returns all nodes in id order, starting at `node` and wrapping around."""
     return [node, *sorted(one for one in others if one > node), *sorted(one for one in others if one < node)]
 
 
-def least_majority(count: int) -> int:
+def quorum_size(count: int) -> int:
     return count // 2 + 1
 
 
-def across(some: Sequence[int], rest: Sequence[int]) -> Split:
-    return [(one, other) for one in some for other in rest]
+def across(side: Sequence[int], rest: Sequence[int]) -> Split:
+    return [(one, other) for one in side for other in rest]

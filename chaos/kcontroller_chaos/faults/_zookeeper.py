@@ -1,7 +1,7 @@
-"""What the faults on ZooKeeper's own servers share: which server, how it is looked at, and how it is mended.
+"""Base class and helpers for faults on ZooKeeper servers.
 
-What is done to a server is seen twice: by its process, as the operating system sees it, and by what it says to a client
-that asks (the four-letter word srvr), which is how its clients fare.
+The evidence has two sources: the process state in the OS, and the server's response to the four-letter word `srvr`,
+which shows what clients experience.
 """
 
 from __future__ import annotations
@@ -20,12 +20,12 @@ LEADER, FOLLOWER, ALL = "leader", "follower", "all"
 LOOK_S = 0.5
 LOOK_US = 50_000
 ELECTION_S = 10.0
-"""An election ends within this time, unscaled."""
+"""Maximum duration of a ZooKeeper leader election, unscaled."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OnZooKeeper(Fault):
-    """One on ZooKeeper's servers; `Injection.kept` has their numbers."""
+    """A fault on ZooKeeper servers. `Injection.kept` holds the ids of the affected servers."""
 
     on_zookeeper = True
     ends_session = True
@@ -33,27 +33,27 @@ class OnZooKeeper(Fault):
     claims = (EVERYTHING,)
 
     async def inject(self, on: Injection) -> None:
-        """The numbers come first: what is done to one of them is taken back if it fails at another."""
+        """Stores the server ids first, so that `heal` reverts a partial injection."""
         on.kept += await self.chosen(on)
         for server in on.kept:
             await self.strike(servers_of(on), server)
 
     @abstractmethod
     async def chosen(self, on: Injection) -> Sequence[int]:
-        """Whom it hits. Raises EnvironmentFailure: there is no such now."""
+        """Returns the servers to affect. Raises EnvironmentFailure if none has the required role."""
 
     @abstractmethod
     async def strike(self, servers: ZooKeepers, server: int) -> None:
-        """Does it to one of them."""
+        """Applies the fault to one server."""
 
     async def observe(self, on: Injection) -> Evidence:
-        while not on.kept or (seen := await self.seen(on)) is None:
+        while not on.kept or (evidence := await self.seen(on)) is None:
             await on.clock.sleep_us(LOOK_US)
-        return {"servers": list(on.kept), "t_us": on.clock.now_us(), **seen}
+        return {"servers": list(on.kept), "t_us": on.clock.now_us(), **evidence}
 
     @abstractmethod
     async def seen(self, on: Injection) -> Evidence | None:
-        """What there is to be seen of it; None: not yet."""
+        """Returns the evidence, or None if the effect is not visible yet."""
 
     async def heal(self, on: Injection) -> None:
         if on.kept:
@@ -68,34 +68,37 @@ def servers_of(on: Injection) -> ZooKeepers:
 
 
 async def modes(on: Injection) -> dict[int, str | None]:
-    """What each server says to a client."""
+    """Returns the mode that each server reports, or None for a server that is not serving clients."""
     return dict(await servers_of(on).zookeeper_modes(LOOK_S))
 
 
-async def who_is(on: Injection, wanted: str) -> list[int]:
-    """The servers that are it, once there are some: the one that there is, all, or those that say so.
+async def who_is(on: Injection, role: str) -> list[int]:
+    """Waits until some server has this role, and returns all that do. A standalone server has every role.
 
-    Raises EnvironmentFailure."""
+    Raises EnvironmentFailure on timeout.
+    """
     deadline_us = on.clock.now_us() + round(scaled(ELECTION_S) * 1e6)
     while True:
-        said = await modes(on)
-        found = list(said) if wanted == ALL or len(said) == 1 else [n for n, mode in said.items() if mode == wanted]
+        reported = await modes(on)
+        found = (
+            list(reported) if role == ALL or len(reported) == 1 else [n for n, mode in reported.items() if mode == role]
+        )
         if found:
             return found
         if on.clock.now_us() > deadline_us:
-            raise EnvironmentFailure(f"no server of ZooKeeper says that it is the {wanted}: {told(said)}")
+            raise EnvironmentFailure(f"no ZooKeeper server reports the role {role}: {told(reported)}")
         await on.clock.sleep_us(LOOK_US)
 
 
-def told(said: dict[int, str | None]) -> str:
-    return ", ".join(f"{server}: {mode or 'serves nobody'}" for server, mode in said.items())
+def told(reported: dict[int, str | None]) -> str:
+    return ", ".join(f"{server}: {mode or 'not serving'}" for server, mode in reported.items())
 
 
 def must_have_ended(on: Injection) -> None:
-    """Raises EnvironmentFailure for the first that runs again."""
+    """Raises EnvironmentFailure if one of the killed servers is running again."""
     for server in on.kept:
         if (state := servers_of(on).zookeeper_state(server)) is not None:
-            raise EnvironmentFailure(f"ZooKeeper's server {server}, which had ended, runs again (its state is {state})")
+            raise EnvironmentFailure(f"ZooKeeper server {server} had exited, but is running again (state {state})")
 
 
 def have_ended(on: Injection) -> bool:

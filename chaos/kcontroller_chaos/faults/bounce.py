@@ -1,4 +1,4 @@
-"""bounce: a node is back before anybody has noticed that it was gone."""
+"""The `bounce` fault."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bounce(Fault):
-    """SIGKILL to a node's process, which is started again at once: its old session lives on, and owns the registration."""
+    """Kills a node with SIGKILL and restarts it at once, while its old session still owns the broker registration."""
 
     kind = "bounce"
     example = """\
@@ -34,35 +34,33 @@ at_s = 2
         await on.cluster.launch(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """By ZooKeeper's log the new process had a session before the old one's was given up, which nobody had closed."""
+        """Checks in ZooKeeper's log that the new session was created before the old one expired."""
         ended = await ended_with(on, SIGKILLED)
-        begun = await next_session(on)
+        created = await next_session(on)
         closed = await on.feed.wait(
             lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since
         )
         if closed["cxid"]:
+            raise EnvironmentFailure(f"the old session {on.session:#x} was closed by a client instead of expiring")
+        if closed["zxid"] < created["zxid"]:
+            took_ms = (created["t_us"] - ended["t_us"]) // 1000
             raise EnvironmentFailure(
-                f"the old session {on.session:#x} was closed by a client: ZooKeeper did not give it up"
-            )
-        if closed["zxid"] < begun["zxid"]:
-            took_ms = (begun["t_us"] - ended["t_us"]) // 1000
-            raise EnvironmentFailure(
-                f"node {on.node} was back only after its old session {on.session:#x} had ended: it took {took_ms} ms "
-                f"to start, and a session lives {on.cluster.session_timeout_ms} ms from its last ping",
-                hint="set `session_timeout_ms` to several times what a start takes",
+                f"node {on.node} came back after its old session {on.session:#x} had expired: it took {took_ms} ms "
+                f"to start, and the session timeout is {on.cluster.session_timeout_ms} ms",
+                hint="set `session_timeout_ms` to several times the node's start-up time",
             )
         return {
             "status": ended["status"],
             "exited_us": ended["t_us"],
-            "new_session": begun["session"],
-            "new_zxid": begun["zxid"],
+            "new_session": created["session"],
+            "new_zxid": created["zxid"],
             "zxid": closed["zxid"],
             "session": closed["session"],
-            "t_us": begun["t_us"],
+            "t_us": created["t_us"],
         }
 
     async def heal(self, on: Injection) -> None:
-        """A node that could not register beside its old session, which is gone now, is started once more."""
+        """Restarts the node again if it exited because its old session still held the registration."""
         try:
             if on.node in on.cluster.running:
                 await wait_ready(on)

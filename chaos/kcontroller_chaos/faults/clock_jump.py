@@ -1,4 +1,4 @@
-"""clock_jump: somebody sets the clock of a machine."""
+"""The `clock_jump` fault."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from pytest_kcontroller.cluster.capabilities import CLOCKS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 DAY_S = 86_400
-LEAST_S = 10
-"""What a node answers is of a moment ago, of seconds ago on a busy machine: a shorter jump could not be told from that."""
+MIN_JUMP_S = 10
+"""A smaller jump looks like a delayed response, which can be seconds old on a busy host."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClockJump(Fault):
-    """The node's wall clock jumps, and back again when it is healed; what it measures, as time-outs, goes on as it did."""
+    """Shifts the node's wall clock, and shifts it back on healing. Timeouts and other durations are not affected."""
 
     kind = "clock_jump"
     example = """\
@@ -35,43 +35,43 @@ duration_s = 3
     # too, and with FAKETIME_DONT_FAKE_MONOTONIC=1 every time.sleep() in Python fails.
     needs = (CLOCKS,)
 
-    by_s: int = parameter(3600, "so much later it is for the node, or earlier", unit="s", least=-DAY_S, most=DAY_S)
+    by_s: int = parameter(3600, "clock offset; negative moves the clock back", unit="s", least=-DAY_S, most=DAY_S)
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        if abs(self.by_s) < LEAST_S:
-            what = f"a jump by {self.by_s} s could not be told from an answer that is late"
-            return "by_s", what, f"{LEAST_S} or more, or -{LEAST_S} or less"
+        if abs(self.by_s) < MIN_JUMP_S:
+            what = f"a jump of {self.by_s} s cannot be distinguished from a delayed response"
+            return "by_s", what, f"use {MIN_JUMP_S} or more, or -{MIN_JUMP_S} or less"
         return Fault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(CLOCKS).jump(on.node, self.by_s * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node, asked what time it is, says another one than the run's own clock."""
-        apart_s = await self._apart_s(on)
-        if not self._has_jumped(apart_s):
-            raise EnvironmentFailure(f"the clock of node {on.node} is {apart_s:g} s ahead of ours, not {self.by_s} s")
-        return {"ahead_s": apart_s, "t_us": on.clock.now_us()}
+        """Compares the time that the node reports with the run's clock."""
+        offset_s = await self._offset_s(on)
+        if not self._has_jumped(offset_s):
+            raise EnvironmentFailure(f"the clock of node {on.node} is {offset_s:g} s ahead, expected {self.by_s} s")
+        return {"ahead_s": offset_s, "t_us": on.clock.now_us()}
 
     async def verify_active(self, on: Injection) -> None:
         if not is_gone(on):
             await self.observe(on)
 
     async def heal(self, on: Injection) -> None:
-        """A process that was started meanwhile has the right time."""
-        if not is_gone(on) and self._has_jumped(await self._apart_s(on)):
+        """A process that was restarted in the meantime already has the correct time."""
+        if not is_gone(on) and self._has_jumped(await self._offset_s(on)):
             await on.cluster.capability(CLOCKS).jump(on.node, -self.by_s * 1000)
 
-    def _has_jumped(self, apart_s: float) -> bool:
-        """Whether that is nearer to the jump than to no jump."""
-        return abs(apart_s - self.by_s) < abs(apart_s)
+    def _has_jumped(self, offset_s: float) -> bool:
+        """Returns whether the offset is closer to `by_s` than to zero."""
+        return abs(offset_s - self.by_s) < abs(offset_s)
 
-    async def _apart_s(self, on: Injection) -> float:
-        before_ms, said_ms = on.clock.wall_ms(), await on.cluster.capability(CLOCKS).wall_ms(on.node)
-        if said_ms is None:
-            raise EnvironmentFailure(f"node {on.node} does not say what time it is")
-        return (said_ms - before_ms) / 1000
+    async def _offset_s(self, on: Injection) -> float:
+        before_ms, reported_ms = on.clock.wall_ms(), await on.cluster.capability(CLOCKS).wall_ms(on.node)
+        if reported_ms is None:
+            raise EnvironmentFailure(f"node {on.node} does not report its time")
+        return (reported_ms - before_ms) / 1000
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:
-        return cls(by_s=draw.choice((-1, 1)) * draw.randint(LEAST_S, DAY_S))
+        return cls(by_s=draw.choice((-1, 1)) * draw.randint(MIN_JUMP_S, DAY_S))

@@ -1,4 +1,4 @@
-"""depose: the controller loses its office, not its session."""
+"""The `depose` fault."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Depose(Fault):
-    """/controller is deleted under a controller whose session lives on, as an operator does it by hand."""
+    """Deletes /controller while the controller's session stays alive, as an operator does to force an election."""
 
     kind = "depose"
     example = """\
@@ -32,10 +32,10 @@ at_s = 2
     async def inject(self, on: Injection) -> None:
         owner = await on.cluster.owner_of(CONTROLLER)
         if owner != on.session:
-            found = f"that belongs to the session {owner:#x}" if owner else "there is none"
+            reason = f"it belongs to session {owner:#x}" if owner else "it does not exist"
             raise EnvironmentFailure(
-                f"node {on.node}, with its session {on.session:#x}, has no /controller that could be deleted: {found}",
-                hint='it must be the controller then (target = "controller")',
+                f"node {on.node} (session {on.session:#x}) does not own /controller: {reason}",
+                hint='use target = "controller"',
             )
         try:
             await on.cluster.admin.submit(Delete(CONTROLLER))
@@ -43,14 +43,11 @@ at_s = 2
             raise EnvironmentFailure(f"/controller could not be deleted: {failed}") from None
 
     async def observe(self, on: Injection) -> Evidence:
-        """The deletion in ZooKeeper's log, by another session than the controller's, which has not ended by then."""
+        """Waits until another session deletes /controller, and checks that the controller's session is still alive."""
         event = await on.feed.wait(lambda e: _deletes_controller(e) and e["session"] != hex(on.session), since=on.since)
         if on.closed(by_client=True) or on.closed(by_client=False):
             raise EnvironmentFailure(f"the session {on.session:#x} of the deposed controller has ended too")
         return {"zxid": event["zxid"], "session": event["session"], "t_us": event["t_us"]}
-
-    async def heal(self, on: Injection) -> None:
-        """Nothing to do: the next election writes /controller."""
 
 
 def _deletes_controller(event: Event) -> bool:

@@ -1,4 +1,4 @@
-"""disconnect: a node's container is taken from its network."""
+"""The `disconnect` fault."""
 
 from __future__ import annotations
 
@@ -15,8 +15,9 @@ POLL_US = 10_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Disconnect(Fault):
-    """The node's container has no network, until it is connected again at its address: it goes on, and is told by errors of
-    its own kernel, where a partition only loses what is sent."""
+    """Detaches the node's container from its network; healing reattaches it at the same address. The node keeps running
+    and gets socket errors, whereas `partition` drops traffic silently.
+    """
 
     kind = "disconnect"
     example = """\
@@ -34,20 +35,23 @@ duration_s = 3
         await on.cluster.capability(CONTAINERS).disconnect(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The kernel knows no interface of the container but its loopback; past the session time-out ZooKeeper gives its
-        session up."""
+        """Waits until the container has only its loopback interface and, if the fault lasts long enough, for session
+        expiry.
+        """
         while on.cluster.capability(CONTAINERS).interfaces(on.node) != ():
             await on.clock.sleep_us(POLL_US)
-        alone = {"interfaces": 0, "alone_us": on.clock.now_us()}
+        evidence = {"interfaces": 0, "alone_us": on.clock.now_us()}
         if not on.outlives_session:
-            return alone
-        return {**alone, **await on.wait_closed(by_client=False)}
+            return evidence
+        return {**evidence, **await on.wait_closed(by_client=False)}
 
     async def verify_active(self, on: Injection) -> None:
-        """Another container in its place, of a program that is started again, was never disconnected."""
-        found = on.cluster.capability(CONTAINERS).interfaces(on.node)
-        if found and not is_gone(on):
-            raise EnvironmentFailure(f"node {on.node}, which was disconnected, is connected again ({', '.join(found)})")
+        """Ignores a restarted program: its new container was never disconnected."""
+        interfaces = on.cluster.capability(CONTAINERS).interfaces(on.node)
+        if interfaces and not is_gone(on):
+            raise EnvironmentFailure(
+                f"node {on.node} was disconnected, but is connected again ({', '.join(interfaces)})"
+            )
 
     async def heal(self, on: Injection) -> None:
         await on.cluster.capability(CONTAINERS).connect(on.node)

@@ -1,4 +1,4 @@
-"""disk_full: there is no room for what a broker writes."""
+"""The `disk_full` fault."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster.capabilities import SIZED_DISKS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskFull(Halting):
-    """The node's disk is full: its next write fails, and it halts. Healing starts it again on a disk with room."""
+    """Fills the node's disk, so that its next write fails and it halts. Healing frees the space and restarts the node."""
 
     kind = "disk_full"
     example = """\

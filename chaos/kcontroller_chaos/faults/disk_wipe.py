@@ -1,4 +1,4 @@
-"""disk_wipe: a node comes back with nothing of what it had kept."""
+"""The `disk_wipe` fault."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskWipe(Down):
-    """SIGKILL to the node's process, and its directory is emptied; healing starts it again on that."""
+    """Kills the node with SIGKILL and empties its data directory. Healing restarts it with no data."""
 
     kind = "disk_wipe"
     example = """\
@@ -30,12 +30,12 @@ duration_s = 1.5
     async def inject(self, on: Injection) -> None:
         disks = on.cluster.capability(DISKS)
         if not disks.files(on.node):
-            raise EnvironmentFailure(f"there is nothing on the disk of node {on.node} that could be wiped")
+            raise EnvironmentFailure(f"the disk of node {on.node} is already empty")
         await on.cluster.kill(on.node)
         disks.wipe(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """As of a kill; and there is no file in the directory."""
+        """Checks that the directory is empty, then waits for the same evidence as `kill`."""
         if files := on.cluster.capability(DISKS).files(on.node):
             raise EnvironmentFailure(f"the disk of node {on.node} is not empty: it has {', '.join(files)}")
         return {"files": 0, **await killed(on)}

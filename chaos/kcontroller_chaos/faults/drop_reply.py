@@ -1,4 +1,4 @@
-"""drop_reply: it was done, and nobody hears of it."""
+"""The `drop_reply` fault."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pytest_kcontroller.runtime.holds import REPLY, REQUESTS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DropReply(Inside):
-    """The node does what the next requests of this API ask for, and their connections end without an answer."""
+    """The node handles the next requests of one API, then closes their connections without responding."""
 
     kind = "drop_reply"
     example = f"""\
@@ -28,8 +28,8 @@ at_s = 1
 duration_s = 2
 {WORKLOAD}"""
 
-    request: str = parameter(REQUESTS[0], "its API", choices=REQUESTS)
-    count: int = parameter(1, "so many answers are lost, if so many come", least=1, most=1000)
+    request: str = parameter(REQUESTS[0], "the API of the requests", choices=REQUESTS)
+    count: int = parameter(1, "maximum number of responses to drop", least=1, most=1000)
 
     @property
     def armed(self) -> str:
@@ -39,11 +39,11 @@ duration_s = 2
         await on.cluster.capability(HOLDS).lose(on.node, self.armed, self.count)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's own record that an answer was lost."""
+        """Waits for the node's event that it dropped a response."""
         return said(await on.feed.wait(lambda e: is_said(e, AnswerLost.kind, self.armed, on.node), since=on.since))
 
     async def verify_active(self, on: Injection) -> None:
-        """It is over when so many answers are lost."""
+        """Checks nothing: the fault ends by itself after `count` responses."""
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:

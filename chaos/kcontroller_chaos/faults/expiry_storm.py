@@ -1,4 +1,4 @@
-"""expiry_storm: one session after the other."""
+"""The `expiry_storm` fault."""
 
 from __future__ import annotations
 
@@ -11,15 +11,12 @@ from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
 
-TIMES = 2
-"""So many sessions must have ended, until it is observed."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExpiryStorm(Fault):
-    """A node loses its session, and each that follows as soon as it has it, until it is healed.
+    """Ends the node's session, and every new session soon after it is created, until the fault is healed.
 
-    It never comes further than the beginning: an election that is won and lost, a registration that is gone again.
+    The node never gets past its start-up: it wins an election and loses it, or registers and disappears again.
     """
 
     kind = "expiry_storm"
@@ -34,31 +31,31 @@ duration_s = 2
     ends_session = True
     claims = (PROCESS, SESSION)
 
-    pause_ms: int = parameter(50, "from a new session to its end", unit="ms", least=0, most=600_000)
+    pause_ms: int = parameter(50, "time from creating a session to ending it", unit="ms", least=0, most=600_000)
 
     async def inject(self, on: Injection) -> None:
         ended = await on.cluster.expire_session_server(on.node, on.session)
-        _repeated.begin(on, self._one_after_the_other(on, ended))
+        _repeated.begin(on, self._expire_repeatedly(on, ended))
 
-    async def _one_after_the_other(self, on: Injection, ended: int) -> None:
+    async def _expire_repeatedly(self, on: Injection, ended: int) -> None:
         while True:
-            found = on.cluster.session(on.node)
-            if found is None or not found.connected or found.session_id == ended:
+            session = on.cluster.session(on.node)
+            if session is None or not session.connected or session.session_id == ended:
                 await on.clock.sleep_us(RETRY_US)
                 continue
             await on.clock.sleep_us(self.pause_ms * 1000)
             try:
                 ended = await on.cluster.expire_session_server(on.node)
-            except EnvironmentFailure:  # it has ended otherwise, and the next one comes
+            except EnvironmentFailure:  # already ended some other way; wait for the next session
                 await on.clock.sleep_us(RETRY_US)
 
     async def observe(self, on: Injection) -> Evidence:
-        """ZooKeeper's log: clients have closed sessions that it had granted the node, the one that it had among them."""
+        """Waits in ZooKeeper's log until a client has closed the node's original session and a later one."""
         first = await on.wait_closed(by_client=True)
-        second = await on.feed.wait(lambda e: self._ends_another(on, e), since=on.since)
+        second = await on.feed.wait(lambda e: self._closes_later_session(on, e), since=on.since)
         return first | {"then": second["session"], "then_us": second["t_us"]}
 
-    def _ends_another(self, on: Injection, event: Event) -> bool:
+    def _closes_later_session(self, on: Injection, event: Event) -> bool:
         closed = event["kind"] == ZkTxn.kind and event["type"] == "close-session" and event["cxid"] != 0
         return closed and event["session"] in self._granted_since(on)
 

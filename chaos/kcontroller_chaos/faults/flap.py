@@ -1,4 +1,4 @@
-"""flap: a link that comes and goes."""
+"""The `flap` fault."""
 
 from __future__ import annotations
 
@@ -28,16 +28,16 @@ from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Inj
 from pytest_kcontroller.cluster.capabilities import PEERS
 from pytest_kcontroller.infra.timing import cpu_wait_s
 
-ANSWER_US = 100_000
-LATE_ANSWER_US = 400_000
-"""The same on a busy machine; a link is down for longer than this."""
-QUIET = 3
-"""So many questions one after the other find no answer while nothing passes, or one that has waited for LATE_ANSWER_US."""
+PROBE_TIMEOUT_US = 100_000
+BUSY_PROBE_TIMEOUT_US = 400_000
+"""The probe timeout on a busy host. It is shorter than the minimum `down_ms`."""
+FAILED_PROBES = 3
+"""Consecutive unanswered probes that prove a link is down. One probe with the long timeout is also enough."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Flap(Fault):
-    """Links of a node are cut and pass again, in turns, until it is healed."""
+    """Cuts and restores a node's links repeatedly until the fault is healed."""
 
     kind = "flap"
     example = """\
@@ -51,22 +51,22 @@ duration_s = 5
 """
 
     direction: str = direction_parameter()
-    down_ms: int = parameter(700, "so long nothing passes", unit="ms", least=600, most=300_000)
-    up_ms: int = parameter(700, "so long everything does, in between", unit="ms", least=300, most=300_000)
+    down_ms: int = parameter(700, "how long the links are cut in each cycle", unit="ms", least=600, most=300_000)
+    up_ms: int = parameter(700, "how long the links work in each cycle", unit="ms", least=300, most=300_000)
 
     @abstractmethod
     def ways(self, on: Injection) -> list[Way]:
-        """Raises EnvironmentFailure: there are none."""
+        """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
 
     @abstractmethod
-    async def answers(self, on: Injection, limit_us: int) -> list[bool]:
-        """Of each link that can be looked at, whether a question of ours on it is answered now, in this time."""
+    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
+        """Probes each usable link, and returns for each whether a response arrived in time."""
 
     async def inject(self, on: Injection) -> None:
         ways = self.ways(on)
-        _repeated.begin(on, self._turns(on, ways))
+        _repeated.begin(on, self._cycle(on, ways))
 
-    async def _turns(self, on: Injection, ways: list[Way]) -> None:
+    async def _cycle(self, on: Injection, ways: list[Way]) -> None:
         while True:
             await impair(on, ways, cut)
             await on.clock.sleep_us(self.down_ms * 1000)
@@ -74,24 +74,26 @@ duration_s = 5
             await on.clock.sleep_us(self.up_ms * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Questions of ours on the links find no answer, then one, then none again."""
+        """Waits until probes on the links fail, then succeed, then fail again."""
         down_us = await self._until(on, passes=False)
         up_us = await self._until(on, passes=True)
         return {"down_us": down_us, "up_us": up_us, "again_us": await self._until(on, passes=False)}
 
     async def _until(self, on: Injection, *, passes: bool) -> int:
-        """When it was so, of all of them. Where we were kept from running, an answer may be late: then a look does not count
-        that found none, and the next one has more time."""
-        seen, busy = 0, False
-        while seen < (1 if passes else QUIET):
-            patient, before_s = busy, cpu_wait_s()
-            found = await self.answers(on, LATE_ANSWER_US if patient else ANSWER_US)
-            busy = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6 > ANSWER_US / 2
-            if found and (all(found) if passes else not any(found)):
-                seen += QUIET if patient else 0 if busy and not passes else 1
+        """Waits until all links are up (`passes`) or down, and returns the time.
+
+        If this process was starved of CPU, a failed probe does not count and the next one gets the long timeout.
+        """
+        streak, busy = 0, False
+        while streak < (1 if passes else FAILED_PROBES):
+            was_busy, before_s = busy, cpu_wait_s()
+            responses = await self.probe_links(on, BUSY_PROBE_TIMEOUT_US if was_busy else PROBE_TIMEOUT_US)
+            busy = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
+            if responses and (all(responses) if passes else not any(responses)):
+                streak += FAILED_PROBES if was_busy else 0 if busy and not passes else 1
                 continue
-            seen = 0
-            await on.clock.sleep_us(RETRY_US)  # where no link can be looked at, nobody else would go on
+            streak = 0
+            await on.clock.sleep_us(RETRY_US)  # yield even if there was no link to probe
         return on.clock.now_us()
 
     async def verify_active(self, on: Injection) -> None:
@@ -108,7 +110,7 @@ duration_s = 5
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FlapControl(Flap):
-    """those to and from all other nodes, or one of them"""
+    """Affects the links to and from all other nodes, or one `peer`."""
 
     mode = "control"
     min_cluster_nodes = 2
@@ -124,14 +126,14 @@ class FlapControl(Flap):
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
         return ways_of(opened, accepted, self.direction)
 
-    async def answers(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
         pairs = await answering(on, with_peer(on, outbound(on) + inbound(on), self.peer))
         return [trip is not None for trip in (await round_trips(on, pairs, timeout_us=limit_us)).values()]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FlapZooKeeper(Flap):
-    """the one to ZooKeeper; see session_flap for one that is measured by the session"""
+    """Affects the link to ZooKeeper. See `session_flap` for cycles relative to the session timeout."""
 
     mode = "zookeeper"
     ends_session = True
@@ -140,5 +142,5 @@ class FlapZooKeeper(Flap):
     def ways(self, on: Injection) -> list[Way]:
         return ways_to_zookeeper(on, self.direction)
 
-    async def answers(self, on: Injection, limit_us: int) -> list[bool]:
+    async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
         return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is not None]

@@ -1,4 +1,4 @@
-"""graceful_stop: a node hands over what it leads, and ends."""
+"""The `graceful_stop` fault."""
 
 from __future__ import annotations
 
@@ -10,8 +10,9 @@ from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injec
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GracefulStop(Down):
-    """SIGTERM to the node's process, so an orderly stop: a controlled shutdown, then it closes its session and ends. Healing
-    starts it again on its directory."""
+    """Stops the node with SIGTERM: it does a controlled shutdown, closes its session and exits. Healing restarts it on
+    its data.
+    """
 
     kind = "graceful_stop"
     example = """\
@@ -23,20 +24,20 @@ duration_s = 1.5
 """
     ends_session = ends_process = True
     keeps_session = True
-    exit_statuses = (0, SIGKILLED)  # one that does not end is killed when the fault is healed
+    exit_statuses = (0, SIGKILLED)  # `heal` kills a node that has not stopped
     claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
-        """Only the signal: one that stands at a crash point cannot end before it goes on."""
+        """Sends the signal without waiting: a node paused at a crash point cannot exit until it resumes."""
         await on.cluster.terminate(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The supervisor saw the process end by itself, and its session was closed by its client."""
+        """Waits until the process has exited cleanly and its session has ended."""
         ended = await ended_by_itself(on)
         return {"status": ended["status"], "exited_us": ended["t_us"], **await session_over(on)}
 
     async def heal(self, on: Injection) -> None:
-        """One that has not stopped by now is killed, so that it does not stop later, when nobody starts it again."""
+        """Kills a node that has not stopped yet. Otherwise it could exit later and never be restarted."""
         if on.node in on.cluster.running:
             await on.cluster.kill(on.node)
         await start_again(on)

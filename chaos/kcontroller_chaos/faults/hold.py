@@ -1,4 +1,4 @@
-"""hold: a race happens every time, instead of once in a thousand runs."""
+"""The `hold` fault, which makes a rare race reproducible."""
 
 from __future__ import annotations
 
@@ -7,8 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._hold_points import release
-from kcontroller_chaos.feed import writer_is
+from kcontroller_chaos.faults._hold_points import is_said, release, said
 from kcontroller_chaos.injection import TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -18,7 +17,7 @@ from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, POINTS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hold(Fault):
-    """The next task of the node that reaches a hold point waits there; pings, watches and the rest of the node go on."""
+    """Blocks the node's next task that reaches a hold point. Pings, watches and the rest of the node keep running."""
 
     kind = "hold"
     example = f"""\
@@ -46,23 +45,15 @@ at_s = 2
         await on.cluster.capability(HOLDS).hold(on.node, self.point)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's own record that a task waits there."""
-        event = await on.feed.wait(
-            lambda e: e["kind"] == HoldReached.kind and e["point"] == self.point and writer_is(e["writer"], on.node),
-            since=on.since,
-        )
-        return {"writer": event["writer"], "seq": event["seq"], "point": event["point"], "t_us": event["t_us"]}
+        """Waits for the node's event that a task has reached the hold point."""
+        return said(await on.feed.wait(lambda e: is_said(e, HoldReached.kind, self.point, on.node), since=on.since))
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
-        both = (HoldReached.kind, HoldReleased.kind)
-        said = [
-            event["kind"]
-            for event in on.feed.events[on.since :]
-            if event["kind"] in both and event["point"] == self.point and writer_is(event["writer"], on.node)
-        ]
-        if said and said.count(HoldReached.kind) <= said.count(HoldReleased.kind):
-            raise EnvironmentFailure(f"the task of node {on.node} that waited at {self.point} has gone on")
+        events, kinds = on.feed.events[on.since :], (HoldReached.kind, HoldReleased.kind)
+        reached, released = (sum(is_said(event, kind, self.point, on.node) for event in events) for kind in kinds)
+        if released and reached <= released:
+            raise EnvironmentFailure(f"the task of node {on.node} that was held at {self.point} has resumed")
 
     async def heal(self, on: Injection) -> None:
         await release(on, self.point)

@@ -1,4 +1,4 @@
-"""hold_request: what a controller asked for is done when there is another one."""
+"""The `hold_request` fault, which delays a controller's request until another controller has been elected."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pytest_kcontroller.runtime.holds import REQUEST, REQUESTS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class HoldRequest(Inside):
-    """The next requests of this API that come to the node wait before they are handled, whoever is controller by then."""
+    """Blocks incoming requests of one API before the node handles them, even across a controller change."""
 
     kind = "hold_request"
     example = f"""\
@@ -25,7 +25,7 @@ at_s = 1
 duration_s = 2
 {WORKLOAD}"""
 
-    request: str = parameter(REQUESTS[0], "its API", choices=REQUESTS)
+    request: str = parameter(REQUESTS[0], "the API of the requests", choices=REQUESTS)
 
     @property
     def armed(self) -> str:

@@ -1,4 +1,4 @@
-"""kill: a node's process ends at once, and tells nobody."""
+"""The `kill` fault."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injec
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kill(Down):
-    """SIGKILL to the node's process, and it is started again on its directory by the healing; nobody is told.
+    """Kills the node's process with SIGKILL. Healing restarts it on its data.
 
-    ZooKeeper learns of it by the session time-out.
+    ZooKeeper only notices when the session times out.
     """
 
     kind = "kill"
@@ -31,7 +31,6 @@ duration_s = 1.5
         await on.cluster.kill(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The supervisor saw the process end by the signal, and ZooKeeper gave up the session that nobody closed."""
         return await killed(on)
 
     async def heal(self, on: Injection) -> None:

@@ -1,4 +1,4 @@
-"""lagging_follower: a node reads what has been, and cannot know."""
+"""The `lagging_follower` fault."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ POLL_US = 5_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LaggingFollower(Fault):
-    """The node is connected with a server of ZooKeeper that has every transaction late: it reads and hears what has been."""
+    """Makes the node's ZooKeeper server apply every transaction late, so the node gets stale reads and delayed watches."""
 
     kind = "lagging_follower"
     example = f"""\
@@ -33,13 +33,13 @@ duration_s = 2
     needs_workload = True
     needs = (SIMULATOR_FAULTS,)
 
-    lag_ms: int = parameter(300, "how late it has a transaction", unit="ms", least=1, most=60_000)
+    lag_ms: int = parameter(300, "delay before the server applies a transaction", unit="ms", least=1, most=60_000)
 
     async def inject(self, on: Injection) -> None:
         on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, self.lag_ms)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's server is asked whether it lacks a transaction that ZooKeeper's log has."""
+        """Waits until the node's server is missing a transaction that is in ZooKeeper's log."""
         while True:
             lag_ms, behind = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
             if lag_ms and behind:
@@ -49,9 +49,7 @@ duration_s = 2
     async def verify_active(self, on: Injection) -> None:
         lag_ms, _ = on.cluster.capability(SIMULATOR_FAULTS).lag_of(on.node)
         if lag_ms < self.lag_ms:
-            raise EnvironmentFailure(
-                f"the server of node {on.node}, which lagged by {self.lag_ms} ms, lags by {lag_ms} ms"
-            )
+            raise EnvironmentFailure(f"node {on.node}'s ZooKeeper server lags by {lag_ms} ms, not {self.lag_ms} ms")
 
     async def heal(self, on: Injection) -> None:
         on.cluster.capability(SIMULATOR_FAULTS).lag(on.node, 0)

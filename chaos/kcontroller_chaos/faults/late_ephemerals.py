@@ -1,4 +1,4 @@
-"""late_ephemerals: a session has ended, and what it owned is still there."""
+"""The `late_ephemerals` fault."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LateEphemerals(Fault):
-    """The node's session is ended by a second client, and ZooKeeper removes what it owned only some time later."""
+    """Closes the node's session from a second client, and delays ZooKeeper's deletion of its ephemeral znodes."""
 
     kind = "late_ephemerals"
     ends_session = True
@@ -23,21 +23,23 @@ class LateEphemerals(Fault):
     claims = (PROCESS, SESSION, NETWORK)
     needs = (SIMULATOR_FAULTS,)
 
-    delay_ms: int = parameter(1000, "so long after the end of the session", unit="ms", least=1, most=60_000)
+    delay_ms: int = parameter(
+        1000, "delay between the end of the session and the deletion", unit="ms", least=1, most=60_000
+    )
 
     async def inject(self, on: Injection) -> None:
         on.cluster.capability(SIMULATOR_FAULTS).delay_removal(self.delay_ms)
         await on.cluster.expire_session_server(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """In ZooKeeper's log the node's next session comes before the end of the old one, and of what that owned."""
-        begun, closed = await next_session(on), await on.wait_closed(by_client=True)
-        if begun["zxid"] > closed["zxid"]:
+        """Checks in ZooKeeper's log that the node's next session was created before the old ephemerals were deleted."""
+        created, closed = await next_session(on), await on.wait_closed(by_client=True)
+        if created["zxid"] > closed["zxid"]:
             raise EnvironmentFailure(
-                f"what session {on.session:#x} owned was removed before node {on.node} had another session",
-                hint="a greater `delay_ms` leaves it the time",
+                f"the ephemerals of session {on.session:#x} were deleted before node {on.node} had a new session",
+                hint="increase `delay_ms`",
             )
-        return {**closed, "new_session": begun["session"], "new_zxid": begun["zxid"]}
+        return {**closed, "new_session": created["session"], "new_zxid": created["zxid"]}
 
     async def heal(self, on: Injection) -> None:
         on.cluster.capability(SIMULATOR_FAULTS).delay_removal(0)

@@ -1,4 +1,4 @@
-"""limit_data: a connection is good for so many bytes."""
+"""The `limit_data` fault."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import LIMIT_DATA, Stream, Toxic
 
-LOOK_S = 2.0
+PROBE_TIMEOUT_S = 2.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LimitData(ToxicFault):
-    """A node's connections end after so many bytes; new ones are possible, for as many."""
+    """Closes each of a node's connections after a number of bytes. New connections get the same limit."""
 
     kind = "limit_data"
     example = """\
@@ -30,7 +30,7 @@ at_s = 2
 duration_s = 3
 """
 
-    bytes: int = parameter(1000, "of each connection, in each direction that is hit", unit="B", least=1, most=100_000)
+    bytes: int = parameter(1000, "limit per connection and affected direction", unit="B", least=1, most=100_000)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(LIMIT_DATA, stream, {"bytes": self.bytes})
@@ -40,37 +40,39 @@ duration_s = 3
         return cls(bytes=draw.randint(5, 2000))
 
     def within_s(self, on: Injection) -> float:
-        return 2 * self.rounds * LOOK_S
+        return 2 * self.rounds * PROBE_TIMEOUT_S
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LimitDataControl(LimitData, OnControl):
-    """on its connections to the other nodes and theirs to it"""
+    """Affects the connections between the node and other nodes."""
 
     async def look(self, line: Line) -> Evidence | None:
-        """A connection on which there is always something to say ends when so much has passed."""
-        seen = await line.until_it_ends(self.bytes, limit_us=round(scaled(LOOK_S) * 1e6))
-        return None if seen.ended_us is None else {"heard_bytes": seen.heard, "said_bytes": seen.said}
+        """Checks that a busy connection is closed once the limit is reached."""
+        result = await line.until_it_ends(self.bytes, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+        return None if result.ended_us is None else {"heard_bytes": result.heard, "said_bytes": result.said}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LimitDataZooKeeper(LimitData, OnZooKeeper):
-    """on its connection to ZooKeeper: after some requests it must connect anew, in the same session"""
+    """Affects the node's ZooKeeper connection: it must reconnect, in the same session, every few requests."""
 
-    bytes: int = parameter(1000, "of each connection, in each direction that is hit", unit="B", least=5, most=2000)
-    """Less would end a connection before a look has asked."""
+    bytes: int = parameter(1000, "limit per connection and affected direction", unit="B", least=5, most=2000)
+    """Below 5 bytes, the connection would close before the probe has sent its four-letter word."""
 
     async def look(self, line: Line) -> Evidence | None:
-        """Of an answer that is longer so many bytes come, and a connection that ZooKeeper waits on ends."""
-        shown: dict[str, int] = {}
+        """Checks that a long response is cut off at the limit, and that a long, incomplete request closes the
+        connection.
+        """
+        evidence: dict[str, int] = {}
         if "downstream" in line.streams:
-            seen = await line.say(LONGEST_WORD, limit_us=round(scaled(LOOK_S) * 1e6))
-            if seen.ended_us is None or seen.heard != self.bytes:
+            result = await line.say(LONGEST_WORD, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+            if result.ended_us is None or result.heard != self.bytes:
                 return None
-            shown["heard_bytes"] = seen.heard
+            evidence["heard_bytes"] = result.heard
         if "upstream" in line.streams:
-            seen = await line.say(unfinished(self.bytes), limit_us=round(scaled(LOOK_S) * 1e6))
-            if seen.ended_us is None:
+            result = await line.say(unfinished(self.bytes), limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+            if result.ended_us is None:
                 return None
-            shown["said_bytes"] = self.bytes
-        return shown
+            evidence["said_bytes"] = self.bytes
+        return evidence

@@ -1,4 +1,4 @@
-"""partition: nothing passes, and nobody is told."""
+"""The `partition` fault."""
 
 from __future__ import annotations
 
@@ -35,9 +35,9 @@ from pytest_kcontroller.model.history import ZkState
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Partition(Fault):
-    """Nothing passes any more between a node and others, in both directions or one; connections stay open.
+    """Silently drops all traffic between a node and others, in both directions or one. Connections stay open.
 
-    The claims keep others from healing a link that this one has cut.
+    The claims stop other faults from healing a link that this fault has cut.
     """
 
     kind = "partition"
@@ -57,15 +57,15 @@ duration_s = 3
     direction: str = direction_parameter()
 
     def opened(self, on: Injection) -> list[Pair]:
-        """Of the links between nodes those that the node's side has opened."""
+        """Returns the affected links between nodes on which the target's side is the client."""
         return outbound(on) if self.to_nodes else []
 
     def accepted(self, on: Injection) -> list[Pair]:
-        """Those that the other side has opened."""
+        """Returns the affected links between nodes on which the target's side is the server."""
         return inbound(on) if self.to_nodes else []
 
     def ways(self, on: Injection) -> list[Way]:
-        """Raises EnvironmentFailure: there are none that it is about."""
+        """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
         opened, accepted = self.opened(on), self.accepted(on)
         if not self.to_zookeeper or self.to_nodes:
             must_have(opened + accepted)
@@ -78,8 +78,11 @@ duration_s = 3
         await impair(on, on.kept, cut)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Requests of ours over the same links find no answer. ZooKeeper: the node itself says that it does not
-        hear it; where nodes say nothing, a question of ours on the way that the node's own take finds no answer."""
+        """Waits until probes over the links get no response.
+
+        For ZooKeeper, a built-in node must report its disconnection. For other nodes, a probe over their link must
+        fail.
+        """
         evidence: Evidence = {}
         if pairs := self.opened(on) + self.accepted(on):
             evidence["silent_links"] = await silent(on, pairs)
@@ -110,7 +113,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Control(Partition):
-    """between the node and all other nodes, or one of them; ZooKeeper hears of nothing"""
+    """Cuts the node off from all other nodes, or from one `peer`. ZooKeeper is not affected."""
 
     mode = "control"
     mode_aliases = ("one",)
@@ -130,7 +133,7 @@ class Control(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Outbound(Partition):
-    """on the connections that the node makes to others: it can be reached and reaches nobody"""
+    """Cuts the connections that the node opens: it is reachable, but reaches no other node."""
 
     mode = "outbound"
     min_cluster_nodes = 2
@@ -141,7 +144,7 @@ class Outbound(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Inbound(Partition):
-    """on the connections that others make to the node: it reaches everybody and cannot be reached"""
+    """Cuts the connections that other nodes open to it: it reaches them, but is unreachable."""
 
     mode = "inbound"
     min_cluster_nodes = 2
@@ -152,7 +155,7 @@ class Inbound(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZooKeeper(Partition):
-    """between the node and ZooKeeper; shorter than the session time-out, its session lives on"""
+    """Cuts the node off from ZooKeeper. The session survives a cut shorter than the session timeout."""
 
     mode = "zookeeper"
     mode_aliases = ("from-zookeeper",)
@@ -163,7 +166,7 @@ class ZooKeeper(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class All(Partition):
-    """between the node and everybody"""
+    """Cuts the node off from all other nodes and from ZooKeeper."""
 
     mode = "all"
     min_cluster_nodes = 2
@@ -173,19 +176,19 @@ class All(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shape(Partition):
-    """Between nodes that are on two sides, in both directions: a mode's class says who is where."""
+    """A partition between groups of nodes. Each subclass defines the groups."""
 
     claims = (PROCESS, NETWORK)
 
     @abstractmethod
     def split(self, on: Injection) -> _shapes.Split:
-        """Who does not hear whom."""
+        """Returns the pairs of nodes to separate."""
 
     def opened(self, on: Injection) -> list[Pair]:
-        if not (apart := self.split(on)):
+        if not (pairs := self.split(on)):
             nodes = len(on.others) + 1
-            raise EnvironmentFailure(f"{nodes} nodes are too few to be parted in the shape {self.mode}")
-        return [(str(one), str(other)) for one, other in apart]
+            raise EnvironmentFailure(f"{nodes} nodes are too few for a {self.mode} partition")
+        return [(str(one), str(other)) for one, other in pairs]
 
     def accepted(self, on: Injection) -> list[Pair]:
         return [(other, one) for one, other in self.opened(on)]
@@ -193,7 +196,7 @@ class Shape(Partition):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Halves(Shape):
-    """between two halves; the node is in the first, the smaller one of an odd number"""
+    """Splits the cluster into two halves. With an odd number of nodes, the target is in the smaller half."""
 
     mode = "halves"
     min_cluster_nodes = 2
@@ -204,7 +207,7 @@ class Halves(Shape):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Majority(Shape):
-    """between the smallest majority, which the node is in, and the rest; of three nodes or more"""
+    """Separates the smallest majority that contains the node from the rest. Needs at least three nodes."""
 
     mode = "majority"
     min_cluster_nodes = 3
@@ -215,7 +218,7 @@ class Majority(Shape):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Minority(Shape):
-    """between the largest minority, which the node is in, and the majority"""
+    """Separates the largest minority that contains the node from the majority."""
 
     mode = "minority"
     min_cluster_nodes = 3
@@ -226,7 +229,7 @@ class Minority(Shape):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class MajoritiesRing(Shape):
-    """so that every node hears a majority, and no two the same one: its nearest on a ring; of four nodes or more"""
+    """Lets each node reach a different majority, its nearest neighbours on a ring. Needs at least four nodes."""
 
     mode = "majorities-ring"
     min_cluster_nodes = 4
@@ -237,7 +240,7 @@ class MajoritiesRing(Shape):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bridge(Shape):
-    """between two halves of the others, while the node hears both; of three nodes or more"""
+    """Separates two halves of the other nodes, while the target reaches both. Needs at least three nodes."""
 
     mode = "bridge"
     min_cluster_nodes = 3

@@ -1,4 +1,4 @@
-"""pause: the node stands still, and cannot know that time has passed."""
+"""The `pause` fault."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ POLL_US = 10_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Pause(Fault):
-    """SIGSTOP to the node's process, SIGCONT to heal: what a long garbage collection or a suspended machine does."""
+    """Pauses the node's process with SIGSTOP, like a long GC pause or a suspended machine. Healing sends SIGCONT."""
 
     kind = "pause"
     example = """\
@@ -30,7 +30,7 @@ duration_s = 3
         await on.cluster.pause(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """The kernel says that the process is stopped; past the session time-out ZooKeeper gives its session up."""
+        """Waits until the kernel shows the process as stopped and, if the fault lasts long enough, for session expiry."""
         while (state := on.cluster.process_state(on.node)) != "T":
             await on.clock.sleep_us(POLL_US)
         stopped = {"state": state, "stopped_us": on.clock.now_us()}
@@ -40,8 +40,8 @@ duration_s = 3
 
     async def verify_active(self, on: Injection) -> None:
         if (state := on.cluster.process_state(on.node)) != "T":
-            found = "has ended" if state is None else f"goes on (its state is {state})"
-            raise EnvironmentFailure(f"the process of node {on.node}, which was stopped, {found}")
+            status = "has exited" if state is None else f"is running again (state {state})"
+            raise EnvironmentFailure(f"node {on.node} was paused, but {status}")
 
     async def heal(self, on: Injection) -> None:
         await on.cluster.resume(on.node)

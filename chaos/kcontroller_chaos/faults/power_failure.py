@@ -1,4 +1,4 @@
-"""power_failure: a disk had not kept what it said it had."""
+"""The `power_failure` fault."""
 
 from __future__ import annotations
 
@@ -13,8 +13,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PowerFailure(Down):
-    """SIGKILL to the node's process, and the newest write to one of its files, although acknowledged, is not there or in
-    pieces."""
+    """Kills the node with SIGKILL, and loses or truncates its latest acknowledged file write."""
 
     kind = "power_failure"
     example = """\
@@ -34,19 +33,19 @@ duration_s = 1.5
         on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))
         await on.cluster.kill(on.node)
         if on.cluster.capability(SIMULATOR_FAULTS).revert_last_write(on.node, torn=self.torn) is None:
-            raise EnvironmentFailure(f"node {on.node} has written nothing since its disk failed last")
+            raise EnvironmentFailure(f"node {on.node} has written nothing since its last disk failure")
 
     async def observe(self, on: Injection) -> Evidence:
-        """As of a kill; and a file on the disk is not as long as it was, or is not there."""
+        """Checks that a file has changed size or is missing, then waits for the same evidence as `kill`."""
         files, before = on.cluster.capability(DISKS).files(on.node), dict(*on.kept)
-        differ = [name for name, size in before.items() if files.get(name) != size]
-        if not differ:
-            raise EnvironmentFailure(f"the disk of node {on.node} has all that it had")
-        left = {"file": differ[0], "had_bytes": before[differ[0]], "has_bytes": files.get(differ[0])}
-        return left | await killed(on)
+        changed = [name for name, size in before.items() if files.get(name) != size]
+        if not changed:
+            raise EnvironmentFailure(f"the disk of node {on.node} has lost no data")
+        evidence = {"file": changed[0], "had_bytes": before[changed[0]], "has_bytes": files.get(changed[0])}
+        return evidence | await killed(on)
 
     async def heal(self, on: Injection) -> None:
-        """A node that refuses to start with what is left gets a new disk."""
+        """Wipes the disk if the node cannot start with the damaged data."""
         if on.node in on.cluster.running:
             return
         try:
@@ -63,7 +62,7 @@ duration_s = 1.5
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lost(PowerFailure):
-    """the write is not there: what it replaced is"""
+    """The write is lost, and the file has its previous content."""
 
     mode = "lost"
     exit_statuses = (SIGKILLED,)
@@ -72,7 +71,7 @@ class Lost(PowerFailure):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Torn(PowerFailure):
-    """only its first bytes are there; a node may refuse to start then, and gets a new disk"""
+    """Only the first bytes of the write survive. If the node then fails to start, it gets an empty disk."""
 
     mode = "torn"
     torn = True

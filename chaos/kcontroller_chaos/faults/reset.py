@@ -1,4 +1,4 @@
-"""reset: who asked does not know whether it was done."""
+"""The `reset` fault, which leaves a client unsure whether its request was handled."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream, Tran
 from pytest_kcontroller.runtime.timeouts import within
 
 CONNECT_S = 0.1
-LATE_S = 2.0
-"""So long it may take where we have had no core ourselves."""
+BUSY_CONNECT_S = 2.0
+"""The connect timeout when this process was starved of CPU."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reset(Fault):
-    """A node's open connections break for both ends at once; new ones are possible at once."""
+    """Breaks a node's open connections at both ends. New connections succeed immediately."""
 
     kind = "reset"
     example = """\
@@ -48,7 +48,7 @@ at_s = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResetZooKeeper(Reset):
-    """its connection to ZooKeeper; its session lives on, unless it cannot connect again in time"""
+    """Resets the node's ZooKeeper connection. The session survives unless the node reconnects too late."""
 
     mode = "zookeeper"
     keeps_session = True
@@ -59,27 +59,26 @@ class ResetZooKeeper(Reset):
         await on.cluster.reset(str(on.node), ZOOKEEPER, "zk")
 
     async def observe(self, on: Injection) -> Evidence:
-        """The node's own word that it has lost the connection, and then that it is in the same session again; of one that
-        does not say it, that ZooKeeper has resumed its session on another connection."""
+        """Waits until the node reports a lost connection and then a reconnect in the same session.
+
+        For a node that reports no events, waits until ZooKeeper has resumed the session on a new connection.
+        """
         if not on.cluster.has(REPORTS):
             return await self._resumed(on)
-        lost = await on.feed.wait(lambda e: _says(e, on.node, "suspended"), since=on.since)
+        lost = await on.feed.wait(lambda e: _reports_state(e, on.node, "suspended"), since=on.since)
         after = on.feed.events.index(lost)
-        again = await on.feed.wait(lambda e: _says(e, on.node, "connected"), since=after)
-        if again["session"] != hex(on.session):
-            raise EnvironmentFailure(f"the session {on.session:#x} did not outlive its connection")
-        return {"writer": lost["writer"], "seq": lost["seq"], "t_us": lost["t_us"], "again_us": again["t_us"]}
+        reconnected = await on.feed.wait(lambda e: _reports_state(e, on.node, "connected"), since=after)
+        if reconnected["session"] != hex(on.session):
+            raise EnvironmentFailure(f"the session {on.session:#x} did not survive the connection reset")
+        return {"writer": lost["writer"], "seq": lost["seq"], "t_us": lost["t_us"], "again_us": reconnected["t_us"]}
 
     async def _resumed(self, on: Injection) -> Evidence:
-        (before,) = on.kept or [_connection(on)]  # of `--noop-fault` nothing is kept
-        while (found := on.cluster.session(on.node)) is None or found.connection <= before:
+        (before,) = on.kept or [_connection(on)]  # `kept` is empty with --noop-fault
+        while (session := on.cluster.session(on.node)) is None or session.connection <= before:
             await on.clock.sleep_us(RETRY_US)
-        if found.session_id != on.session:
-            raise EnvironmentFailure(f"the session {on.session:#x} did not outlive its connection")
-        return {"connection": found.connection, "before": before, "t_us": on.clock.now_us()}
-
-    async def heal(self, on: Injection) -> None:
-        """Nothing to do: the node connects again by itself."""
+        if session.session_id != on.session:
+            raise EnvironmentFailure(f"the session {on.session:#x} did not survive the connection reset")
+        return {"connection": session.connection, "before": before, "t_us": on.clock.now_us()}
 
     def within_s(self, on: Injection) -> float:
         return on.cluster.session_timeout_ms / 1000 + 2
@@ -87,9 +86,9 @@ class ResetZooKeeper(Reset):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResetControl(Reset):
-    """its connections to the other nodes, or one of them, and theirs to it; requests and answers on their way are lost
+    """Resets the connections to and from all other nodes, or one `peer`. In-flight requests and responses are lost.
 
-    Its witness is a connection of ours on each link, made before.
+    The evidence is a probe connection on each link, opened before the reset.
     """
 
     mode = "control"
@@ -105,16 +104,16 @@ class ResetControl(Reset):
     async def inject(self, on: Injection) -> None:
         pairs = with_peer(on, outbound(on) + inbound(on), self.peer)
         routes = [on.cluster.route(*pair) for pair in await answering(on, pairs)]
-        made = await gather_all([_connect(transport, address) for transport, address in routes])
-        on.kept += [stream for stream in made if stream is not None]
+        probes = await gather_all([_connect(transport, address) for transport, address in routes])
+        on.kept += [stream for stream in probes if stream is not None]
         for source, target in pairs:
             await on.cluster.reset(source, target, CONTROL)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Each witness has ended for our end of it."""
+        """Waits until every probe connection is closed."""
         if not on.kept:
-            raise EnvironmentFailure("no connection of ours was there to be broken")
-        await gather_all([_end_of(stream) for stream in on.kept])
+            raise EnvironmentFailure("no probe connection could be opened before the reset")
+        await gather_all([_wait_closed(stream) for stream in on.kept])
         return {"broken_links": len(on.kept), "t_us": on.clock.now_us()}
 
     async def heal(self, on: Injection) -> None:
@@ -122,20 +121,20 @@ class ResetControl(Reset):
             stream.close()
 
 
-def _says(event: Event, node: int, state: str) -> bool:
+def _reports_state(event: Event, node: int, state: str) -> bool:
     return event["kind"] == ZkState.kind and event["state"] == state and writer_is(event["writer"], node)
 
 
 def _connection(on: Injection) -> int:
-    """Which one its session is on, by a number that grows; -1: none."""
-    found = on.cluster.session(on.node)
-    return -1 if found is None else found.connection
+    """Returns the increasing number of the connection that carries the node's session, or -1."""
+    session = on.cluster.session(on.node)
+    return -1 if session is None else session.connection
 
 
 async def _connect(transport: Transport, address: Address) -> Stream | None:
-    """None: this link does not pass anything now, as the one of a request that stands at a crash point."""
+    """Returns None if the link is blocked, for example by a request that is paused at a crash point."""
     before_s = cpu_wait_s()
-    for limit_s in (CONNECT_S, LATE_S):
+    for limit_s in (CONNECT_S, BUSY_CONNECT_S):
         try:
             async with within(limit_s):
                 return await transport.connect(address)
@@ -147,9 +146,9 @@ async def _connect(transport: Transport, address: Address) -> Stream | None:
     return None
 
 
-async def _end_of(stream: Stream) -> None:
+async def _wait_closed(stream: Stream) -> None:
     try:
         await stream.read_exactly(1)
     except ConnectionClosedError:
         return
-    raise EnvironmentFailure("a node spoke unasked on a connection of ours")
+    raise EnvironmentFailure("a node sent unexpected data on a probe connection")

@@ -1,4 +1,4 @@
-"""restart: a node's turn in a rolling restart."""
+"""The `restart` fault."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restart(Fault):
-    """SIGTERM to the node's process, which is started again as soon as it has ended: a node's turn in a rolling restart."""
+    """Stops the node with SIGTERM and restarts it as soon as it has exited, like one step of a rolling restart."""
 
     kind = "restart"
     example = """\
@@ -37,19 +37,18 @@ at_s = 2
     claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
-        """Only the signal, as for graceful_stop; whoever starts it again waits for its end."""
+        """Sends the signal without waiting, as graceful_stop does. A background task restarts the node after its exit."""
         await on.cluster.terminate(on.node)
-        on.kept.append(asyncio.ensure_future(_start_again(on)))
+        on.kept.append(asyncio.ensure_future(_relaunch_after_exit(on)))
 
     async def observe(self, on: Injection) -> Evidence:
-        """The supervisor saw the process end by itself; in ZooKeeper's log its client closed its session, and the next
-        process has one of its own."""
+        """Waits for a clean exit, the end of the old session and the new process's session."""
         ended = await ended_by_itself(on)
-        closed, begun = await session_over(on), await next_session(on)
-        return {"status": ended["status"], "exited_us": ended["t_us"], **closed, "new_session": begun["session"]}
+        closed, created = await session_over(on), await next_session(on)
+        return {"status": ended["status"], "exited_us": ended["t_us"], **closed, "new_session": created["session"]}
 
     async def heal(self, on: Injection) -> None:
-        """Waits until it is registered, or ready; one that has not stopped by now is killed first."""
+        """Waits until the node is registered or ready. Kills it first if it has not stopped yet."""
         for starting in on.kept:
             starting.cancel()
             with contextlib.suppress(asyncio.CancelledError, KControllerError):
@@ -64,8 +63,8 @@ at_s = 2
         return end_s(on) + START_S
 
 
-async def _start_again(on: Injection) -> None:
+async def _relaunch_after_exit(on: Injection) -> None:
     await ended_by_itself(on)
     if on.node in on.cluster.running:
-        raise EnvironmentFailure(f"node {on.node} runs again, and nobody here has started it")
+        raise EnvironmentFailure(f"node {on.node} is running again, but this fault did not start it")
     await on.cluster.launch(on.node)

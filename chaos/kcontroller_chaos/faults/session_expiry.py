@@ -1,4 +1,4 @@
-"""session_expiry: the end of a session, and of nothing else."""
+"""The `session_expiry` fault."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SessionExpiry(Fault):
-    """A node loses its ZooKeeper session."""
+    """Ends a node's ZooKeeper session. The process keeps running."""
 
     kind = "session_expiry"
     example = """\
@@ -29,7 +29,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Natural(SessionExpiry):
-    """its link to ZooKeeper becomes a black hole in both directions until ZooKeeper has given the session up"""
+    """Drops all traffic on the node's ZooKeeper link until ZooKeeper expires the session."""
 
     mode = "natural"
 
@@ -51,7 +51,7 @@ class Natural(SessionExpiry):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Server(SessionExpiry):
-    """a second client resumes the session and closes it (the ZooKeeper FAQ's way to test expiry)"""
+    """A second client resumes the session and closes it, as the ZooKeeper FAQ suggests for testing expiry."""
 
     mode = "server"
 
@@ -61,13 +61,10 @@ class Server(SessionExpiry):
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=True)
 
-    async def heal(self, on: Injection) -> None:
-        """Nothing was taken away that could be given back: the node makes its new session by itself."""
-
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Client(SessionExpiry):
-    """the node's own client closes it, as a client that is stopped, and the node opens another one"""
+    """The node's own client closes the session, and the node opens a new one."""
 
     mode = "client"
     needs = (SESSION_CLOSE,)
@@ -77,6 +74,3 @@ class Client(SessionExpiry):
 
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=True)
-
-    async def heal(self, on: Injection) -> None:
-        """As `Server`."""

@@ -1,4 +1,4 @@
-"""session_flap: a connection that is lost for nearly as long as its session can live without it."""
+"""The `session_flap` fault."""
 
 from __future__ import annotations
 
@@ -9,16 +9,16 @@ from kcontroller_chaos.faults._links import RETRY_US, cut, impair, restore, ways
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 
-TIMES = 2
-"""So often the node must have come back, until it is observed."""
+RECONNECTS = 2
+"""The number of reconnects needed to observe the fault."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SessionFlap(Fault):
-    """A node loses ZooKeeper for a part of its session's time-out, comes back, and loses it again, until it is healed.
+    """Repeatedly cuts the node off from ZooKeeper for a fraction of the session timeout, until the fault is healed.
 
-    After two thirds of the time-out a client gives up its connection, and after all of it ZooKeeper the session: between
-    these two the node does not know which it will be.
+    A client drops its connection after two thirds of the timeout, and ZooKeeper expires the session after all of it. In
+    between, the node cannot know whether its session will survive.
     """
 
     kind = "session_flap"
@@ -33,14 +33,14 @@ duration_s = 6
     ends_session = True
     claims = (PROCESS, SESSION)
 
-    down_share: float = parameter(0.67, "of the session's time-out: so long nothing passes", least=0.1, most=0.95)
-    up_share: float = parameter(1.0, "of it: so long everything does, in between", least=0.2, most=10)
+    down_share: float = parameter(0.67, "downtime per cycle, in session timeouts", least=0.1, most=0.95)
+    up_share: float = parameter(1.0, "uptime per cycle, in session timeouts", least=0.2, most=10)
 
     async def inject(self, on: Injection) -> None:
-        _repeated.begin(on, self._turns(on))
+        _repeated.begin(on, self._cycle(on))
 
-    async def _turns(self, on: Injection) -> None:
-        """Its connections end with the silence, as they do when a machine has lost its address."""
+    async def _cycle(self, on: Injection) -> None:
+        """Resets the connections after each cut, as happens when a machine has lost its address."""
         ways, timeout_us = ways_to_zookeeper(on), on.cluster.session_timeout_ms * 1000
         while True:
             await impair(on, ways, cut)
@@ -50,16 +50,18 @@ duration_s = 6
             await on.clock.sleep_us(round(self.up_share * timeout_us))
 
     async def observe(self, on: Injection) -> Evidence:
-        """ZooKeeper's answers on the node's link: twice it has resumed the session, or granted another, on another
-        connection."""
-        connection, seen = -1 if (found := on.cluster.session(on.node)) is None else found.connection, list[str]()
-        while len(seen) < TIMES:
+        """Waits until ZooKeeper has twice resumed the session, or granted a new one, on a new connection."""
+        connection, session_ids = (
+            -1 if (session := on.cluster.session(on.node)) is None else session.connection,
+            list[str](),
+        )
+        while len(session_ids) < RECONNECTS:
             await on.clock.sleep_us(RETRY_US)
-            found = on.cluster.session(on.node)
-            if found is not None and found.connected and found.connection > connection:
-                connection = found.connection
-                seen.append(hex(found.session_id))
-        return {"sessions": seen, "outlived": seen[-1] == hex(on.session), "t_us": on.clock.now_us()}
+            session = on.cluster.session(on.node)
+            if session is not None and session.connected and session.connection > connection:
+                connection = session.connection
+                session_ids.append(hex(session.session_id))
+        return {"sessions": session_ids, "outlived": session_ids[-1] == hex(on.session), "t_us": on.clock.now_us()}
 
     async def verify_active(self, on: Injection) -> None:
         _repeated.must_go_on(on)
@@ -70,4 +72,4 @@ duration_s = 6
             await restore(on, ways_to_zookeeper(on), cut)
 
     def within_s(self, on: Injection) -> float:
-        return (TIMES + 1) * (self.down_share + self.up_share + 1) * on.cluster.session_timeout_ms / 1000 + 3
+        return (RECONNECTS + 1) * (self.down_share + self.up_share + 1) * on.cluster.session_timeout_ms / 1000 + 3

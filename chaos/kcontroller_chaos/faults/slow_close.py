@@ -1,4 +1,4 @@
-"""slow_close: who closes a connection is gone before the other one knows."""
+"""The `slow_close` fault."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pytest_kcontroller.model.toxics import SLOW_CLOSE, Stream, Toxic
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SlowClose(ToxicFault):
-    """The end of a node's connections is told late: the other end goes on to hold for open what is closed."""
+    """Delays the closing of a node's connections, so that the other end still sees a closed connection as open."""
 
     kind = "slow_close"
     example = """\
@@ -28,23 +28,23 @@ at_s = 2
 duration_s = 3
 """
 
-    delay_ms: int = parameter(500, "how late", unit="ms", least=100, most=60_000)
+    delay_ms: int = parameter(500, "delay before the other end sees the close", unit="ms", least=100, most=60_000)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(SLOW_CLOSE, stream, {"delay": self.delay_ms})
 
     async def look(self, line: Line) -> Evidence | None:
-        """A connection that its other end closes at once, because of what we say or as it always does, ends so late.
+        """Makes the server close a probe connection at once, and checks that the close arrives late.
 
-        Of our own closing only the other end knows: of two directions the one in which we hear is looked at.
+        Only the downstream direction can be probed, because only the server sees a delayed upstream close.
         """
         if "downstream" not in line.streams:
             return {}
         limit_us = 2 * self.delay_ms * 1000 + 1_000_000
-        seen = await line.say(SHORT_WORD if line.to_zookeeper else NONSENSE, limit_us=limit_us)
-        if seen.ended_us is None or seen.ended_us < 0.8 * self.delay_ms * 1000:
+        result = await line.say(SHORT_WORD if line.to_zookeeper else NONSENSE, limit_us=limit_us)
+        if result.ended_us is None or result.ended_us < 0.8 * self.delay_ms * 1000:
             return None
-        return {"ended_us": seen.ended_us}
+        return {"ended_us": result.ended_us}
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:
@@ -56,13 +56,13 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SlowCloseControl(SlowClose, OnControl):
-    """on its connections to the other nodes and theirs to it"""
+    """Affects the connections between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SlowCloseZooKeeper(SlowClose, OnZooKeeper):
-    """on its connection to ZooKeeper: the node learns late that ZooKeeper has closed it"""
+    """Affects the node's ZooKeeper connection: the node learns late that ZooKeeper has closed it."""
 
-    direction: str = direction_parameter(  # what the node closes ends at ZooKeeper, where nobody of ours can look
-        "what is hit: both directions, or what the node hears", (BOTH, TO_NODE)
+    direction: str = direction_parameter(  # a delayed close from the node is only visible inside ZooKeeper
+        "the affected traffic: both directions, or only to the node", (BOTH, TO_NODE)
     )

@@ -1,4 +1,4 @@
-"""stall: a thread of the controller stands still, and the node is well otherwise."""
+"""The `stall` fault."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
 from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 
-EVERY = -1
+ALL_BROKERS = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Stall(Inside):
-    """A thread of the controller stands still from its next piece of work on, while pings, watches and the broker go on."""
+    """Blocks a controller thread when it takes its next work item. Pings, watches and the broker keep running."""
 
     kind = "stall"
     example = f"""\
@@ -29,7 +29,7 @@ duration_s = 2
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ControllerEvents(Stall):
-    """the one that handles its events, as Kafka's `controller-event-thread`: nothing is decided any more"""
+    """Blocks the event thread (Kafka's `controller-event-thread`), so the controller makes no decisions."""
 
     mode = "controller-events"
 
@@ -40,17 +40,17 @@ class ControllerEvents(Stall):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sender(Stall):
-    """one that sends its requests, as Kafka's `RequestSendThread`: what was decided does not reach the broker"""
+    """Blocks a sender (Kafka's `RequestSendThread`), so the controller's decisions do not reach the broker."""
 
     mode = "sender"
 
-    broker: int = parameter(EVERY, "whose requests do not leave; -1: all brokers'", least=EVERY)
+    broker: int = parameter(ALL_BROKERS, "the broker whose requests are blocked; -1 means all", least=ALL_BROKERS)
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.broker >= at.nodes:
-            return "broker", f"there is no node {self.broker}", f"0 to {at.nodes - 1}, or {EVERY} for all"
+            return "broker", f"there is no node {self.broker}", f"use 0 to {at.nodes - 1}, or {ALL_BROKERS} for all"
         return Inside.check_placement(self, at)
 
     @property
     def armed(self) -> str:
-        return SENDER if self.broker == EVERY else sender(self.broker)
+        return SENDER if self.broker == ALL_BROKERS else sender(self.broker)

@@ -1,4 +1,4 @@
-"""zombie_session: to everybody else the node lives, and it can do nothing."""
+"""The `zombie_session` fault."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.toxics import RESET_PEER, Stream, Toxic
 
-LIVES_ON = 2
-"""ZooKeeper gives up a session that nobody renews in less than so many of its time-outs."""
+EXPIRY_TIMEOUTS = 2
+"""ZooKeeper expires an unrenewed session within this many session timeouts."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ZombieSession(Fault):
-    """ZooKeeper hears the node and renews its session, and the node hears nothing: each of its connections breaks with the
-    first word of ZooKeeper's.
+    """Keeps the node's session alive while the node receives nothing: ZooKeeper gets its traffic, but each connection
+    is reset at ZooKeeper's first response.
 
-    Its ephemeral znodes stay, for ever: a controller that is in office and cannot write, and nobody takes over.
+    The node's ephemeral znodes stay. A controller keeps its role but cannot write, and no other node takes over.
     """
 
     kind = "zombie_session"
@@ -30,38 +30,38 @@ target = "controller"
 at_s = 2
 duration_s = 8
 """
-    ends_session = True  # where a client waits for long between two tries
+    ends_session = True  # if the client backs off for long between attempts
     claims = (PROCESS, SESSION)
 
     async def inject(self, on: Injection) -> None:
-        await impair(on, ways_to_zookeeper(on, TO_NODE), _deaf)
+        await impair(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Questions of ours on the node's link find no answer, before and after a time in which ZooKeeper would have given
-        up a session that nobody renews; its log has no end of this one."""
+        """Checks that probes on the link fail before and after a wait that would expire an unrenewed session, and that
+        the session is still alive.
+        """
         began_us = (await no_zookeeper(on))["t_us"]
-        await on.clock.sleep_us(LIVES_ON * on.cluster.session_timeout_ms * 1000)
+        await on.clock.sleep_us(EXPIRY_TIMEOUTS * on.cluster.session_timeout_ms * 1000)
         ended_us = (await no_zookeeper(on))["t_us"]
-        _must_live(on)
+        _verify_session_alive(on)
         return {"session": hex(on.session), "unanswered_us": ended_us - began_us, "t_us": ended_us}
 
     async def verify_active(self, on: Injection) -> None:
-        await must_still_have(on, ways_to_zookeeper(on, TO_NODE), _deaf)
-        _must_live(on)
+        await must_still_have(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
+        _verify_session_alive(on)
 
     async def heal(self, on: Injection) -> None:
-        await restore(on, ways_to_zookeeper(on, TO_NODE), _deaf)
+        await restore(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
 
     def within_s(self, on: Injection) -> float:
-        return (LIVES_ON + 1) * on.cluster.session_timeout_ms / 1000 + 4
+        return (EXPIRY_TIMEOUTS + 1) * on.cluster.session_timeout_ms / 1000 + 4
 
 
-def _deaf(stream: Stream) -> Toxic:
+def _reset_on_data(stream: Stream) -> Toxic:
     return Toxic(RESET_PEER, stream, {"timeout": 0})
 
 
-def _must_live(on: Injection) -> None:
-    """Raises EnvironmentFailure."""
+def _verify_session_alive(on: Injection) -> None:
     on.feed.poll()
     if on.closed(by_client=True) or on.closed(by_client=False):
-        raise EnvironmentFailure(f"the session {on.session:#x}, which was to be renewed, has ended")
+        raise EnvironmentFailure(f"the session {on.session:#x} should have stayed alive, but has ended")

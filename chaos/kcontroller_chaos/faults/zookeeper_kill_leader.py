@@ -1,4 +1,4 @@
-"""zookeeper_kill_leader: the leader of the ensemble ends, and the others elect another one."""
+"""The `zookeeper_kill_leader` fault."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pytest_kcontroller.cluster.capabilities import ZooKeepers
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KillLeader(OnZooKeeper):
-    """SIGKILL to the leader of ZooKeeper's ensemble; healing starts it again, as a follower."""
+    """Kills the leader of the ZooKeeper ensemble with SIGKILL. Healing restarts it as a follower."""
 
     kind = "zookeeper_kill_leader"
     example = """\
@@ -40,7 +40,7 @@ duration_s = 3
         await servers.kill_zookeeper(server)
 
     async def seen(self, on: Injection) -> Evidence | None:
-        """Its process has ended, and another server says that it leads now."""
+        """Checks that the process has exited and that another server reports being the leader."""
         others = [server for server, mode in (await modes(on)).items() if mode == LEADER and server not in on.kept]
         return {"leader": others[0]} if others and have_ended(on) else None
 

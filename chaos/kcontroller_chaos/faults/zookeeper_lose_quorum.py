@@ -1,4 +1,4 @@
-"""zookeeper_lose_quorum: so many servers end that those which are left serve nobody."""
+"""The `zookeeper_lose_quorum` fault."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LoseQuorum(OnZooKeeper):
-    """SIGKILL to a majority of ZooKeeper's ensemble, followers first; healing starts them again."""
+    """Kills a majority of the ZooKeeper ensemble with SIGKILL, followers first. Healing restarts them."""
 
     kind = "zookeeper_lose_quorum"
     example = """\
@@ -37,18 +37,18 @@ duration_s = 2
     min_zookeeper_servers = 3
 
     async def chosen(self, on: Injection) -> Sequence[int]:
-        everybody, followers = await who_is(on, ALL), await who_is(on, FOLLOWER)
-        others = [server for server in everybody if server not in followers]
-        return [*followers, *others][: len(everybody) // 2 + 1]
+        servers, followers = await who_is(on, ALL), await who_is(on, FOLLOWER)
+        others = [server for server in servers if server not in followers]
+        return [*followers, *others][: len(servers) // 2 + 1]
 
     async def strike(self, servers: ZooKeepers, server: int) -> None:
         await servers.kill_zookeeper(server)
 
     async def seen(self, on: Injection) -> Evidence | None:
-        """Their processes have ended, and none of those that are left serves a client that asks."""
+        """Checks that the processes have exited and that no remaining server serves clients."""
         return {"serving": 0} if have_ended(on) and not any((await modes(on)).values()) else None
 
     async def verify_active(self, on: Injection) -> None:
         must_have_ended(on)
-        if any((said := await modes(on)).values()):
-            raise EnvironmentFailure(f"ZooKeeper, which had no majority, serves again ({told(said)})")
+        if any((reported := await modes(on)).values()):
+            raise EnvironmentFailure(f"ZooKeeper had lost its quorum, but is serving again ({told(reported)})")

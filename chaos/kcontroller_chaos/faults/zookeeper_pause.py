@@ -1,4 +1,4 @@
-"""zookeeper_pause: a server of ZooKeeper stands still, its connections stay open."""
+"""The `zookeeper_pause` fault."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ STOPPED = "T"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PauseServer(OnZooKeeper):
-    """SIGSTOP to a server of ZooKeeper, or to all, SIGCONT to heal: what a long garbage collection does."""
+    """Pauses one or all ZooKeeper servers with SIGSTOP, like a long GC pause. Connections stay open. Healing sends
+    SIGCONT.
+    """
 
     kind = "zookeeper_pause"
     example = """\
@@ -27,28 +29,28 @@ at_s = 2
 duration_s = 4
 """
 
-    server: str = parameter(FOLLOWER, "which of an ensemble; one alone is all of it", choices=(FOLLOWER, LEADER, ALL))
+    server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
 
     async def chosen(self, on: Injection) -> Sequence[int]:
-        found = await who_is(on, self.server)
-        return found if self.server == ALL else found[:1]
+        servers = await who_is(on, self.server)
+        return servers if self.server == ALL else servers[:1]
 
     async def strike(self, servers: ZooKeepers, server: int) -> None:
         await servers.pause_zookeeper(server)
 
     async def seen(self, on: Injection) -> Evidence | None:
-        """The kernel says that it is stopped, and who asks it gets no answer."""
+        """Checks that the kernel shows the servers as stopped and that they do not respond."""
         states = [servers_of(on).zookeeper_state(server) for server in on.kept]
         if any(state != STOPPED for state in states):
             return None
-        said = await modes(on)
-        return {"state": STOPPED, "answers": False} if not any(said[server] for server in on.kept) else None
+        reported = await modes(on)
+        return {"state": STOPPED, "answers": False} if not any(reported[server] for server in on.kept) else None
 
     async def verify_active(self, on: Injection) -> None:
         for server in on.kept:
             if (state := servers_of(on).zookeeper_state(server)) != STOPPED:
-                found = "has ended" if state is None else f"goes on (its state is {state})"
-                raise EnvironmentFailure(f"ZooKeeper's server {server}, which was stopped, {found}")
+                status = "has exited" if state is None else f"is running again (state {state})"
+                raise EnvironmentFailure(f"ZooKeeper server {server} was paused, but {status}")
 
     def within_s(self, on: Injection) -> float:
         return 5.0

@@ -1,4 +1,4 @@
-"""zookeeper_restart: a server of ZooKeeper ends, and comes back with what it had."""
+"""The `zookeeper_restart` fault."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pytest_kcontroller.cluster.capabilities import ZooKeepers
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestartServer(OnZooKeeper):
-    """SIGKILL to a server of ZooKeeper, or to all; healing starts it again on its data."""
+    """Kills one or all ZooKeeper servers with SIGKILL. Healing restarts them on their data."""
 
     kind = "zookeeper_restart"
     example = """\
@@ -33,19 +33,19 @@ at_s = 2
 duration_s = 1
 """
 
-    server: str = parameter(FOLLOWER, "which of an ensemble; one alone is all of it", choices=(FOLLOWER, LEADER, ALL))
+    server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
 
     async def chosen(self, on: Injection) -> Sequence[int]:
-        found = await who_is(on, self.server)
-        return found if self.server == ALL else found[:1]
+        servers = await who_is(on, self.server)
+        return servers if self.server == ALL else servers[:1]
 
     async def strike(self, servers: ZooKeepers, server: int) -> None:
         await servers.kill_zookeeper(server)
 
     async def seen(self, on: Injection) -> Evidence | None:
-        """Its process has ended, and nobody answers at its port."""
-        said = await modes(on)
-        return {"answers": False} if have_ended(on) and not any(said[server] for server in on.kept) else None
+        """Checks that the processes have exited and that their ports do not respond."""
+        reported = await modes(on)
+        return {"answers": False} if have_ended(on) and not any(reported[server] for server in on.kept) else None
 
     async def verify_active(self, on: Injection) -> None:
         must_have_ended(on)
