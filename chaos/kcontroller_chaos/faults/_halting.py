@@ -6,24 +6,24 @@ from abc import abstractmethod
 from dataclasses import dataclass
 from typing import Any, ClassVar
 
-from kcontroller_chaos.faults._processes import Down, ended_with
+from kcontroller_chaos.faults._processes import ProcessDownFault, wait_exit
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS, REPORTS, Capability
 from pytest_kcontroller.model.history import BrokerLogDirFailed, ProcessExited
 
-HALTED = 1
+HALT_STATUS = 1
 """The status of Kafka's Exit.halt(1)."""
-NOTICED_S = 3.0
+HALT_TIMEOUT_S = 3.0
 """Maximum time from the I/O error to the broker's exit."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Halting(Down):
+class HaltingFault(ProcessDownFault):
     """A disk fault that halts the broker. Healing repairs the disk and restarts the broker on its old data."""
 
     ends_session = ends_process = True
-    exit_statuses = (HALTED,)
+    exit_statuses = (HALT_STATUS,)
     claims = (PROCESS, SESSION, TASKS)
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS, DISKS)
 
@@ -35,28 +35,29 @@ class Halting(Down):
                 lambda e: e["kind"] == BrokerLogDirFailed.kind and writer_is(e["writer"], on.node), since=on.since
             )
             evidence = {"code": failure["code"], "file": failure["file"]}
-        ended = await ended_with(on, HALTED)
-        return {**evidence, "status": HALTED, "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
+        ended = await wait_exit(on, HALT_STATUS)
+        return {**evidence, "status": HALT_STATUS, "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
 
     @abstractmethod
-    def mend(self, on: Injection) -> None:
+    def repair_disk(self, on: Injection) -> None:
         """Reverts this fault's change to the disk, but no other fault's. May be called twice."""
 
     async def heal(self, on: Injection) -> None:
         """Restarts the node only if it halted and has a usable log directory. Otherwise another fault will restart it."""
-        self.mend(on)
-        if on.node in on.cluster.running or halted(on) is None:
+        self.repair_disk(on)
+        if on.node in on.cluster.running or find_halt(on) is None:
             return
         if on.cluster.capability(DISKS).log_dirs_of(on.node):
             await on.cluster.restart(on.node)
 
     def within_s(self, on: Injection) -> float:
-        return on.cluster.checkpoint_s + NOTICED_S + 2 * on.cluster.session_timeout_ms / 1000
+        return on.cluster.checkpoint_s + HALT_TIMEOUT_S + 2 * on.cluster.session_timeout_ms / 1000
 
 
-def halted(on: Injection) -> Event | None:
+def find_halt(on: Injection) -> Event | None:
     """Returns the exit event if the node's process has halted since the injection."""
     on.feed.poll()
     return on.feed.find(
-        lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node and e["status"] == HALTED, since=on.since
+        lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node and e["status"] == HALT_STATUS,
+        since=on.since,
     )

@@ -23,7 +23,7 @@ at_s = 2
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Inside(Fault):
+class HoldPointFault(Fault):
     """Blocks every task that reaches a hold point until the fault is healed. The rest of the node keeps running."""
 
     claims = (TASKS,)
@@ -33,33 +33,35 @@ class Inside(Fault):
 
     @property
     @abstractmethod
-    def armed(self) -> str:
+    def hold_point(self) -> str:
         """The name of the hold point to arm."""
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(HOLDS).hold(on.node, self.armed)
+        await on.cluster.capability(HOLDS).hold(on.node, self.hold_point)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's event that a task has reached the hold point."""
-        return said(await on.feed.wait(lambda e: is_said(e, HoldReached.kind, self.armed, on.node), since=on.since))
+        return point_evidence(
+            await on.feed.wait(lambda e: is_point_event(e, HoldReached.kind, self.hold_point, on.node), since=on.since)
+        )
 
     async def verify_active(self, on: Injection) -> None:
         """Checks that the node's status still lists the hold point as armed."""
-        if is_gone(on):
+        if has_exited(on):
             return
         status = await on.cluster.capability(REPORTS).status(on.node)
-        if status is None or self.armed not in status.raw.get("armed", ()):
+        if status is None or self.hold_point not in status.raw.get("armed", ()):
             reason = "the node does not respond" if status is None else "the hold point is no longer armed"
-            raise EnvironmentFailure(f"node {on.node} was held at {self.armed}, but {reason}")
+            raise EnvironmentFailure(f"node {on.node} was held at {self.hold_point}, but {reason}")
 
     async def heal(self, on: Injection) -> None:
-        await release(on, self.armed)
+        await release(on, self.hold_point)
 
     def within_s(self, on: Injection) -> float:
         return 5.0
 
 
-def is_gone(on: Injection) -> bool:
+def has_exited(on: Injection) -> bool:
     """Returns whether the target process has exited, even if a new one has started since.
 
     The fault ended with the process, so there is nothing to verify or revert. `nodes-stay-up` evaluates the exit.
@@ -73,13 +75,13 @@ async def release(on: Injection, point: str) -> None:
     try:
         await on.cluster.capability(HOLDS).release(on.node, point)
     except EnvironmentFailure:
-        if not is_gone(on):
+        if not has_exited(on):
             raise
 
 
-def is_said(event: Event, kind: str, point: str, node: int) -> bool:
+def is_point_event(event: Event, kind: str, point: str, node: int) -> bool:
     return bool(event["kind"] == kind and event["point"] == point and writer_is(event["writer"], node))
 
 
-def said(event: Event) -> Evidence:
+def point_evidence(event: Event) -> Evidence:
     return {"writer": event["writer"], "seq": event["seq"], "point": event["point"], "t_us": event["t_us"]}

@@ -1,7 +1,7 @@
-"""What the faults on links share: which links and directions, and a look at one that does not come from whoever broke it.
+"""Helpers for faults on network links: select links and directions, apply toxics, and probe the result.
 
-The look is a request of ours over the link, to the node that listens at its end, or to the relay before it where the node
-is a program of the user's (cluster/nodes/program/peer_relay.py): ApiVersions, which changes nothing.
+A probe is an ApiVersions request sent over the link, so it has no side effects and does not depend on the injector. The
+node at the far end responds or, for a user's program, the relay in front of it (peer_relay.py).
 """
 
 from __future__ import annotations
@@ -24,47 +24,48 @@ from pytest_kcontroller.wire.messages import ApiVersionsRequest
 
 CONTROL = "control"
 PROBE_US = 300_000
-ON_ITS_WAY = 4
-"""So often others must run until an answer is here, who are kept from it as long as we are: a proxy and who answers."""
-LONGEST_PROBE_US = 5 * PROBE_US
+WAKEUPS_PER_PROBE = 4
+"""How often other processes (the proxy and the server) must be scheduled for one response. Each may be starved as we
+are.
+"""
+MAX_PROBE_US = 5 * PROBE_US
 RETRY_US = 50_000
 Pair = tuple[str, str]
-"""(who connects, whom it connects to)."""
+"""The (client, server) ends of a link."""
 
 BOTH, FROM_NODE, TO_NODE = "both", "from-node", "to-node"
-EVERYBODY: Final = -1
+ALL_PEERS: Final = -1
 STREAMS_OF: Final[Mapping[str, tuple[Stream, ...]]] = {
     BOTH: STREAMS,
     FROM_NODE: streams_of("upstream"),
     TO_NODE: streams_of("downstream"),
 }
-"""Of a link that the node has opened."""
+"""Maps a `direction` to the streams of a link on which the node is the client."""
 
 
 def direction_parameter(
-    help: str = "what is hit: both directions, what the node says, or what it hears",
+    help: str = "the affected traffic: both directions, only from the node, or only to it",
     choices: tuple[str, ...] = (BOTH, FROM_NODE, TO_NODE),
 ) -> Any:
-    """The parameter of a fault whose links may be hit in one direction only, whoever of the two has connected."""
+    """Declares a fault's `direction` parameter. It refers to the traffic, whichever end opened the connection."""
     return parameter(BOTH, help, choices=choices)
 
 
 def peer_parameter() -> Any:
-    """The parameter of a fault on links between nodes."""
-    return parameter(EVERYBODY, "the id of the other node; -1: all others", least=EVERYBODY)
+    return parameter(ALL_PEERS, "id of the other node; -1 means all other nodes", least=ALL_PEERS)
 
 
-def wrong_peer(peer: int, at: Placement) -> KeyProblem | None:
-    """What is wrong with the parameter of a fault that stands there; None: there is such a node, or it is all."""
+def check_peer(peer: int, at: Placement) -> KeyProblem | None:
+    """Returns the problem with a `peer` parameter, or None if it names another node or all of them."""
     if peer >= at.nodes:
-        return "peer", f"there is no node {peer}", f"0 to {at.nodes - 1}, or {EVERYBODY} for all others"
+        return "peer", f"there is no node {peer}", f"use 0 to {at.nodes - 1}, or {ALL_PEERS} for all others"
     if at.target == f"node:{peer}":
-        return "peer", f"node {peer} has no link to itself", f"another node, or {EVERYBODY} for all others"
+        return "peer", f"node {peer} has no link to itself", f"use another node, or {ALL_PEERS} for all others"
     return None
 
 
 @dataclass(frozen=True, slots=True)
-class Way:
+class LinkStream:
     """One direction of a link."""
 
     source: str
@@ -89,68 +90,66 @@ def inbound(on: Injection) -> list[Pair]:
 
 
 def with_peer(on: Injection, pairs: list[Pair], peer: int) -> list[Pair]:
-    """Those of the node's links that `peer` is at the other end of; all of them for EVERYBODY. Raises EnvironmentFailure:
-    there is none."""
-    found = [
-        pair for pair in must_have(pairs) if peer in (EVERYBODY, *(int(end) for end in pair if int(end) != on.node))
+    """Returns the links that have `peer` at the other end. Raises EnvironmentFailure if there are none."""
+    links = [
+        pair for pair in require_links(pairs) if peer in (ALL_PEERS, *(int(end) for end in pair if int(end) != on.node))
     ]
-    if not found:
-        raise EnvironmentFailure(f"there is no link between node {on.node} and node {peer}, its `peer`")
-    return found
+    if not links:
+        raise EnvironmentFailure(f"there is no link between node {on.node} and its `peer`, node {peer}")
+    return links
 
 
-def ways_of(opened: Iterable[Pair], accepted: Iterable[Pair], direction: str) -> list[Way]:
-    """Of links that the node, or its side, has opened, and of such that it has accepted."""
-    theirs = {BOTH: BOTH, FROM_NODE: TO_NODE, TO_NODE: FROM_NODE}[direction]
-    return [Way(*pair, CONTROL, stream) for pair in opened for stream in STREAMS_OF[direction]] + [
-        Way(*pair, CONTROL, stream) for pair in accepted for stream in STREAMS_OF[theirs]
+def peer_streams(opened: Iterable[Pair], accepted: Iterable[Pair], direction: str) -> list[LinkStream]:
+    """Returns the streams that carry `direction`, on links that the node's side has opened or accepted."""
+    reverse = {BOTH: BOTH, FROM_NODE: TO_NODE, TO_NODE: FROM_NODE}[direction]
+    return [LinkStream(*pair, CONTROL, stream) for pair in opened for stream in STREAMS_OF[direction]] + [
+        LinkStream(*pair, CONTROL, stream) for pair in accepted for stream in STREAMS_OF[reverse]
     ]
 
 
-def ways_to_zookeeper(on: Injection, direction: str = BOTH) -> list[Way]:
-    return [Way(str(on.node), ZOOKEEPER, "zk", stream) for stream in STREAMS_OF[direction]]
+def zookeeper_streams(on: Injection, direction: str = BOTH) -> list[LinkStream]:
+    return [LinkStream(str(on.node), ZOOKEEPER, "zk", stream) for stream in STREAMS_OF[direction]]
 
 
 def cut(stream: Stream) -> Toxic:
-    """Nothing passes, and connections stay open."""
+    """Returns a toxic that drops all data but keeps connections open."""
     return cut_toxics(stream)[0]
 
 
-async def impair(on: Injection, ways: Iterable[Way], toxic: Callable[[Stream], Toxic]) -> None:
-    for way in ways:
-        await on.cluster.impair(way.source, way.target, way.plane, toxic(way.stream))
+async def impair(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
+    for each in link_streams:
+        await on.cluster.impair(each.source, each.target, each.plane, toxic(each.stream))
 
 
-async def restore(on: Injection, ways: Iterable[Way], toxic: Callable[[Stream], Toxic]) -> None:
-    for way in ways:
-        await on.cluster.restore(way.source, way.target, way.plane, toxic(way.stream))
+async def restore(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
+    for each in link_streams:
+        await on.cluster.restore(each.source, each.target, each.plane, toxic(each.stream))
 
 
-async def must_still_have(on: Injection, ways: Iterable[Way], toxic: Callable[[Stream], Toxic]) -> None:
-    """Raises EnvironmentFailure for the first that has it not."""
-    for way in ways:
-        state = await on.cluster.link_state(way.source, way.target, way.plane)
-        if not contains_toxic(state.toxics, wanted := toxic(way.stream)):
-            raise EnvironmentFailure(f"the link {way}, which was {wanted}, {state}")
+async def verify_toxic(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
+    """Raises EnvironmentFailure if one of the streams no longer has the toxic."""
+    for each in link_streams:
+        state = await on.cluster.link_state(each.source, each.target, each.plane)
+        if not contains_toxic(state.toxics, wanted := toxic(each.stream)):
+            raise EnvironmentFailure(f"the link {each} was {wanted}, but now {state}")
 
 
-async def answering(on: Injection, pairs: list[Pair]) -> list[Pair]:
-    """Those whose target runs, is not paused, and answers its harness where it can: silence on their links has no other
-    reason."""
-    targets = {target: await _answers(on, int(target)) for target in dict.fromkeys(target for _, target in pairs)}
+async def responsive_links(on: Injection, pairs: list[Pair]) -> list[Pair]:
+    """Returns the links whose server is running and responsive, so that only the link can make a probe fail."""
+    targets = {target: await _is_responsive(on, int(target)) for target in dict.fromkeys(target for _, target in pairs)}
     return [pair for pair in pairs if targets[pair[1]]]
 
 
-async def _answers(on: Injection, node: int) -> bool:
+async def _is_responsive(on: Injection, node: int) -> bool:
     if on.cluster.process_state(node) in (None, "T"):
         return False
     return not on.cluster.has(REPORTS) or await on.cluster.capability(REPORTS).status(node) is not None
 
 
 async def round_trips(on: Injection, pairs: list[Pair], timeout_us: int = PROBE_US) -> dict[Pair, int | None]:
-    """How long a connection and a request took on each link, in microseconds; None: no answer in time."""
+    """Returns the time of a connect plus a request on each link, in microseconds, or None on timeout."""
 
-    async def ask(pair: Pair) -> int | None:
+    async def probe(pair: Pair) -> int | None:
         client, began = RequestClient(*on.cluster.route(*pair)), on.clock.now_us()
         try:
             await client.request(ApiVersionsRequest(), timeout_us=timeout_us)
@@ -160,34 +159,37 @@ async def round_trips(on: Injection, pairs: list[Pair], timeout_us: int = PROBE_
             client.close()
         return on.clock.now_us() - began
 
-    return dict(zip(pairs, await gather_all([ask(pair) for pair in pairs]), strict=True))
+    return dict(zip(pairs, await gather_all([probe(pair) for pair in pairs]), strict=True))
 
 
-async def silent(on: Injection, pairs: list[Pair]) -> int:
-    """Waits until none of the links passes anything, by looking; how many were looked at."""
-    looked_at: list[Pair] = []
+async def wait_links_silent(on: Injection, pairs: list[Pair]) -> int:
+    """Waits until probes fail on all the links, and returns the number of links probed."""
+    probed: list[Pair] = []
 
     async def unanswered(limit_us: int) -> bool:
-        looked_at[:] = await answering(on, pairs)
-        trips = await round_trips(on, looked_at, limit_us)
-        return bool(looked_at) and all(trip is None for trip in trips.values())
+        probed[:] = await responsive_links(on, pairs)
+        trips = await round_trips(on, probed, limit_us)
+        return bool(probed) and all(trip is None for trip in trips.values())
 
-    await silence_us(on.clock, unanswered)
-    return len(looked_at)
+    await wait_for_timeout(on.clock, unanswered)
+    return len(probed)
 
 
-async def no_zookeeper(on: Injection) -> Evidence:
-    """Waits until a question to ZooKeeper on the node's own link finds no answer."""
+async def wait_zookeeper_silent(on: Injection) -> Evidence:
+    """Waits until a ZooKeeper probe over the node's own link times out."""
 
     async def unanswered(limit_us: int) -> bool:
         return await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is None
 
-    return {"unanswered_us": await silence_us(on.clock, unanswered), "t_us": on.clock.now_us()}
+    return {"unanswered_us": await wait_for_timeout(on.clock, unanswered), "t_us": on.clock.now_us()}
 
 
-async def silence_us(clock: Clock, unanswered: Callable[[int], Awaitable[bool]]) -> int:
-    """Waits until a look finds no answer in the time it is given; how long that was. Where we were kept from running
-    meanwhile, so was whoever answers: then the next look has much more time, and is the last."""
+async def wait_for_timeout(clock: Clock, unanswered: Callable[[int], Awaitable[bool]]) -> int:
+    """Repeats a probe until it times out, and returns the timeout used.
+
+    If this process was starved of CPU meanwhile, the server probably was too. A last probe with a much longer timeout
+    then decides.
+    """
     limit_us = PROBE_US
     while True:
         before_s = cpu_wait_s()
@@ -195,14 +197,14 @@ async def silence_us(clock: Clock, unanswered: Callable[[int], Awaitable[bool]])
             limit_us = PROBE_US
             await clock.sleep_us(RETRY_US)
             continue
-        late_us = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6
-        if late_us <= PROBE_US / 2 or limit_us == LONGEST_PROBE_US:
+        starved_us = WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6
+        if starved_us <= PROBE_US / 2 or limit_us == MAX_PROBE_US:
             return limit_us
-        limit_us = LONGEST_PROBE_US
+        limit_us = MAX_PROBE_US
 
 
-def must_have(pairs: list[Pair]) -> list[Pair]:
-    """Raises EnvironmentFailure: a cluster of one node has no links between nodes."""
+def require_links(pairs: list[Pair]) -> list[Pair]:
+    """Raises EnvironmentFailure if there are no links, as in a one-node cluster."""
     if not pairs:
-        raise EnvironmentFailure("there is no other node, so there are no links to it")
+        raise EnvironmentFailure("the cluster has only one node, so it has no links between nodes")
     return pairs

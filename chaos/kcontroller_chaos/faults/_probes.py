@@ -1,8 +1,7 @@
-"""Connections of ours over a link that a fault is on: what passes, how fast, and how they end.
+"""Probe connections over a faulted link. They measure what passes, how fast, and how the connection ends.
 
-To a node they say ApiVersions requests, which change nothing, made longer by the client's name. To ZooKeeper they say a
-four-letter word, or a connect request that it refuses because its sender has seen a later transaction than there is: no
-session is made by it, and nothing is answered.
+Probes of a node send ApiVersions requests, padded through the client id. Probes of ZooKeeper send a four-letter word,
+or a connect request with a zxid from the future, which ZooKeeper rejects without a session or a response.
 """
 
 from __future__ import annotations
@@ -25,37 +24,37 @@ from pytest_kcontroller.wire.headers import framed_request
 from pytest_kcontroller.wire.messages import ApiKey
 
 FRAME = 4
-"""Bytes of a frame's length."""
-LONGEST_NAME = 8000
-"""Of a client, in bytes; Kafka's protocol has room for 32,767."""
-NONSENSE = b"\xff\xff\xff\xff"
-"""No length of a frame: a node closes the connection."""
-NOT_OF_THIS_SERVER = b"\x00" * 4 + b"\x7f" * 8
-"""How a connect request begins: the protocol's version, and a transaction that no server has."""
-SHORT_WORD, LONGEST_WORD = b"srvr", b"mntr"
-"""Four-letter words: ZooKeeper answers some hundred bytes, or more than LEAST_HEARD, and closes the connection."""
-LEAST_HEARD = 10_000
-AT_ONCE = 50
-"""So many requests are made before their answers are read: each by itself would take its way to the node and back."""
+"""The size of a frame's length prefix, in bytes."""
+MAX_CLIENT_ID = 8000
+"""The longest client id used, in bytes. Kafka's protocol allows 32,767."""
+INVALID_FRAME = b"\xff\xff\xff\xff"
+"""An invalid frame length, which makes a node close the connection."""
+FUTURE_ZXID_HEADER = b"\x00" * 4 + b"\x7f" * 8
+"""The start of a connect request: the protocol version, and a last zxid that no server has reached."""
+SHORT_WORD, LONG_WORD = b"srvr", b"mntr"
+"""ZooKeeper responds with a few hundred bytes and with over MIN_LONG_RESPONSE bytes respectively, then disconnects."""
+MIN_LONG_RESPONSE = 10_000
+PIPELINE_DEPTH = 50
+"""The number of requests sent before their responses are read, to save round trips."""
 
-Script = Callable[[Connection, "Seen"], Awaitable[None]]
+Script = Callable[[Connection, "ProbeResult"], Awaitable[None]]
 
 
 @dataclass(slots=True)
-class Seen:
-    """What came of one connection: bytes, and microseconds since it was made."""
+class ProbeResult:
+    """The outcome of one probe connection. Sizes are in bytes, times in microseconds since the connect."""
 
-    said: int = 0
-    heard: int = 0
+    sent: int = 0
+    received: int = 0
     took_us: int | None = None
-    """Until all had passed that was to; None: it had not, in the time of the look."""
+    """Time until the transfer completed; None if it timed out."""
     ended_us: int | None = None
-    """When the connection ended; None: it did not."""
+    """Time until the connection was closed; None if it stayed open."""
 
 
 @dataclass(frozen=True, slots=True)
-class Line:
-    """A link, and the directions in which it is hit."""
+class LinkProbe:
+    """Probes one link in the directions that the fault affects."""
 
     on: Injection
     pair: Pair
@@ -66,7 +65,7 @@ class Line:
         return self.pair[1] == ZOOKEEPER
 
     async def trips(self, count: int, *, limit_us: int) -> list[int] | None:
-        """How long each of so many questions and its answer took, one after the other."""
+        """Returns the times of `count` sequential round trips, or None if one of them fails."""
         took: list[int] = []
         if self.to_zookeeper:
             for _ in range(count):
@@ -74,103 +73,106 @@ class Line:
                 took += [] if trip is None else [trip]
             return took if len(took) == count else None
 
-        async def script(link: Connection, seen: Seen) -> None:
+        async def script(link: Connection, result: ProbeResult) -> None:
             for _ in range(count):
                 began_us = self.on.clock.now_us()
                 link.write(_request(0))
                 await read_frame(link)
                 took.append(self.on.clock.now_us() - began_us)
 
-        await self._talk(script, limit_us)
+        await self._run(script, limit_us)
         return took if len(took) == count else None
 
     async def transfers(self, size: int, *, limit_us: int) -> list[tuple[int, int]] | None:
-        """How many bytes passed in each direction that is hit, and in how long: `size` or a few more that we said, and so
-        many that we heard, of ZooKeeper's answer no more than it has. None: they did not, in the time of a look."""
-        found: list[tuple[int, int]] = []
+        """Transfers about `size` bytes in each affected direction. Returns (bytes, microseconds) for each, or None on
+        timeout.
+
+        An upload may be slightly larger. A download from ZooKeeper is limited by the size of its response.
+        """
+        transfers: list[tuple[int, int]] = []
         for stream in self.streams:
-            seen = await (self._saying if stream == "upstream" else self._hearing)(size, limit_us)
-            took_us = seen.took_us if seen.ended_us is None else seen.ended_us
+            result = await (self._upload if stream == "upstream" else self._download)(size, limit_us)
+            took_us = result.took_us if result.ended_us is None else result.ended_us
             if took_us is None:
                 return None
-            found.append((seen.said if stream == "upstream" else seen.heard, took_us))
-        return found
+            transfers.append((result.sent if stream == "upstream" else result.received, took_us))
+        return transfers
 
-    async def _saying(self, size: int, limit_us: int) -> Seen:
-        """That all of it is there shows the end of the connection, or the first byte of the last answer."""
+    async def _upload(self, size: int, limit_us: int) -> ProbeResult:
+        """The upload is complete when the connection closes or the first byte of the last response arrives."""
         if self.to_zookeeper:
-            return await self.say(_refused(min(size, MAX_PAYLOAD_BYTES)), limit_us=limit_us)
+            return await self.send(_rejected_connect(min(size, MAX_PAYLOAD_BYTES)), limit_us=limit_us)
 
-        async def script(link: Connection, seen: Seen) -> None:
-            began_us, count = self.on.clock.now_us(), -(-size // LONGEST_NAME)
+        async def script(link: Connection, result: ProbeResult) -> None:
+            began_us, count = self.on.clock.now_us(), -(-size // MAX_CLIENT_ID)
             requests = _request(-(-size // count)) * count
             link.write(requests)
             for _ in range(count - 1):
                 await read_frame(link)
             await link.read_exactly(1)
-            seen.said, seen.took_us = len(requests), self.on.clock.now_us() - began_us
+            result.sent, result.took_us = len(requests), self.on.clock.now_us() - began_us
 
-        return await self._talk(script, limit_us)
+        return await self._run(script, limit_us)
 
-    async def _hearing(self, size: int, limit_us: int) -> Seen:
-        """The beginning of a long answer, or of as many as it takes: by the length of the first one."""
+    async def _download(self, size: int, limit_us: int) -> ProbeResult:
+        """Reads the start of one long response from ZooKeeper, or enough pipelined responses from a node."""
         if self.to_zookeeper:
-            return await self.say(LONGEST_WORD, limit_us=limit_us, enough=size)
+            return await self.send(LONG_WORD, limit_us=limit_us, enough=size)
 
-        async def script(link: Connection, seen: Seen) -> None:
+        async def script(link: Connection, result: ProbeResult) -> None:
             began_us = self.on.clock.now_us()
             link.write(_request(0))
-            answer = FRAME + int.from_bytes(await link.read_exactly(FRAME), "big")
-            link.write(_request(0) * (-(-size // answer) - 1))
+            response_size = FRAME + int.from_bytes(await link.read_exactly(FRAME), "big")
+            link.write(_request(0) * (-(-size // response_size) - 1))
             await link.read_exactly(max(0, size - FRAME))
-            seen.heard, seen.took_us = max(size, FRAME), self.on.clock.now_us() - began_us
+            result.received, result.took_us = max(size, FRAME), self.on.clock.now_us() - began_us
 
-        return await self._talk(script, limit_us)
+        return await self._run(script, limit_us)
 
-    async def until_it_ends(self, most: int, *, limit_us: int) -> Seen:
-        """Asks node after node's answer until the connection ends, or more than `most` bytes have passed each way."""
+    async def run_until_closed(self, max_bytes: int, *, limit_us: int) -> ProbeResult:
+        """Sends requests until the connection closes, or more than `max_bytes` have passed in each direction."""
 
-        async def script(link: Connection, seen: Seen) -> None:
+        async def script(link: Connection, result: ProbeResult) -> None:
             request = _request(500)
-            while min(seen.said, seen.heard) <= most:
-                link.write(request * AT_ONCE)
-                for _ in range(AT_ONCE):
-                    seen.heard += FRAME + len(await read_frame(link))
-                    seen.said += len(request)
+            while min(result.sent, result.received) <= max_bytes:
+                link.write(request * PIPELINE_DEPTH)
+                for _ in range(PIPELINE_DEPTH):
+                    result.received += FRAME + len(await read_frame(link))
+                    result.sent += len(request)
 
-        return await self._talk(script, limit_us)
+        return await self._run(script, limit_us)
 
-    async def say(self, data: bytes, *, limit_us: int, enough: int | None = None) -> Seen:
-        """Says `data`, and hears what comes until the connection ends, or it is `enough`."""
+    async def send(self, data: bytes, *, limit_us: int, enough: int | None = None) -> ProbeResult:
+        """Sends `data`, and reads until the connection closes or `enough` bytes have arrived."""
 
-        async def script(link: Connection, seen: Seen) -> None:
+        async def script(link: Connection, result: ProbeResult) -> None:
             began_us = self.on.clock.now_us()
             link.write(data)
-            seen.said = len(data)
-            while seen.heard != enough:
+            result.sent = len(data)
+            while result.received != enough:
                 await link.read_exactly(1)
-                seen.heard += 1
-            seen.took_us = self.on.clock.now_us() - began_us
+                result.received += 1
+            result.took_us = self.on.clock.now_us() - began_us
 
-        return await self._talk(script, limit_us)
+        return await self._run(script, limit_us)
 
-    async def _talk(self, script: Script, limit_us: int) -> Seen:
-        seen, clock, link = Seen(), self.on.clock, None
+    async def _run(self, script: Script, limit_us: int) -> ProbeResult:
+        result, clock, link = ProbeResult(), self.on.clock, None
         began_us = clock.now_us()
         try:
             async with within(limit_us / 1e6):
                 transport, address = self._route()
                 link = await transport.connect(address)
                 began_us = clock.now_us()
-                await script(link, seen)
+                await script(link, result)
         except TimeoutError:
             pass
         except ConnectionClosedError:
-            seen.ended_us = None if link is None else clock.now_us() - began_us
+            result.ended_us = None if link is None else clock.now_us() - began_us
         finally:
             if link is not None:
                 link.close()
-        return seen
+        return result
 
     def _route(self) -> tuple[Transport, Address]:
         if self.to_zookeeper:
@@ -178,17 +180,17 @@ class Line:
         return self.on.cluster.route(*self.pair)
 
 
-def _request(name: int) -> bytes:
-    """ApiVersions of a client whose name is so long; its version 0 is the same for every broker."""
-    return framed_request(ApiKey.API_VERSIONS, 0, 0, b"k" * name, b"", tagged=False)
+def _request(id_length: int) -> bytes:
+    """Returns an ApiVersions request with a client id of this length. Every broker supports version 0."""
+    return framed_request(ApiKey.API_VERSIONS, 0, 0, b"k" * id_length, b"", tagged=False)
 
 
-def _refused(size: int) -> bytes:
-    """A connect request of so many bytes at least that makes no session."""
-    said = NOT_OF_THIS_SERVER + b"\x00" * size
-    return len(said).to_bytes(FRAME, "big") + said
+def _rejected_connect(size: int) -> bytes:
+    """Returns a connect request of at least `size` bytes that ZooKeeper rejects."""
+    payload = FUTURE_ZXID_HEADER + b"\x00" * size
+    return len(payload).to_bytes(FRAME, "big") + payload
 
 
-def unfinished(size: int) -> bytes:
-    """So many bytes at least of a frame that is longer: ZooKeeper waits for the rest."""
+def incomplete_frame(size: int) -> bytes:
+    """Returns at least `size` bytes of a longer frame, so that ZooKeeper waits for the rest."""
     return (2 * size + 8).to_bytes(FRAME, "big") + b"\x00" * size

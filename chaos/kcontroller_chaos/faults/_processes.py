@@ -16,15 +16,15 @@ from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.runtime.timeouts import within
 
 SIGKILLED = -9
-START_S = 15.0
+START_TIMEOUT_S = 15.0
 """Maximum time from starting a process to its first session, unscaled."""
-AFTER_S = 1.0
+STOP_MARGIN_S = 1.0
 """Added to the observation timeout, so that the specific "did not stop" error is raised before the generic timeout."""
 POLL_US = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Down(Fault):
+class ProcessDownFault(Fault):
     """A fault that keeps the node's process down until it is healed."""
 
     async def verify_active(self, on: Injection) -> None:
@@ -33,26 +33,26 @@ class Down(Fault):
             raise EnvironmentFailure(f"node {on.node} had exited, but is running again")
 
 
-async def killed(on: Injection) -> Evidence:
+async def wait_killed(on: Injection) -> Evidence:
     """Waits until the process has died of SIGKILL and ZooKeeper has expired its session."""
-    ended = await ended_with(on, SIGKILLED)
+    ended = await wait_exit(on, SIGKILLED)
     return {"status": ended["status"], "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
 
 
-async def ended_with(on: Injection, *statuses: int) -> Event:
+async def wait_exit(on: Injection, *statuses: int) -> Event:
     """Waits until the node's process exits with one of these statuses, and returns the event."""
     return await on.feed.wait(
         lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node and e["status"] in statuses, since=on.since
     )
 
 
-async def ended_by_itself(on: Injection) -> Event:
+async def wait_clean_exit(on: Injection) -> Event:
     """Waits until the process exits after its stop signal, and returns the event.
 
     A broker must exit with its backend's clean status. A user's program may exit in any way except by SIGKILL.
     """
     if clean := on.cluster.stop_statuses:
-        return await ended_with(on, *clean)
+        return await wait_exit(on, *clean)
     limit_s = scaled(on.cluster.stop_s)
     with suppress(TimeoutError):
         async with within(limit_s):
@@ -66,7 +66,7 @@ async def ended_by_itself(on: Injection) -> Event:
     )
 
 
-async def start_again(on: Injection) -> None:
+async def restart_node(on: Injection) -> None:
     """Restarts a node whose process has exited, and waits as `wait_ready` does."""
     if on.cluster.has(BROKERS):
         await on.cluster.restart(on.node)
@@ -89,7 +89,7 @@ async def wait_ready(on: Injection) -> None:
             await on.cluster.wait_ready(on.node)
 
 
-async def session_over(on: Injection) -> Evidence:
+async def wait_session_end(on: Injection) -> Evidence:
     """Waits for the session to end. A broker must close it; the session of a user's program may also expire."""
     if on.cluster.has(BROKERS):
         return await on.wait_closed(by_client=True)
@@ -99,13 +99,13 @@ async def session_over(on: Injection) -> Evidence:
     return {"zxid": event["zxid"], "session": event["session"], "cxid": event["cxid"], "t_us": event["t_us"]}
 
 
-def end_s(on: Injection) -> float:
+def stop_timeout_s(on: Injection) -> float:
     """Returns the maximum time until the process has exited and its session has ended, unscaled."""
     expiry_s = 0 if on.cluster.has(BROKERS) else 2 * on.cluster.session_timeout_ms / 1000
-    return on.cluster.stop_s + expiry_s + AFTER_S
+    return on.cluster.stop_s + expiry_s + STOP_MARGIN_S
 
 
-async def next_session(on: Injection) -> Event:
+async def wait_next_session(on: Injection) -> Event:
     """Waits for the transaction that creates the node's first session after the injection."""
 
     def is_new_session(event: Event) -> bool:

@@ -1,6 +1,6 @@
-"""What the faults share that put one toxic on a node's links: which links, how it is put there and taken back, who looks.
+"""Base classes for faults that put one toxic on a node's links.
 
-A kind says which toxic it is and how a connection of ours over such a link shows it; its two modes are on which links.
+Each kind defines its toxic and the probe that detects it. The two modes select the links.
 """
 
 from __future__ import annotations
@@ -12,22 +12,22 @@ from typing import ClassVar
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
     RETRY_US,
+    LinkStream,
     Pair,
-    Way,
-    answering,
+    check_peer,
     direction_parameter,
     impair,
     inbound,
-    must_still_have,
     outbound,
     peer_parameter,
+    peer_streams,
+    responsive_links,
     restore,
-    ways_of,
-    ways_to_zookeeper,
+    verify_toxic,
     with_peer,
-    wrong_peer,
+    zookeeper_streams,
 )
-from kcontroller_chaos.faults._probes import Line
+from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS, ZOOKEEPER_BYTES, Capability
 from pytest_kcontroller.model.toxics import Stream, Toxic
@@ -36,74 +36,75 @@ from pytest_kcontroller.runtime.nursery import Nursery
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ToxicFault(Fault):
-    """One toxic on links of a node, in both directions or one."""
+    """Applies one toxic to a node's links, in both directions or one."""
 
     rounds: ClassVar[int] = 2
-    """So many times one after the other it must be seen: a busy machine is slow once."""
+    """The number of consecutive probes that must show the effect. A single slow probe may just be a busy host."""
 
     direction: str = direction_parameter()
 
     @abstractmethod
     def toxic(self, stream: Stream) -> Toxic:
-        """What is put on this direction of a link."""
+        """Returns the toxic for this direction of a link."""
 
     @abstractmethod
-    async def look(self, line: Line) -> Evidence | None:
-        """What a connection of ours over the line shows, if it shows the toxic. Empty: it cannot be seen there."""
+    async def probe(self, link: LinkProbe) -> Evidence | None:
+        """Probes the link. Returns the evidence, None if the effect did not show, or {} if it cannot show on this link."""
 
     @abstractmethod
-    def ways(self, on: Injection) -> list[Way]:
-        """Raises EnvironmentFailure: there are none."""
+    def link_streams(self, on: Injection) -> list[LinkStream]:
+        """Returns the link directions to affect. Raises EnvironmentFailure if there are none."""
 
-    async def looked_at(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
-        """Of these links those whose silence would have no other reason."""
+    async def usable_links(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
+        """Returns the links on which only the toxic could make a probe fail."""
         return pairs
 
     async def inject(self, on: Injection) -> None:
-        on.kept += self.ways(on)
+        on.kept += self.link_streams(on)
         await impair(on, on.kept, self.toxic)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Connections of ours over the same links show it, every one of them: each on its own, since other faults may end a
-        node meanwhile, whose links are then looked at again, or not any more."""
-        ways = self.ways(on)
-        pairs = list(dict.fromkeys(way.pair for way in ways))
-        shown: dict[Pair, Evidence] = {}
-        standing: list[Pair] = []
-        async with Nursery() as looks:
+        """Waits until probes show the effect on every link.
+
+        Links are probed independently, because another fault may stop a node. Its links are ignored while it is down.
+        """
+        link_streams = self.link_streams(on)
+        pairs = list(dict.fromkeys(each.pair for each in link_streams))
+        observed: dict[Pair, Evidence] = {}
+        usable: list[Pair] = []
+        async with Nursery() as tasks:
             for pair in pairs:
-                line = Line(on, pair, tuple(way.stream for way in ways if way.pair == pair))
-                looks.start(self._look_until_seen(line, shown), name=f"look at {pair}")
-            while not (standing := await self.looked_at(on, pairs)) or not (
-                any(shown.values()) and all(pair in shown for pair in standing)
+                link = LinkProbe(on, pair, tuple(each.stream for each in link_streams if each.pair == pair))
+                tasks.start(self._probe_until_observed(link, observed), name=f"probe {pair}")
+            while not (usable := await self.usable_links(on, pairs)) or not (
+                any(observed.values()) and all(pair in observed for pair in usable)
             ):
                 await on.clock.sleep_us(RETRY_US)
-        return {"links": len(standing), **next(seen for seen in shown.values() if seen)}
+        return {"links": len(usable), **next(evidence for evidence in observed.values() if evidence)}
 
-    async def _look_until_seen(self, line: Line, shown: dict[Pair, Evidence]) -> None:
-        """One link, whatever the others need."""
-        times = 0
+    async def _probe_until_observed(self, link: LinkProbe, observed: dict[Pair, Evidence]) -> None:
+        streak = 0
         while True:
-            if await self.looked_at(line.on, [line.pair]):
-                seen = await self.look(line)
-                times = 0 if seen is None else times + 1
-                if seen is not None and times >= self.rounds:
-                    shown[line.pair] = seen
+            if await self.usable_links(link.on, [link.pair]):
+                evidence = await self.probe(link)
+                streak = 0 if evidence is None else streak + 1
+                if evidence is not None and streak >= self.rounds:
+                    observed[link.pair] = evidence
                     return
-                if seen is not None:
+                if evidence is not None:
                     continue
-            await line.on.clock.sleep_us(RETRY_US)
+            await link.on.clock.sleep_us(RETRY_US)
 
     async def verify_active(self, on: Injection) -> None:
-        await must_still_have(on, self.ways(on), self.toxic)
+        await verify_toxic(on, self.link_streams(on), self.toxic)
 
     async def heal(self, on: Injection) -> None:
         await restore(on, on.kept, self.toxic)
 
 
-@dataclass(frozen=True, kw_only=True)  # slots of its own would not go together with those of a kind
+@dataclass(frozen=True, kw_only=True)  # slots here would conflict with those of the kind's class
 class OnControl(ToxicFault):
-    """on its connections to the other nodes and theirs to it"""
+    """The mode that affects the connections between the node and other nodes."""
 
     mode = "control"
     min_cluster_nodes = 2
@@ -113,24 +114,24 @@ class OnControl(ToxicFault):
     peer: int = peer_parameter()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        return ToxicFault.check_placement(self, at) or wrong_peer(self.peer, at)
+        return ToxicFault.check_placement(self, at) or check_peer(self.peer, at)
 
-    def ways(self, on: Injection) -> list[Way]:
+    def link_streams(self, on: Injection) -> list[LinkStream]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
-        return ways_of(opened, accepted, self.direction)
+        return peer_streams(opened, accepted, self.direction)
 
-    async def looked_at(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
-        return await answering(on, pairs)
+    async def usable_links(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
+        return await responsive_links(on, pairs)
 
 
 @dataclass(frozen=True, kw_only=True)
 class OnZooKeeper(ToxicFault):
-    """on its connection to ZooKeeper"""
+    """The mode that affects the node's ZooKeeper connection."""
 
     mode = "zookeeper"
     ends_session = True
     claims = (PROCESS, SESSION)
     needs: ClassVar[tuple[Capability[object], ...]] = (ZOOKEEPER_BYTES,)
 
-    def ways(self, on: Injection) -> list[Way]:
-        return ways_to_zookeeper(on, self.direction)
+    def link_streams(self, on: Injection) -> list[LinkStream]:
+        return zookeeper_streams(on, self.direction)

@@ -17,14 +17,14 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 
 LEADER, FOLLOWER, ALL = "leader", "follower", "all"
-LOOK_S = 0.5
-LOOK_US = 50_000
+PROBE_TIMEOUT_S = 0.5
+POLL_US = 50_000
 ELECTION_S = 10.0
 """Maximum duration of a ZooKeeper leader election, unscaled."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class OnZooKeeper(Fault):
+class ServerFault(Fault):
     """A fault on ZooKeeper servers. `Injection.kept` holds the ids of the affected servers."""
 
     on_zookeeper = True
@@ -34,25 +34,25 @@ class OnZooKeeper(Fault):
 
     async def inject(self, on: Injection) -> None:
         """Stores the server ids first, so that `heal` reverts a partial injection."""
-        on.kept += await self.chosen(on)
+        on.kept += await self.select_servers(on)
         for server in on.kept:
-            await self.strike(servers_of(on), server)
+            await self.inject_server(servers_of(on), server)
 
     @abstractmethod
-    async def chosen(self, on: Injection) -> Sequence[int]:
+    async def select_servers(self, on: Injection) -> Sequence[int]:
         """Returns the servers to affect. Raises EnvironmentFailure if none has the required role."""
 
     @abstractmethod
-    async def strike(self, servers: ZooKeepers, server: int) -> None:
+    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
         """Applies the fault to one server."""
 
     async def observe(self, on: Injection) -> Evidence:
-        while not on.kept or (evidence := await self.seen(on)) is None:
-            await on.clock.sleep_us(LOOK_US)
+        while not on.kept or (evidence := await self.probe(on)) is None:
+            await on.clock.sleep_us(POLL_US)
         return {"servers": list(on.kept), "t_us": on.clock.now_us(), **evidence}
 
     @abstractmethod
-    async def seen(self, on: Injection) -> Evidence | None:
+    async def probe(self, on: Injection) -> Evidence | None:
         """Returns the evidence, or None if the effect is not visible yet."""
 
     async def heal(self, on: Injection) -> None:
@@ -69,10 +69,10 @@ def servers_of(on: Injection) -> ZooKeepers:
 
 async def modes(on: Injection) -> dict[int, str | None]:
     """Returns the mode that each server reports, or None for a server that is not serving clients."""
-    return dict(await servers_of(on).zookeeper_modes(LOOK_S))
+    return dict(await servers_of(on).zookeeper_modes(PROBE_TIMEOUT_S))
 
 
-async def who_is(on: Injection, role: str) -> list[int]:
+async def servers_with_role(on: Injection, role: str) -> list[int]:
     """Waits until some server has this role, and returns all that do. A standalone server has every role.
 
     Raises EnvironmentFailure on timeout.
@@ -86,20 +86,20 @@ async def who_is(on: Injection, role: str) -> list[int]:
         if found:
             return found
         if on.clock.now_us() > deadline_us:
-            raise EnvironmentFailure(f"no ZooKeeper server reports the role {role}: {told(reported)}")
-        await on.clock.sleep_us(LOOK_US)
+            raise EnvironmentFailure(f"no ZooKeeper server reports the role {role}: {format_modes(reported)}")
+        await on.clock.sleep_us(POLL_US)
 
 
-def told(reported: dict[int, str | None]) -> str:
+def format_modes(reported: dict[int, str | None]) -> str:
     return ", ".join(f"{server}: {mode or 'not serving'}" for server, mode in reported.items())
 
 
-def must_have_ended(on: Injection) -> None:
+def verify_down(on: Injection) -> None:
     """Raises EnvironmentFailure if one of the killed servers is running again."""
     for server in on.kept:
         if (state := servers_of(on).zookeeper_state(server)) is not None:
             raise EnvironmentFailure(f"ZooKeeper server {server} had exited, but is running again (state {state})")
 
 
-def have_ended(on: Injection) -> bool:
+def all_exited(on: Injection) -> bool:
     return all(servers_of(on).zookeeper_state(server) is None for server in on.kept)

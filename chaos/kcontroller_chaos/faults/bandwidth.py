@@ -1,4 +1,4 @@
-"""bandwidth: a thin line."""
+"""The `bandwidth` fault."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._probes import Line
+from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.link_faults import TRANSFER_S, bandwidth_toxic, is_throttled, transfer_size, transfer_us
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import Stream, Toxic
 
-SHORTEST_S = 0.1
-"""What would take less shows nothing, as the few words of who refuses to answer."""
+MIN_TRANSFER_S = 0.1
+"""A transfer that would take less time proves nothing. A short error response is one example."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Bandwidth(ToxicFault):
-    """What a node says, and hears, passes only at a rate: nothing is lost, and what is long takes long."""
+    """Limits the throughput of a node's connections. No data is lost."""
 
     kind = "bandwidth"
     example = """\
@@ -32,21 +32,23 @@ at_s = 2
 duration_s = 3
 """
 
-    rate_kb_s: int = parameter(5, "thousands of bytes a second, of each connection", unit="kB/s", least=1, most=100)
+    rate_kb_s: int = parameter(5, "maximum rate per connection", unit="kB/s", least=1, most=100)
 
     def toxic(self, stream: Stream) -> Toxic:
         return bandwidth_toxic(stream, self.rate_kb_s)
 
-    async def look(self, line: Line) -> Evidence | None:
-        """So many bytes took as long as they must, or nearly: servers count in steps."""
+    async def probe(self, link: LinkProbe) -> Evidence | None:
+        """Checks that a transfer takes nearly as long as the rate implies. Proxies throttle in steps."""
         size = transfer_size(self.rate_kb_s)
-        passed = await line.transfers(size, limit_us=round(scaled(10 * TRANSFER_S) * 1e6))
-        if passed is None:
+        transfers = await link.transfers(size, limit_us=round(scaled(10 * TRANSFER_S) * 1e6))
+        if transfers is None:
             return None
-        for size, took_us in passed:
-            if transfer_us(size, self.rate_kb_s) < SHORTEST_S * 1e6 or not is_throttled(size, took_us, self.rate_kb_s):
+        for size, took_us in transfers:
+            if transfer_us(size, self.rate_kb_s) < MIN_TRANSFER_S * 1e6 or not is_throttled(
+                size, took_us, self.rate_kb_s
+            ):
                 return None
-        size, took_us = passed[0]
+        size, took_us = transfers[0]
         return {"bytes": size, "took_us": took_us}
 
     @classmethod
@@ -59,11 +61,11 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BandwidthControl(Bandwidth, OnControl):
-    """on its connections to the other nodes and theirs to it"""
+    """Affects the connections between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BandwidthZooKeeper(Bandwidth, OnZooKeeper):
-    """on its connection to ZooKeeper: large writes and long lists may cost the session"""
+    """Affects the node's ZooKeeper connection. Large writes and long child lists may expire the session."""
 
-    rate_kb_s: int = parameter(5, "thousands of bytes a second, of each connection", unit="kB/s", least=1, most=10)
+    rate_kb_s: int = parameter(5, "maximum rate per connection", unit="kB/s", least=1, most=10)

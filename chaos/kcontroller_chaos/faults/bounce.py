@@ -5,7 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._processes import SIGKILLED, START_S, ended_with, next_session, start_again, wait_ready
+from kcontroller_chaos.faults._processes import (
+    SIGKILLED,
+    START_TIMEOUT_S,
+    restart_node,
+    wait_exit,
+    wait_next_session,
+    wait_ready,
+)
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
@@ -35,8 +42,8 @@ at_s = 2
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that the new session was created before the old one expired."""
-        ended = await ended_with(on, SIGKILLED)
-        created = await next_session(on)
+        ended = await wait_exit(on, SIGKILLED)
+        created = await wait_next_session(on)
         closed = await on.feed.wait(
             lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since
         )
@@ -68,7 +75,7 @@ at_s = 2
             if on.node in on.cluster.running:
                 raise
         if on.node not in on.cluster.running:
-            await start_again(on)
+            await restart_node(on)
 
     def within_s(self, on: Injection) -> float:
-        return 2 * on.cluster.session_timeout_ms / 1000 + START_S
+        return 2 * on.cluster.session_timeout_ms / 1000 + START_TIMEOUT_S

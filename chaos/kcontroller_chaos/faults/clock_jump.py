@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._hold_points import is_gone
+from kcontroller_chaos.faults._hold_points import has_exited
 from kcontroller_chaos.injection import PROCESS, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import CLOCKS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -54,12 +54,12 @@ duration_s = 3
         return {"ahead_s": offset_s, "t_us": on.clock.now_us()}
 
     async def verify_active(self, on: Injection) -> None:
-        if not is_gone(on):
+        if not has_exited(on):
             await self.observe(on)
 
     async def heal(self, on: Injection) -> None:
         """A process that was restarted in the meantime already has the correct time."""
-        if not is_gone(on) and self._has_jumped(await self._offset_s(on)):
+        if not has_exited(on) and self._has_jumped(await self._offset_s(on)):
             await on.cluster.capability(CLOCKS).jump(on.node, -self.by_s * 1000)
 
     def _has_jumped(self, offset_s: float) -> bool:

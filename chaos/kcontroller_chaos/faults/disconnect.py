@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._hold_points import is_gone
+from kcontroller_chaos.faults._hold_points import has_exited
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import CONTAINERS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -48,7 +48,7 @@ duration_s = 3
     async def verify_active(self, on: Injection) -> None:
         """Ignores a restarted program: its new container was never disconnected."""
         interfaces = on.cluster.capability(CONTAINERS).interfaces(on.node)
-        if interfaces and not is_gone(on):
+        if interfaces and not has_exited(on):
             raise EnvironmentFailure(
                 f"node {on.node} was disconnected, but is connected again ({', '.join(interfaces)})"
             )

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._halting import Halting
+from kcontroller_chaos.faults._halting import HaltingFault
 from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import SIZED_DISKS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DiskFull(Halting):
+class DiskFull(HaltingFault):
     """Fills the node's disk, so that its next write fails and it halts. Healing frees the space and restarts the node."""
 
     kind = "disk_full"
@@ -20,10 +20,10 @@ kind = "disk_full"
 target = "random"
 at_s = 2
 """
-    needs = (*Halting.needs, SIZED_DISKS)
+    needs = (*HaltingFault.needs, SIZED_DISKS)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.capability(SIZED_DISKS).fill_disk(on.node)
 
-    def mend(self, on: Injection) -> None:
+    def repair_disk(self, on: Injection) -> None:
         on.cluster.capability(SIZED_DISKS).free_disk(on.node)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, Down, killed, start_again
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, restart_node, wait_killed
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class DiskWipe(Down):
+class DiskWipe(ProcessDownFault):
     """Kills the node with SIGKILL and empties its data directory. Healing restarts it with no data."""
 
     kind = "disk_wipe"
@@ -38,11 +38,11 @@ duration_s = 1.5
         """Checks that the directory is empty, then waits for the same evidence as `kill`."""
         if files := on.cluster.capability(DISKS).files(on.node):
             raise EnvironmentFailure(f"the disk of node {on.node} is not empty: it has {', '.join(files)}")
-        return {"files": 0, **await killed(on)}
+        return {"files": 0, **await wait_killed(on)}
 
     async def heal(self, on: Injection) -> None:
         if on.node not in on.cluster.running:
-            await start_again(on)
+            await restart_node(on)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 3

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault, _repeated, parameter
+from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import RETRY_US
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
@@ -35,7 +35,7 @@ duration_s = 2
 
     async def inject(self, on: Injection) -> None:
         ended = await on.cluster.expire_session_server(on.node, on.session)
-        _repeated.begin(on, self._expire_repeatedly(on, ended))
+        _background.start(on, self._expire_repeatedly(on, ended))
 
     async def _expire_repeatedly(self, on: Injection, ended: int) -> None:
         while True:
@@ -64,10 +64,10 @@ duration_s = 2
         return granted[granted.index(hex(on.session)) + 1 :] if hex(on.session) in granted else []
 
     async def verify_active(self, on: Injection) -> None:
-        _repeated.must_go_on(on)
+        _background.verify_running(on)
 
     async def heal(self, on: Injection) -> None:
-        await _repeated.end(on)
+        await _background.stop(on)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + self.pause_ms / 1000 + 5

@@ -5,24 +5,24 @@ from __future__ import annotations
 from abc import abstractmethod
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault, _repeated, parameter
+from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import (
-    ON_ITS_WAY,
     RETRY_US,
-    Way,
-    answering,
+    WAKEUPS_PER_PROBE,
+    LinkStream,
+    check_peer,
     cut,
     direction_parameter,
     impair,
     inbound,
     outbound,
     peer_parameter,
+    peer_streams,
+    responsive_links,
     restore,
     round_trips,
-    ways_of,
-    ways_to_zookeeper,
     with_peer,
-    wrong_peer,
+    zookeeper_streams,
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import PEERS
@@ -55,7 +55,7 @@ duration_s = 5
     up_ms: int = parameter(700, "how long the links work in each cycle", unit="ms", least=300, most=300_000)
 
     @abstractmethod
-    def ways(self, on: Injection) -> list[Way]:
+    def link_streams(self, on: Injection) -> list[LinkStream]:
         """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
 
     @abstractmethod
@@ -63,14 +63,14 @@ duration_s = 5
         """Probes each usable link, and returns for each whether a response arrived in time."""
 
     async def inject(self, on: Injection) -> None:
-        ways = self.ways(on)
-        _repeated.begin(on, self._cycle(on, ways))
+        link_streams = self.link_streams(on)
+        _background.start(on, self._cycle(on, link_streams))
 
-    async def _cycle(self, on: Injection, ways: list[Way]) -> None:
+    async def _cycle(self, on: Injection, link_streams: list[LinkStream]) -> None:
         while True:
-            await impair(on, ways, cut)
+            await impair(on, link_streams, cut)
             await on.clock.sleep_us(self.down_ms * 1000)
-            await restore(on, ways, cut)
+            await restore(on, link_streams, cut)
             await on.clock.sleep_us(self.up_ms * 1000)
 
     async def observe(self, on: Injection) -> Evidence:
@@ -88,7 +88,7 @@ duration_s = 5
         while streak < (1 if passes else FAILED_PROBES):
             was_busy, before_s = busy, cpu_wait_s()
             responses = await self.probe_links(on, BUSY_PROBE_TIMEOUT_US if was_busy else PROBE_TIMEOUT_US)
-            busy = ON_ITS_WAY * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
+            busy = WAKEUPS_PER_PROBE * (cpu_wait_s() - before_s) * 1e6 > PROBE_TIMEOUT_US / 2
             if responses and (all(responses) if passes else not any(responses)):
                 streak += FAILED_PROBES if was_busy else 0 if busy and not passes else 1
                 continue
@@ -97,12 +97,12 @@ duration_s = 5
         return on.clock.now_us()
 
     async def verify_active(self, on: Injection) -> None:
-        _repeated.must_go_on(on)
+        _background.verify_running(on)
 
     async def heal(self, on: Injection) -> None:
-        await _repeated.end(on)
+        await _background.stop(on)
         if on.kept:
-            await restore(on, self.ways(on), cut)
+            await restore(on, self.link_streams(on), cut)
 
     def within_s(self, on: Injection) -> float:
         return 3 * (self.down_ms + self.up_ms) / 1000 + 3
@@ -120,14 +120,14 @@ class FlapControl(Flap):
     peer: int = peer_parameter()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        return Flap.check_placement(self, at) or wrong_peer(self.peer, at)
+        return Flap.check_placement(self, at) or check_peer(self.peer, at)
 
-    def ways(self, on: Injection) -> list[Way]:
+    def link_streams(self, on: Injection) -> list[LinkStream]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
-        return ways_of(opened, accepted, self.direction)
+        return peer_streams(opened, accepted, self.direction)
 
     async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
-        pairs = await answering(on, with_peer(on, outbound(on) + inbound(on), self.peer))
+        pairs = await responsive_links(on, with_peer(on, outbound(on) + inbound(on), self.peer))
         return [trip is not None for trip in (await round_trips(on, pairs, timeout_us=limit_us)).values()]
 
 
@@ -139,8 +139,8 @@ class FlapZooKeeper(Flap):
     ends_session = True
     claims = (PROCESS, SESSION)
 
-    def ways(self, on: Injection) -> list[Way]:
-        return ways_to_zookeeper(on, self.direction)
+    def link_streams(self, on: Injection) -> list[LinkStream]:
+        return zookeeper_streams(on, self.direction)
 
     async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
         return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is not None]

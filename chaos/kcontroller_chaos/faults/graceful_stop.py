@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, Down, end_s, ended_by_itself, session_over, start_again
+from kcontroller_chaos.faults._processes import (
+    SIGKILLED,
+    ProcessDownFault,
+    restart_node,
+    stop_timeout_s,
+    wait_clean_exit,
+    wait_session_end,
+)
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GracefulStop(Down):
+class GracefulStop(ProcessDownFault):
     """Stops the node with SIGTERM: it does a controlled shutdown, closes its session and exits. Healing restarts it on
     its data.
     """
@@ -33,14 +40,14 @@ duration_s = 1.5
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until the process has exited cleanly and its session has ended."""
-        ended = await ended_by_itself(on)
-        return {"status": ended["status"], "exited_us": ended["t_us"], **await session_over(on)}
+        ended = await wait_clean_exit(on)
+        return {"status": ended["status"], "exited_us": ended["t_us"], **await wait_session_end(on)}
 
     async def heal(self, on: Injection) -> None:
         """Kills a node that has not stopped yet. Otherwise it could exit later and never be restarted."""
         if on.node in on.cluster.running:
             await on.cluster.kill(on.node)
-        await start_again(on)
+        await restart_node(on)
 
     def within_s(self, on: Injection) -> float:
-        return end_s(on)
+        return stop_timeout_s(on)

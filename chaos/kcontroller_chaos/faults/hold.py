@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._hold_points import is_said, release, said
+from kcontroller_chaos.faults._hold_points import is_point_event, point_evidence, release
 from kcontroller_chaos.injection import TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -46,12 +46,16 @@ at_s = 2
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's event that a task has reached the hold point."""
-        return said(await on.feed.wait(lambda e: is_said(e, HoldReached.kind, self.point, on.node), since=on.since))
+        return point_evidence(
+            await on.feed.wait(lambda e: is_point_event(e, HoldReached.kind, self.point, on.node), since=on.since)
+        )
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
         events, kinds = on.feed.events[on.since :], (HoldReached.kind, HoldReleased.kind)
-        reached, released = (sum(is_said(event, kind, self.point, on.node) for event in events) for kind in kinds)
+        reached, released = (
+            sum(is_point_event(event, kind, self.point, on.node) for event in events) for kind in kinds
+        )
         if released and reached <= released:
             raise EnvironmentFailure(f"the task of node {on.node} that was held at {self.point} has resumed")
 

@@ -7,12 +7,12 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
+from kcontroller_chaos.faults._hold_points import WORKLOAD, HoldPointFault
 from pytest_kcontroller.runtime.holds import REQUEST, REQUESTS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class HoldRequest(Inside):
+class HoldRequest(HoldPointFault):
     """Blocks incoming requests of one API before the node handles them, even across a controller change."""
 
     kind = "hold_request"
@@ -28,7 +28,7 @@ duration_s = 2
     request: str = parameter(REQUESTS[0], "the API of the requests", choices=REQUESTS)
 
     @property
-    def armed(self) -> str:
+    def hold_point(self) -> str:
         return f"{REQUEST}:{self.request}"
 
     @classmethod

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, Down, killed, start_again
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, restart_node, wait_killed
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Kill(Down):
+class Kill(ProcessDownFault):
     """Kills the node's process with SIGKILL. Healing restarts it on its data.
 
     ZooKeeper only notices when the session times out.
@@ -31,11 +31,11 @@ duration_s = 1.5
         await on.cluster.kill(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        return await killed(on)
+        return await wait_killed(on)
 
     async def heal(self, on: Injection) -> None:
         if on.node not in on.cluster.running:
-            await start_again(on)
+            await restart_node(on)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 3

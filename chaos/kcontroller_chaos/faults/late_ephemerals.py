@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._processes import next_session
+from kcontroller_chaos.faults._processes import wait_next_session
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -33,7 +33,7 @@ class LateEphemerals(Fault):
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that the node's next session was created before the old ephemerals were deleted."""
-        created, closed = await next_session(on), await on.wait_closed(by_client=True)
+        created, closed = await wait_next_session(on), await on.wait_closed(by_client=True)
         if created["zxid"] > closed["zxid"]:
             raise EnvironmentFailure(
                 f"the ephemerals of session {on.session:#x} were deleted before node {on.node} had a new session",

@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._probes import LONGEST_WORD, Line, unfinished
+from kcontroller_chaos.faults._probes import LONG_WORD, LinkProbe, incomplete_frame
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.timing import scaled
@@ -47,10 +47,10 @@ duration_s = 3
 class LimitDataControl(LimitData, OnControl):
     """Affects the connections between the node and other nodes."""
 
-    async def look(self, line: Line) -> Evidence | None:
+    async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a busy connection is closed once the limit is reached."""
-        result = await line.until_it_ends(self.bytes, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
-        return None if result.ended_us is None else {"heard_bytes": result.heard, "said_bytes": result.said}
+        result = await link.run_until_closed(self.bytes, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+        return None if result.ended_us is None else {"heard_bytes": result.received, "said_bytes": result.sent}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -60,18 +60,18 @@ class LimitDataZooKeeper(LimitData, OnZooKeeper):
     bytes: int = parameter(1000, "limit per connection and affected direction", unit="B", least=5, most=2000)
     """Below 5 bytes, the connection would close before the probe has sent its four-letter word."""
 
-    async def look(self, line: Line) -> Evidence | None:
+    async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a long response is cut off at the limit, and that a long, incomplete request closes the
         connection.
         """
         evidence: dict[str, int] = {}
-        if "downstream" in line.streams:
-            result = await line.say(LONGEST_WORD, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
-            if result.ended_us is None or result.heard != self.bytes:
+        if "downstream" in link.streams:
+            result = await link.send(LONG_WORD, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+            if result.ended_us is None or result.received != self.bytes:
                 return None
-            evidence["heard_bytes"] = result.heard
-        if "upstream" in line.streams:
-            result = await line.say(unfinished(self.bytes), limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
+            evidence["heard_bytes"] = result.received
+        if "upstream" in link.streams:
+            result = await link.send(incomplete_frame(self.bytes), limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))
             if result.ended_us is None:
                 return None
             evidence["said_bytes"] = self.bytes

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._halting import HALTED, Halting, halted
+from kcontroller_chaos.faults._halting import HALT_STATUS, HaltingFault, find_halt
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
@@ -35,7 +35,7 @@ _OBSERVED_OR_ENDED = tuple(
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LogDirFailure(Halting):
+class LogDirFailure(HaltingFault):
     """Fails one of the node's log directories; the broker notices on its next read or write there. It continues without
     those replicas, or halts if that was its last directory. Healing restores the directory and restarts the broker.
     """
@@ -59,7 +59,7 @@ at_s = 2
         if self.directory >= at.log_dirs:
             what = f"the cluster's nodes have log_dirs = {at.log_dirs}, numbered from 0"
             return "directory", what, "increase `log_dirs`, or choose another directory"
-        return Halting.check_placement(self, at)
+        return HaltingFault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
         """Stores in `on.kept` the directory's name and whether it was the last live one."""
@@ -91,7 +91,7 @@ at_s = 2
     async def observe(self, on: Injection) -> Evidence:
         """Waits for the node's I/O error event and its notification in ZooKeeper; for the last directory, for a halt."""
         if on.cluster.log_dirs == 1 or on.kept[1:] == [True]:
-            return await Halting.observe(self, on)
+            return await HaltingFault.observe(self, on)
         evidence: dict[str, Any] = {}
         if on.cluster.has(REPORTS):
             failure = await on.feed.wait(lambda event: _is_failure_event(event, on), since=on.since)
@@ -108,11 +108,11 @@ at_s = 2
         if on.cluster.log_dirs > 1 and on.kept and on.kept[0] in on.cluster.capability(DISKS).log_dirs_of(on.node):
             raise EnvironmentFailure(f"{on.kept[0]} of node {on.node} had failed, but is usable again")
         if on.cluster.log_dirs == 1 or on.kept[1:] == [True]:
-            await Halting.verify_active(self, on)
+            await HaltingFault.verify_active(self, on)
         elif not on.cluster.has(REPORTS):
             _verify_not_halted(on)
 
-    def mend(self, on: Injection) -> None:
+    def repair_disk(self, on: Injection) -> None:
         if on.kept:
             on.cluster.capability(DISKS).repair_log_dir(on.node, on.kept[0])
 
@@ -122,18 +122,18 @@ at_s = 2
             try:
                 status = await on.cluster.stop_node(on.node)
             finally:
-                self.mend(on)
+                self.repair_disk(on)
             if status in on.cluster.stop_statuses:  # otherwise something else killed it in the meantime
                 await on.cluster.restart(on.node)
                 return
         if on.cluster.log_dirs == 1 or on.kept[1:] == [True]:
-            await Halting.heal(self, on)
+            await HaltingFault.heal(self, on)
         else:
-            self.mend(on)
+            self.repair_disk(on)
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
         """With several directories, `heal` also stops the broker cleanly."""
-        return (HALTED,) if cluster.log_dirs == 1 else (HALTED, *cluster.stop_statuses)
+        return (HALT_STATUS,) if cluster.log_dirs == 1 else (HALT_STATUS, *cluster.stop_statuses)
 
     def may_end_session(self, cluster: Cluster) -> bool:
         """A broker with other directories keeps its session until it is healed. Without any, its process exits."""
@@ -161,7 +161,7 @@ def _verify_not_halted(on: Injection) -> None:
     this.
     """
     live = on.cluster.capability(DISKS).log_dirs_of(on.node)
-    if halted(on) is not None and on.node not in on.cluster.running and live:
+    if find_halt(on) is not None and on.node not in on.cluster.running and live:
         raise EnvironmentFailure(f"node {on.node} has halted, although {', '.join(live)} has not failed")
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._hold_points import is_gone
-from kcontroller_chaos.faults._processes import SIGKILLED, start_again
+from kcontroller_chaos.faults._hold_points import has_exited
+from kcontroller_chaos.faults._processes import SIGKILLED, restart_node
 from kcontroller_chaos.injection import PROCESS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import CONTAINERS
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -55,7 +55,7 @@ duration_s = 3
     async def verify_active(self, on: Injection) -> None:
         """Ignores a restarted program: its new container never had the limit."""
         memory = await on.cluster.capability(CONTAINERS).memory(on.node)
-        if memory is not None and memory[0] > self.mb * MB and not is_gone(on):
+        if memory is not None and memory[0] > self.mb * MB and not has_exited(on):
             raise EnvironmentFailure(f"node {on.node} was limited to {self.mb} MB, but now has {memory[0] // MB} MB")
 
     async def heal(self, on: Injection) -> None:
@@ -66,4 +66,4 @@ duration_s = 3
             if await containers.memory(on.node) is not None:
                 return
             await on.clock.sleep_us(POLL_US)
-        await start_again(on)
+        await restart_node(on)

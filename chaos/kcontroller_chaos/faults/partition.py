@@ -8,23 +8,23 @@ from typing import ClassVar
 
 from kcontroller_chaos.faults import Fault, _shapes
 from kcontroller_chaos.faults._links import (
+    LinkStream,
     Pair,
-    Way,
+    check_peer,
     cut,
     direction_parameter,
     impair,
     inbound,
-    must_have,
-    must_still_have,
-    no_zookeeper,
     outbound,
     peer_parameter,
+    peer_streams,
+    require_links,
     restore,
-    silent,
-    ways_of,
-    ways_to_zookeeper,
+    verify_toxic,
+    wait_links_silent,
+    wait_zookeeper_silent,
     with_peer,
-    wrong_peer,
+    zookeeper_streams,
 )
 from kcontroller_chaos.feed import writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
@@ -64,17 +64,17 @@ duration_s = 3
         """Returns the affected links between nodes on which the target's side is the server."""
         return inbound(on) if self.to_nodes else []
 
-    def ways(self, on: Injection) -> list[Way]:
+    def link_streams(self, on: Injection) -> list[LinkStream]:
         """Returns the link directions to cut. Raises EnvironmentFailure if there are none."""
         opened, accepted = self.opened(on), self.accepted(on)
         if not self.to_zookeeper or self.to_nodes:
-            must_have(opened + accepted)
-        return ways_of(opened, accepted, self.direction) + (
-            ways_to_zookeeper(on, self.direction) if self.to_zookeeper else []
+            require_links(opened + accepted)
+        return peer_streams(opened, accepted, self.direction) + (
+            zookeeper_streams(on, self.direction) if self.to_zookeeper else []
         )
 
     async def inject(self, on: Injection) -> None:
-        on.kept += self.ways(on)
+        on.kept += self.link_streams(on)
         await impair(on, on.kept, cut)
 
     async def observe(self, on: Injection) -> Evidence:
@@ -85,11 +85,11 @@ duration_s = 3
         """
         evidence: Evidence = {}
         if pairs := self.opened(on) + self.accepted(on):
-            evidence["silent_links"] = await silent(on, pairs)
+            evidence["silent_links"] = await wait_links_silent(on, pairs)
         if not self.to_zookeeper:
             return evidence
         if not on.cluster.has(REPORTS):
-            return evidence | await no_zookeeper(on)
+            return evidence | await wait_zookeeper_silent(on)
         event = await on.feed.wait(
             lambda e: e["kind"] == ZkState.kind and e["state"] != "connected" and writer_is(e["writer"], on.node),
             since=on.since,
@@ -102,7 +102,7 @@ duration_s = 3
         }
 
     async def verify_active(self, on: Injection) -> None:
-        await must_still_have(on, self.ways(on), cut)
+        await verify_toxic(on, self.link_streams(on), cut)
 
     async def heal(self, on: Injection) -> None:
         await restore(on, on.kept, cut)
@@ -122,7 +122,7 @@ class Control(Partition):
     peer: int = peer_parameter()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        return Partition.check_placement(self, at) or wrong_peer(self.peer, at)
+        return Partition.check_placement(self, at) or check_peer(self.peer, at)
 
     def opened(self, on: Injection) -> list[Pair]:
         return with_peer(on, outbound(on), self.peer)

@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import ClassVar
 
-from kcontroller_chaos.faults._processes import SIGKILLED, Down, killed
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS, SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PowerFailure(Down):
+class PowerFailure(ProcessDownFault):
     """Kills the node with SIGKILL, and loses or truncates its latest acknowledged file write."""
 
     kind = "power_failure"
@@ -42,7 +42,7 @@ duration_s = 1.5
         if not changed:
             raise EnvironmentFailure(f"the disk of node {on.node} has lost no data")
         evidence = {"file": changed[0], "had_bytes": before[changed[0]], "has_bytes": files.get(changed[0])}
-        return evidence | await killed(on)
+        return evidence | await wait_killed(on)
 
     async def heal(self, on: Injection) -> None:
         """Wipes the disk if the node cannot start with the damaged data."""

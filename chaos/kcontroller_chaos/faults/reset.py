@@ -8,12 +8,12 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
     CONTROL,
     RETRY_US,
-    answering,
+    check_peer,
     inbound,
     outbound,
     peer_parameter,
+    responsive_links,
     with_peer,
-    wrong_peer,
 )
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
@@ -99,11 +99,11 @@ class ResetControl(Reset):
     peer: int = peer_parameter()
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        return Reset.check_placement(self, at) or wrong_peer(self.peer, at)
+        return Reset.check_placement(self, at) or check_peer(self.peer, at)
 
     async def inject(self, on: Injection) -> None:
         pairs = with_peer(on, outbound(on) + inbound(on), self.peer)
-        routes = [on.cluster.route(*pair) for pair in await answering(on, pairs)]
+        routes = [on.cluster.route(*pair) for pair in await responsive_links(on, pairs)]
         probes = await gather_all([_connect(transport, address) for transport, address in routes])
         on.kept += [stream for stream in probes if stream is not None]
         for source, target in pairs:

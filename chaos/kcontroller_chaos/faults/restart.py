@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
-    START_S,
-    end_s,
-    ended_by_itself,
-    next_session,
-    session_over,
+    START_TIMEOUT_S,
+    stop_timeout_s,
+    wait_clean_exit,
+    wait_next_session,
     wait_ready,
+    wait_session_end,
 )
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
@@ -43,8 +43,8 @@ at_s = 2
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for a clean exit, the end of the old session and the new process's session."""
-        ended = await ended_by_itself(on)
-        closed, created = await session_over(on), await next_session(on)
+        ended = await wait_clean_exit(on)
+        closed, created = await wait_session_end(on), await wait_next_session(on)
         return {"status": ended["status"], "exited_us": ended["t_us"], **closed, "new_session": created["session"]}
 
     async def heal(self, on: Injection) -> None:
@@ -60,11 +60,11 @@ at_s = 2
         await wait_ready(on)
 
     def within_s(self, on: Injection) -> float:
-        return end_s(on) + START_S
+        return stop_timeout_s(on) + START_TIMEOUT_S
 
 
 async def _relaunch_after_exit(on: Injection) -> None:
-    await ended_by_itself(on)
+    await wait_clean_exit(on)
     if on.node in on.cluster.running:
         raise EnvironmentFailure(f"node {on.node} is running again, but this fault did not start it")
     await on.cluster.launch(on.node)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._links import cut, impair, must_still_have, restore, ways_to_zookeeper
+from kcontroller_chaos.faults._links import cut, impair, restore, verify_toxic, zookeeper_streams
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
@@ -34,16 +34,16 @@ class Natural(SessionExpiry):
     mode = "natural"
 
     async def inject(self, on: Injection) -> None:
-        await impair(on, ways_to_zookeeper(on), cut)
+        await impair(on, zookeeper_streams(on), cut)
 
     async def observe(self, on: Injection) -> Evidence:
         return await on.wait_closed(by_client=False)
 
     async def verify_active(self, on: Injection) -> None:
-        await must_still_have(on, ways_to_zookeeper(on), cut)
+        await verify_toxic(on, zookeeper_streams(on), cut)
 
     async def heal(self, on: Injection) -> None:
-        await restore(on, ways_to_zookeeper(on), cut)
+        await restore(on, zookeeper_streams(on), cut)
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 2

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault, _repeated, parameter
-from kcontroller_chaos.faults._links import RETRY_US, cut, impair, restore, ways_to_zookeeper
+from kcontroller_chaos.faults import Fault, _background, parameter
+from kcontroller_chaos.faults._links import RETRY_US, cut, impair, restore, zookeeper_streams
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 
@@ -37,16 +37,16 @@ duration_s = 6
     up_share: float = parameter(1.0, "uptime per cycle, in session timeouts", least=0.2, most=10)
 
     async def inject(self, on: Injection) -> None:
-        _repeated.begin(on, self._cycle(on))
+        _background.start(on, self._cycle(on))
 
     async def _cycle(self, on: Injection) -> None:
         """Resets the connections after each cut, as happens when a machine has lost its address."""
-        ways, timeout_us = ways_to_zookeeper(on), on.cluster.session_timeout_ms * 1000
+        link_streams, timeout_us = zookeeper_streams(on), on.cluster.session_timeout_ms * 1000
         while True:
-            await impair(on, ways, cut)
+            await impair(on, link_streams, cut)
             await on.clock.sleep_us(round(self.down_share * timeout_us))
             await on.cluster.reset(str(on.node), ZOOKEEPER, "zk")
-            await restore(on, ways, cut)
+            await restore(on, link_streams, cut)
             await on.clock.sleep_us(round(self.up_share * timeout_us))
 
     async def observe(self, on: Injection) -> Evidence:
@@ -64,12 +64,12 @@ duration_s = 6
         return {"sessions": session_ids, "outlived": session_ids[-1] == hex(on.session), "t_us": on.clock.now_us()}
 
     async def verify_active(self, on: Injection) -> None:
-        _repeated.must_go_on(on)
+        _background.verify_running(on)
 
     async def heal(self, on: Injection) -> None:
-        await _repeated.end(on)
+        await _background.stop(on)
         if on.kept:
-            await restore(on, ways_to_zookeeper(on), cut)
+            await restore(on, zookeeper_streams(on), cut)
 
     def within_s(self, on: Injection) -> float:
         return (RECONNECTS + 1) * (self.down_share + self.up_share + 1) * on.cluster.session_timeout_ms / 1000 + 3

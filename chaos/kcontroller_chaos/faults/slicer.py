@@ -8,7 +8,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._probes import LEAST_HEARD, Line
+from kcontroller_chaos.faults._probes import MIN_LONG_RESPONSE, LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.infra.timing import scaled
@@ -59,9 +59,9 @@ duration_s = 3
         attributes = {"average_size": self.average_size, "size_variation": self.size_variation, "delay": self.delay_us}
         return Toxic(SLICER, stream, attributes)
 
-    async def look(self, line: Line) -> Evidence | None:
+    async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a transfer takes about as long as the pauses between the fewest possible chunks."""
-        transfers = await line.transfers(
+        transfers = await link.transfers(
             self._size(scaled(PROBE_PAUSE_US)), limit_us=round(scaled(self._probe_s) * 1e6)
         )
         if transfers is None:
@@ -75,7 +75,7 @@ duration_s = 3
 
     def _size(self, pauses_us: float) -> int:
         """Returns the transfer size that causes this total pause, capped at what a probe can receive."""
-        return min(LEAST_HEARD, self.max_chunk * ceil(pauses_us / self.delay_us) + 1)
+        return min(MIN_LONG_RESPONSE, self.max_chunk * ceil(pauses_us / self.delay_us) + 1)
 
     def _pauses_us(self, size: int) -> int:
         """Returns the minimum total pause before the last of `size` bytes arrives."""
@@ -93,8 +93,10 @@ duration_s = 3
         return chunks * self.delay_us / 1e6 + 1
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        if (pauses_us := self._pauses_us(LEAST_HEARD)) < MIN_PAUSE_US:
-            total = f"{LEAST_HEARD} bytes in chunks of up to {self.max_chunk} pause for only {pauses_us / 1000:g} ms"
+        if (pauses_us := self._pauses_us(MIN_LONG_RESPONSE)) < MIN_PAUSE_US:
+            total = (
+                f"{MIN_LONG_RESPONSE} bytes in chunks of up to {self.max_chunk} pause for only {pauses_us / 1000:g} ms"
+            )
             what = f"{total}; observing the fault needs {MIN_PAUSE_US // 1000} ms"
             return "average_size", what, "use smaller chunks, or a longer `delay_us`"
         return super(Slicer, self).check_placement(at)  # zero-argument super() fails with slots=True

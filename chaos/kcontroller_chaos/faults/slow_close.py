@@ -8,7 +8,7 @@ from typing import Self
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._links import BOTH, TO_NODE, direction_parameter
-from kcontroller_chaos.faults._probes import NONSENSE, SHORT_WORD, Line
+from kcontroller_chaos.faults._probes import INVALID_FRAME, SHORT_WORD, LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.model.toxics import SLOW_CLOSE, Stream, Toxic
@@ -33,15 +33,15 @@ duration_s = 3
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(SLOW_CLOSE, stream, {"delay": self.delay_ms})
 
-    async def look(self, line: Line) -> Evidence | None:
+    async def probe(self, link: LinkProbe) -> Evidence | None:
         """Makes the server close a probe connection at once, and checks that the close arrives late.
 
         Only the downstream direction can be probed, because only the server sees a delayed upstream close.
         """
-        if "downstream" not in line.streams:
+        if "downstream" not in link.streams:
             return {}
         limit_us = 2 * self.delay_ms * 1000 + 1_000_000
-        result = await line.say(SHORT_WORD if line.to_zookeeper else NONSENSE, limit_us=limit_us)
+        result = await link.send(SHORT_WORD if link.to_zookeeper else INVALID_FRAME, limit_us=limit_us)
         if result.ended_us is None or result.ended_us < 0.8 * self.delay_ms * 1000:
             return None
         return {"ended_us": result.ended_us}

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._hold_points import WORKLOAD, Inside
+from kcontroller_chaos.faults._hold_points import WORKLOAD, HoldPointFault
 from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 
@@ -13,7 +13,7 @@ ALL_BROKERS = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Stall(Inside):
+class Stall(HoldPointFault):
     """Blocks a controller thread when it takes its next work item. Pings, watches and the broker keep running."""
 
     kind = "stall"
@@ -34,7 +34,7 @@ class ControllerEvents(Stall):
     mode = "controller-events"
 
     @property
-    def armed(self) -> str:
+    def hold_point(self) -> str:
         return CONTROLLER_EVENTS
 
 
@@ -49,8 +49,8 @@ class Sender(Stall):
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.broker >= at.nodes:
             return "broker", f"there is no node {self.broker}", f"use 0 to {at.nodes - 1}, or {ALL_BROKERS} for all"
-        return Inside.check_placement(self, at)
+        return HoldPointFault.check_placement(self, at)
 
     @property
-    def armed(self) -> str:
+    def hold_point(self) -> str:
         return SENDER if self.broker == ALL_BROKERS else sender(self.broker)

@@ -1,4 +1,4 @@
-"""timeout: nothing passes, and after some silence the connection is closed."""
+"""The `timeout` fault."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from random import Random  # noqa: TID251 - the type only; streams come from the
 from typing import Self
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._probes import Line
+from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.link_faults import MAX_HANDSHAKE_DELAY_MS
@@ -16,9 +16,9 @@ from pytest_kcontroller.model.toxics import TIMEOUT, Stream, Toxic
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Timeout(ToxicFault):
-    """What a node says, and hears, is lost, and its connections are closed when nothing has been said for some time.
+    """Drops a node's traffic, and closes each connection once it has been idle for `timeout_ms`.
 
-    A firewall that forgets connections; who speaks all the time is never told. Healing closes them too.
+    This models a firewall that forgets connections. A peer that keeps sending gets no error. Healing also closes them.
     """
 
     kind = "timeout"
@@ -31,17 +31,17 @@ at_s = 2
 duration_s = 3
 """
 
-    timeout_ms: int = parameter(500, "of silence, until a connection is closed", unit="ms", least=100, most=60_000)
+    timeout_ms: int = parameter(500, "idle time until a connection is closed", unit="ms", least=100, most=60_000)
 
     def toxic(self, stream: Stream) -> Toxic:
         return Toxic(TIMEOUT, stream, {"timeout": self.timeout_ms})
 
-    async def look(self, line: Line) -> Evidence | None:
-        """A connection on which nothing is said is closed after that time; those who are at its ends would not."""
-        seen = await line.say(b"", limit_us=2 * self.timeout_ms * 1000 + 1_000_000)
-        if seen.ended_us is None or seen.ended_us < 0.8 * self.timeout_ms * 1000:
+    async def probe(self, link: LinkProbe) -> Evidence | None:
+        """Checks that an idle connection is closed after the timeout, which neither endpoint would do."""
+        result = await link.send(b"", limit_us=2 * self.timeout_ms * 1000 + 1_000_000)
+        if result.ended_us is None or result.ended_us < 0.8 * self.timeout_ms * 1000:
             return None
-        return {"ended_us": seen.ended_us}
+        return {"ended_us": result.ended_us}
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:
@@ -53,13 +53,15 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeoutControl(Timeout, OnControl):
-    """on its connections to the other nodes and theirs to it"""
+    """Affects the connections between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeoutZooKeeper(Timeout, OnZooKeeper):
-    """on its connection to ZooKeeper: half of it costs the session, unless it only hears nothing"""
+    """Affects the ZooKeeper connection. Half the session timeout may expire the session, unless the direction is
+    `to-node`.
+    """
 
     timeout_ms: int = parameter(
-        500, "of silence, until a connection is closed", unit="ms", least=100, most=MAX_HANDSHAKE_DELAY_MS
+        500, "idle time until a connection is closed", unit="ms", least=100, most=MAX_HANDSHAKE_DELAY_MS
     )

@@ -5,7 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._links import TO_NODE, impair, must_still_have, no_zookeeper, restore, ways_to_zookeeper
+from kcontroller_chaos.faults._links import (
+    TO_NODE,
+    impair,
+    restore,
+    verify_toxic,
+    wait_zookeeper_silent,
+    zookeeper_streams,
+)
 from kcontroller_chaos.injection import PROCESS, SESSION, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.toxics import RESET_PEER, Stream, Toxic
@@ -34,24 +41,24 @@ duration_s = 8
     claims = (PROCESS, SESSION)
 
     async def inject(self, on: Injection) -> None:
-        await impair(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
+        await impair(on, zookeeper_streams(on, TO_NODE), _reset_on_data)
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks that probes on the link fail before and after a wait that would expire an unrenewed session, and that
         the session is still alive.
         """
-        began_us = (await no_zookeeper(on))["t_us"]
+        began_us = (await wait_zookeeper_silent(on))["t_us"]
         await on.clock.sleep_us(EXPIRY_TIMEOUTS * on.cluster.session_timeout_ms * 1000)
-        ended_us = (await no_zookeeper(on))["t_us"]
+        ended_us = (await wait_zookeeper_silent(on))["t_us"]
         _verify_session_alive(on)
         return {"session": hex(on.session), "unanswered_us": ended_us - began_us, "t_us": ended_us}
 
     async def verify_active(self, on: Injection) -> None:
-        await must_still_have(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
+        await verify_toxic(on, zookeeper_streams(on, TO_NODE), _reset_on_data)
         _verify_session_alive(on)
 
     async def heal(self, on: Injection) -> None:
-        await restore(on, ways_to_zookeeper(on, TO_NODE), _reset_on_data)
+        await restore(on, zookeeper_streams(on, TO_NODE), _reset_on_data)
 
     def within_s(self, on: Injection) -> float:
         return (EXPIRY_TIMEOUTS + 1) * on.cluster.session_timeout_ms / 1000 + 4

@@ -7,18 +7,18 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.faults._zookeeper import (
     LEADER,
-    OnZooKeeper,
-    have_ended,
+    ServerFault,
+    all_exited,
     modes,
-    must_have_ended,
-    who_is,
+    servers_with_role,
+    verify_down,
 )
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class KillLeader(OnZooKeeper):
+class KillLeader(ServerFault):
     """Kills the leader of the ZooKeeper ensemble with SIGKILL. Healing restarts it as a follower."""
 
     kind = "zookeeper_kill_leader"
@@ -33,16 +33,16 @@ duration_s = 3
 """
     min_zookeeper_servers = 3
 
-    async def chosen(self, on: Injection) -> Sequence[int]:
-        return (await who_is(on, LEADER))[:1]
+    async def select_servers(self, on: Injection) -> Sequence[int]:
+        return (await servers_with_role(on, LEADER))[:1]
 
-    async def strike(self, servers: ZooKeepers, server: int) -> None:
+    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
         await servers.kill_zookeeper(server)
 
-    async def seen(self, on: Injection) -> Evidence | None:
+    async def probe(self, on: Injection) -> Evidence | None:
         """Checks that the process has exited and that another server reports being the leader."""
         others = [server for server, mode in (await modes(on)).items() if mode == LEADER and server not in on.kept]
-        return {"leader": others[0]} if others and have_ended(on) else None
+        return {"leader": others[0]} if others and all_exited(on) else None
 
     async def verify_active(self, on: Injection) -> None:
-        must_have_ended(on)
+        verify_down(on)

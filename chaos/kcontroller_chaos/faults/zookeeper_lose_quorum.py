@@ -8,12 +8,12 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults._zookeeper import (
     ALL,
     FOLLOWER,
-    OnZooKeeper,
-    have_ended,
+    ServerFault,
+    all_exited,
+    format_modes,
     modes,
-    must_have_ended,
-    told,
-    who_is,
+    servers_with_role,
+    verify_down,
 )
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers
@@ -21,7 +21,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class LoseQuorum(OnZooKeeper):
+class LoseQuorum(ServerFault):
     """Kills a majority of the ZooKeeper ensemble with SIGKILL, followers first. Healing restarts them."""
 
     kind = "zookeeper_lose_quorum"
@@ -36,19 +36,19 @@ duration_s = 2
 """
     min_zookeeper_servers = 3
 
-    async def chosen(self, on: Injection) -> Sequence[int]:
-        servers, followers = await who_is(on, ALL), await who_is(on, FOLLOWER)
+    async def select_servers(self, on: Injection) -> Sequence[int]:
+        servers, followers = await servers_with_role(on, ALL), await servers_with_role(on, FOLLOWER)
         others = [server for server in servers if server not in followers]
         return [*followers, *others][: len(servers) // 2 + 1]
 
-    async def strike(self, servers: ZooKeepers, server: int) -> None:
+    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
         await servers.kill_zookeeper(server)
 
-    async def seen(self, on: Injection) -> Evidence | None:
+    async def probe(self, on: Injection) -> Evidence | None:
         """Checks that the processes have exited and that no remaining server serves clients."""
-        return {"serving": 0} if have_ended(on) and not any((await modes(on)).values()) else None
+        return {"serving": 0} if all_exited(on) and not any((await modes(on)).values()) else None
 
     async def verify_active(self, on: Injection) -> None:
-        must_have_ended(on)
+        verify_down(on)
         if any((reported := await modes(on)).values()):
-            raise EnvironmentFailure(f"ZooKeeper had lost its quorum, but is serving again ({told(reported)})")
+            raise EnvironmentFailure(f"ZooKeeper had lost its quorum, but is serving again ({format_modes(reported)})")

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._zookeeper import ALL, FOLLOWER, LEADER, OnZooKeeper, modes, servers_of, who_is
+from kcontroller_chaos.faults._zookeeper import ALL, FOLLOWER, LEADER, ServerFault, modes, servers_of, servers_with_role
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -15,7 +15,7 @@ STOPPED = "T"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PauseServer(OnZooKeeper):
+class PauseServer(ServerFault):
     """Pauses one or all ZooKeeper servers with SIGSTOP, like a long GC pause. Connections stay open. Healing sends
     SIGCONT.
     """
@@ -31,14 +31,14 @@ duration_s = 4
 
     server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
 
-    async def chosen(self, on: Injection) -> Sequence[int]:
-        servers = await who_is(on, self.server)
+    async def select_servers(self, on: Injection) -> Sequence[int]:
+        servers = await servers_with_role(on, self.server)
         return servers if self.server == ALL else servers[:1]
 
-    async def strike(self, servers: ZooKeepers, server: int) -> None:
+    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
         await servers.pause_zookeeper(server)
 
-    async def seen(self, on: Injection) -> Evidence | None:
+    async def probe(self, on: Injection) -> Evidence | None:
         """Checks that the kernel shows the servers as stopped and that they do not respond."""
         states = [servers_of(on).zookeeper_state(server) for server in on.kept]
         if any(state != STOPPED for state in states):

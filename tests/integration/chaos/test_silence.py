@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_chaos.faults._links import LONGEST_PROBE_US, PROBE_US, silence_us
+from kcontroller_chaos.faults._links import MAX_PROBE_US, PROBE_US, wait_for_timeout
 from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
@@ -48,7 +48,7 @@ def looks_until_silent(*answers: bool) -> list[int]:
             pass
         return not dict(enumerate(answers)).get(len(limits) - 1, False)
 
-    assert asyncio.run(silence_us(RealClock(RunStart.now()), unanswered)) == limits[-1]
+    assert asyncio.run(wait_for_timeout(RealClock(RunStart.now()), unanswered)) == limits[-1]
     return limits
 
 
@@ -57,7 +57,7 @@ def looks_until_silent(*answers: bool) -> list[int]:
 )
 def test_a_look_lasts_longer_where_we_have_no_core_ourselves() -> None:
     with on_a_core_that_another_wants():
-        assert looks_until_silent() == [PROBE_US, LONGEST_PROBE_US]
+        assert looks_until_silent() == [PROBE_US, MAX_PROBE_US]
 
 
 def test_simulated_time_knows_no_busy_machine() -> None:

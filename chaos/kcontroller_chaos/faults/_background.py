@@ -11,12 +11,12 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.runtime.nursery import wait_done
 
 
-def begin(on: Injection, work: Coroutine[Any, Any, None]) -> None:
+def start(on: Injection, work: Coroutine[Any, Any, None]) -> None:
     """Runs `work` in the background. An injection can have only one such task."""
     on.kept.append(asyncio.get_running_loop().create_task(work, name=f"{on.fault} background"))
 
 
-async def end(on: Injection) -> None:
+async def stop(on: Injection) -> None:
     """Cancels the task and waits for it. Ignores its exception, which `verify_running` reports."""
     for task in on.kept:
         task.cancel()
@@ -24,7 +24,7 @@ async def end(on: Injection) -> None:
         _ = task.cancelled() or task.exception()
 
 
-def must_go_on(on: Injection) -> None:
+def verify_running(on: Injection) -> None:
     """Raises EnvironmentFailure if the task has ended early."""
     for task in on.kept:
         if task.done():
