@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import lru_cache
-from typing import Any
+from typing import Any, NotRequired, TypedDict
 
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.compat.imports import add_former_names
@@ -29,10 +29,6 @@ from pytest_kcontroller.zookeeper.znodes import (
 
 add_former_names(__name__)
 
-SAFETY, LIVENESS = "safety", "liveness"
-NEVER_EXERCISED = "never exercised"
-"""The verdict of an invariant that found nothing in the whole run that it is about."""
-
 
 class Outcome(StrEnum):
     """The verdict of a run or of one invariant. Each member equals the string that verdicts.json stores."""
@@ -47,17 +43,36 @@ class Outcome(StrEnum):
     """For invariants only: the run had nothing to check."""
 
 
-VERDICTS = ("held", "violated", "unknown", NEVER_EXERCISED)
+SAFETY, LIVENESS = "safety", "liveness"
+NEVER_EXERCISED = Outcome.NEVER_EXERCISED
+VERDICTS = (Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.NEVER_EXERCISED)
+"""The verdicts that an invariant may return."""
 WRITES = ("create", "create2", "set")
+"""The ZooKeeper operations that write data."""
 TERMINATING_ACTIONS = ("kill", "stop")
-"""What a test does to a node that ends its process."""
+"""The test actions that end a node's process."""
+
+
+class InvariantEntry(TypedDict):
+    """An invariant's entry in verdicts.json."""
+
+    name: str
+    kind: str
+    verdict: Outcome
+    checks: int
+    expected: str
+    seen: str
+    where: str
+    witness: Mapping[str, Any] | None
+    began_us: NotRequired[int | None]
+    known: NotRequired[str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Verdict:
-    """`verdict` is held, violated, unknown or never exercised; `checks` how many times there was something to check."""
+    """The result of `Invariant.check`. `checks` counts the cases that the invariant examined."""
 
-    verdict: str
+    verdict: Outcome | str
     checks: int = 0
     expected: str = ""
     """What this check expected, if that is more specific than the invariant's `expected`."""
@@ -67,26 +82,27 @@ class Verdict:
 
     @classmethod
     def unknown(cls, why: str) -> Verdict:
-        return cls(verdict="unknown", seen=why)
+        """The history has too little evidence for a verdict; `why` explains what is missing."""
+        return cls(verdict=Outcome.UNKNOWN, seen=why)
 
     @classmethod
     def of(cls, checks: int, why: str = "", *, expected: str = "") -> Verdict:
-        """Held, if there was anything to check; else never exercised, and `why` that is so."""
+        """Returns `held` if `checks` is not zero. Otherwise returns `never exercised`, with `why` as the reason."""
         if checks:
-            return cls(verdict="held", checks=checks, expected=expected)
-        return cls(verdict=NEVER_EXERCISED, expected=expected, seen=f"nothing to check{why and f': {why}'}")
+            return cls(verdict=Outcome.HELD, checks=checks, expected=expected)
+        return cls(verdict=Outcome.NEVER_EXERCISED, expected=expected, seen=f"nothing to check{why and f': {why}'}")
 
     @classmethod
     def violated(cls, checks: int, *, seen: str, where: str, witness: Mapping[str, Any]) -> Verdict:
-        """`seen` instead of what is expected, `where` (a zxid, a file), and everything that proves it."""
-        return cls(verdict="violated", checks=checks, seen=seen, where=where, witness=witness)
+        """Reports a violation: what was `seen`, `where` (such as a zxid or a file), and the data that proves it."""
+        return cls(verdict=Outcome.VIOLATED, checks=checks, seen=seen, where=where, witness=witness)
 
-    def entry(self, name: str, kind: str, expected: str = "") -> dict[str, Any]:
-        """What verdicts.json has of it (docs/formats.md)."""
+    def entry(self, name: str, kind: str, expected: str = "") -> InvariantEntry:
+        """Returns this verdict as an invariant's entry in verdicts.json."""
         return {
             "name": name,
             "kind": kind,
-            "verdict": self.verdict,
+            "verdict": Outcome(self.verdict),
             "checks": self.checks,
             "expected": self.expected or expected,
             "seen": self.seen,

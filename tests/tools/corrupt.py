@@ -1,9 +1,8 @@
-"""Makes a file of vectors wrong: one value of each vector's `expected` becomes another one.
+"""Corrupts a file of test vectors by changing one expected value in each vector.
 
     python -m tests.tools.corrupt vectors.json > bad.json
 
-A test of tests: whoever runs bad.json must see every vector fail. Remarks (`note`) are left alone. The same file gives the
-same output.
+This tests the tests: every vector in bad.json must fail. `note` fields stay unchanged. The output is deterministic.
 """
 
 from __future__ import annotations
@@ -18,11 +17,11 @@ from typing import Any
 from tests.fidelity.vectors import REMARKS
 
 Place = tuple[str | int, ...]
-"""The way to a value, from the outermost key on."""
+"""The keys that lead to a value, outermost first."""
 
 
 def places(expected: Any, at: Place = ()) -> Iterator[Place]:
-    """Of every value that a vector expects; of lists and empty objects as a whole."""
+    """Yields the path of every expected value. Lists and empty objects count as one value."""
     if isinstance(expected, dict) and expected:
         for key, value in expected.items():
             if key not in REMARKS:
@@ -32,7 +31,7 @@ def places(expected: Any, at: Place = ()) -> Iterator[Place]:
 
 
 def changed(expected: Any, place: Place) -> Any:
-    """A copy in which the value at `place` is another one."""
+    """Returns a copy with a different value at `place`."""
     if not place:
         return _other(expected)
     key, *rest = place
@@ -40,7 +39,7 @@ def changed(expected: Any, place: Place) -> Any:
 
 
 def _other(value: Any) -> Any:
-    """One of the same type where there is one, and never the same."""
+    """Returns a different value, of the same type if possible."""
     match value:
         case bool():
             return not value
@@ -57,7 +56,7 @@ def _other(value: Any) -> Any:
 
 
 def corrupt(groups: dict[str, Any]) -> dict[str, Any]:
-    """Of each vector the value that its id draws."""
+    """Changes one value in each vector, chosen by the vector's id."""
     return {
         operation: entries if operation == "_meta" else [_corrupt_vector(entry) for entry in entries]
         for operation, entries in groups.items()
@@ -72,7 +71,7 @@ def _corrupt_vector(entry: dict[str, Any]) -> dict[str, Any]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=(__doc__ or "").split("\n")[0])
-    parser.add_argument("file", type=Path, help="vectors, as tests/data/vectors.json")
+    parser.add_argument("file", type=Path, help="a vector file, such as tests/data/vectors.json")
     print(json.dumps(corrupt(json.loads(parser.parse_args().file.read_text(encoding="utf-8"))), indent=1))
 
 

@@ -1,6 +1,6 @@
-"""Events as a run leaves them, for tests of invariants; and a whole history in which every invariant holds.
+"""Event builders for invariant tests, and a complete history in which every invariant holds.
 
-Times, zxids and numbers of lines are small and in order; of a node the writer is `node-1`.
+Times, zxids and sequence numbers are small and increasing. Node events have the writer `node-1`.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ STATE = "/brokers/topics/t/partitions/0/state"
 
 
 def write(zxid: int, session: str, **data: Any) -> dict[str, Any]:
-    """One transaction of ZooKeeper's log that sets `ops` (path -> a text, or a value for JSON)."""
+    """A transaction that sets each path in `ops` to a string, or to a value encoded as JSON."""
     ops = [
         {"type": "set", "path": p, "data": v if isinstance(v, str) else json.dumps(v)} for p, v in data["ops"].items()
     ]
@@ -49,12 +49,12 @@ def unregister(zxid: int, session: str, broker: int) -> dict[str, Any]:
 
 
 def made(zxid: int, session: str, path: str, **value: Any) -> dict[str, Any]:
-    """The znode is new."""
+    """A transaction that creates a znode."""
     return {**write(zxid, session, ops={}), "ops": [{"type": "create", "path": path, "data": json.dumps(value)}]}
 
 
 def ended(zxid: int, session: str, *paths: str) -> dict[str, Any]:
-    """The znodes have been deleted."""
+    """A transaction that deletes znodes."""
     return {**write(zxid, session, ops={}), "ops": [{"type": "delete", "path": path, "data": None} for path in paths]}
 
 
@@ -64,21 +64,21 @@ def follow(seq: int, *, leader_epoch: int = 0, broker_epoch: int = 1) -> dict[st
 
 
 def stop(seq: int, *, leader_epoch: int = 0, refused: int = 0, delete: bool = True, topic: str = "t") -> dict[str, Any]:
-    """The node is told to stop a replica."""
-    told = {"topic": topic, "partition": 0, "leader_epoch": leader_epoch, "delete": delete, "refused": refused}
-    return node(seq, "broker.stop-replica", epoch=2, broker_epoch=1, **told)
+    """The node receives a StopReplica request."""
+    fields = {"topic": topic, "partition": 0, "leader_epoch": leader_epoch, "delete": delete, "refused": refused}
+    return node(seq, "broker.stop-replica", epoch=2, broker_epoch=1, **fields)
 
 
 def metadata(**changed: Any) -> dict[str, Any]:
     brokers, known = {"1": "h:1", "2": "h:2"}, {"leader": 1, "leader_epoch": 0, "isr": [1, 2], "partition_epoch": 1}
-    told = {"controller": 1, "brokers": brokers, "partitions": {"t-0": {**known, **changed}}}
-    return engine("node.metadata", node=1, metadata=told)
+    fields = {"controller": 1, "brokers": brokers, "partitions": {"t-0": {**known, **changed}}}
+    return engine("node.metadata", node=1, metadata=fields)
 
 
 TOPIC = write(
     0, "0x9", ops={f"/brokers/topics/{t}": {"partitions": {"0": on}} for t, on in (("t", [1, 2]), ("u", [3]))}
 )
-"""The one broker of `u` is dead all the time."""
+"""The only broker of topic `u` is dead throughout."""
 STATUS = engine("node.status", node=1, active=True, session="0xb")
 LED = {"topic": "t", "partition": 0, "replicas": [1, 2], "leader": 1, "isr": [1, 2], "leader_epoch": 0, "version": 1}
 LED |= {"adding": [], "removing": []}
@@ -112,4 +112,4 @@ FAILED = node(
     3, "broker.log-dir-offline", directory="log-dir-0", partitions=["t-0"], file="f", code="EIO", why="it is broken"
 ) | {"writer": "node-9"}
 GOOD = (TOPIC, *REGISTERED, *WRITTEN, *DELETED, *NODE, FAILED, STATUS, metadata(), TREE)
-"""Every invariant finds something to check in it, and holds. One that would find nothing: add here what it looks at."""
+"""A history that exercises every invariant and violates none. Extend it when you add an invariant."""

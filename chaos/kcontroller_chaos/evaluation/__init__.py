@@ -1,1 +1,1 @@
-"""From a history to a verdict, and what a person is shown of it."""
+"""Evaluates the history of a run: its verdict, its timeline, and the explanation of a failure."""

@@ -1,4 +1,4 @@
-"""How much a run had to show for its verdict: what of its plan came about. A run that tested nothing does not hold."""
+"""Checks that enough of a run's plan happened. A run that tested nothing gets the verdict `unknown`, not `held`."""
 
 from __future__ import annotations
 
@@ -7,23 +7,22 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.checking import NEVER_EXERCISED
-from kcontroller_chaos.evaluation.recovery import SKIPPED
+from kcontroller_chaos.checking import InvariantEntry, Outcome
+from kcontroller_chaos.evaluation.documents import Operation, Verdicts
+from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import AdminFail, AdminInfo, AdminInvoke, AdminOk
 
 OK, FAIL, INFO, INVOKE = "ok", "fail", "info", "invoke"
-"""How an operation ended, in Jepsen's words: done; refused, and nothing has happened; nobody knows; not yet."""
-_ENDS = {AdminInvoke.kind: INVOKE, AdminOk.kind: OK, AdminFail.kind: FAIL, AdminInfo.kind: INFO}
-_SAID = {FAIL: "refused", INFO: "without an answer", INVOKE: "never ended"}
-MOST_REASONS = 5
-
-Entry = dict[str, Any]
+"""An operation's status, as in Jepsen: succeeded; rejected without effect; outcome unknown; still pending."""
+_STATUSES = {AdminInvoke.kind: INVOKE, AdminOk.kind: OK, AdminFail.kind: FAIL, AdminInfo.kind: INFO}
+_LABELS = {FAIL: "rejected", INFO: "without a response", INVOKE: "still pending"}
+MAX_REASONS = 5
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Plan:
-    """What a run was to do: the ids of its schedule, why its generator drew no fault, and `[thresholds]`."""
+    """The action ids of a run's schedule, and its `[thresholds]`. `no_room` is why no fault could be generated."""
 
     faults: tuple[str, ...] = ()
     operations: tuple[str, ...] = ()
@@ -34,7 +33,7 @@ class Plan:
 
     @classmethod
     def of(cls, actions: Iterable[Mapping[str, Any]], run: Mapping[str, Any]) -> Plan:
-        """`actions` are the lines of schedule.jsonl; `run` is run.json, which may be an older one's."""
+        """Builds the plan from the lines of schedule.jsonl and from run.json, which may be that of an older release."""
         listed = list(actions)
         thresholds = run.get("thresholds") or {}
         return cls(
@@ -46,91 +45,83 @@ class Plan:
             invariants_exercised=int(thresholds.get("invariants_exercised", 1)),
         )
 
-    @property
-    def nothing(self) -> bool:
-        """Neither faults nor operations, and nobody said that this is meant."""
-        planned = self.faults or self.operations or self.no_room
-        return not planned and (self.faults_applied > 0 or self.operations_ok > 0)
 
-
-def operations(history: History) -> list[Entry]:
-    """One entry per admin action of the schedule, in the order in which they began."""
-    found: dict[str, Entry] = {}
+def operations(history: History) -> list[Operation]:
+    """Returns one entry per admin action, in order of invocation."""
+    by_id: dict[str, Operation] = {}
     for event in history.of(AdminInvoke, AdminOk, AdminFail, AdminInfo):
-        entry = found.setdefault(event["op"], {"id": event["op"], "action": event["action"]})
         why = str(event.get("error", "")).partition("\n")[0]
-        entry |= {"status": _ENDS[event["kind"]], "why": why}
-    return list(found.values())
+        by_id[event["op"]] = Operation(id=event["op"], action=event["action"], status=_STATUSES[event["kind"]], why=why)
+    return list(by_id.values())
 
 
-def faults_missing(injected: Sequence[Entry], plan: Plan) -> str:
-    """Why too few faults were applied; empty: there were enough."""
-    if plan.nothing:
-        return "the file plans neither faults nor operations: nothing was tested"
+def fault_shortfall(faults: Sequence[FaultRecord], plan: Plan) -> str:
+    """Explains why too few faults were applied. Returns an empty string if there were enough."""
+    if not (plan.faults or plan.operations or plan.no_room) and (plan.faults_applied > 0 or plan.operations_ok > 0):
+        return "the campaign has no faults and no operations, so nothing was tested"
     if not plan.faults:
-        return plan.no_room if plan.no_room and plan.faults_applied > 0 else ""
-    applied = len({fault["id"] for fault in injected if fault["applied_us"] is not None})
+        return plan.no_room if plan.faults_applied > 0 else ""
+    applied = len({fault.id for fault in faults if fault.applied_us is not None})
     if applied >= plan.faults_applied:
         return ""
-    skipped = [_why(fault) for fault in injected if fault["status"] == SKIPPED]
-    count = f"{applied} of {len(plan.faults)} faults were applied{_needed(applied, plan.faults_applied)}"
-    return f"{count}: {_reasons('skipped', skipped)}" if skipped else count
+    skipped = [_skip_reason(fault) for fault in faults if fault.status == SKIPPED]
+    count = f"{applied} of {len(plan.faults)} faults were applied{_threshold_note(plan.faults_applied)}"
+    return f"{count}: {_format_reasons('skipped', skipped)}" if skipped else count
 
 
-def operations_missing(found: Sequence[Entry], plan: Plan) -> str:
-    """Why too few operations succeeded; empty: there were enough."""
-    done = sum(1 for entry in found if entry["status"] == OK)
-    if not plan.operations or done >= plan.operations_ok:
+def operation_shortfall(entries: Sequence[Operation], plan: Plan) -> str:
+    """Explains why too few operations succeeded. Returns an empty string if there were enough."""
+    succeeded = sum(entry["status"] == OK for entry in entries)
+    if not plan.operations or succeeded >= plan.operations_ok:
         return ""
-    count = f"{done} of {len(plan.operations)} operations succeeded{_needed(done, plan.operations_ok)}"
-    return "; ".join((count, *describe_unsuccessful(found)))
+    count = f"{succeeded} of {len(plan.operations)} operations succeeded{_threshold_note(plan.operations_ok)}"
+    return "; ".join((count, *describe_unsuccessful(entries)))
 
 
-def invariants_missing(entries: Sequence[Entry], asked: Sequence[Collection[str]], plan: Plan) -> str:
-    """Why too few of what the file asks for was exercised; empty: enough was. `asked`: the names of each of its entries."""
-    exercised = {entry["name"] for entry in entries if entry["verdict"] != NEVER_EXERCISED}
-    count = sum(1 for names in asked if not exercised.isdisjoint(names))
-    if not asked or count >= plan.invariants_exercised:
+def invariant_shortfall(entries: Sequence[InvariantEntry], requested: Sequence[Collection[str]], plan: Plan) -> str:
+    """Explains why too few `[[invariants]]` were exercised. `requested` has the invariant names of each of them."""
+    exercised = {entry["name"] for entry in entries if entry["verdict"] != Outcome.NEVER_EXERCISED}
+    count = sum(not exercised.isdisjoint(names) for names in requested)
+    if not requested or count >= plan.invariants_exercised:
         return ""
-    needed = _needed(count, plan.invariants_exercised)
-    return f"{count} of {len(asked)} `[[invariants]]` of the file found anything to check{needed}"
+    note = _threshold_note(plan.invariants_exercised)
+    return f"{count} of the campaign's {len(requested)} `[[invariants]]` had anything to check{note}"
 
 
-def untested_reason(value: Mapping[str, Any]) -> str:
-    """Why a verdicts.json is unknown besides what is known, if that is only because too little came about; else empty."""
-    unjudged = any(entry["verdict"] == "unknown" for entry in value["invariants"]) or not value["ended"]
-    if value["unexpected"] != "unknown" or unjudged:
+def unexercised_notes(entries: Iterable[InvariantEntry], requested: Collection[str]) -> list[str]:
+    """Returns a note if requested invariants had nothing to check, for example because of a misspelt path."""
+    idle = [entry for entry in entries if entry["verdict"] == Outcome.NEVER_EXERCISED and entry["name"] in requested]
+    names = (f"{entry['name']} ({entry['seen'].removeprefix('nothing to check: ')})" for entry in idle)
+    return [f"{Outcome.NEVER_EXERCISED}: {'; '.join(names)}"] if idle else []
+
+
+def untested_reason(verdicts: Verdicts) -> str:
+    """Explains an `unknown` verdict whose only cause is that too little was tested. Otherwise returns an empty string."""
+    undecided = any(entry["verdict"] == Outcome.UNKNOWN for entry in verdicts["invariants"]) or not verdicts["ended"]
+    if verdicts["unexpected"] != Outcome.UNKNOWN or undecided:
         return ""
-    return "; ".join(part["detail"] for part in value["parts"].values() if part["verdict"] == "unknown")
+    return "; ".join(part["detail"] for part in verdicts["parts"].values() if part["verdict"] == Outcome.UNKNOWN)
 
 
-def describe_unsuccessful(found: Sequence[Entry]) -> list[str]:
-    """What became of the operations that did not succeed: `2 refused: 2 x there are too few brokers`."""
+def describe_unsuccessful(entries: Sequence[Operation]) -> list[str]:
+    """Returns one line per unsuccessful status, such as `2 rejected: 2 x too few brokers`."""
     return [
-        _reasons(said, [entry["why"] or "no reason was given" for entry in ended])
-        for status, said in _SAID.items()
-        if (ended := [entry for entry in found if entry["status"] == status])
+        _format_reasons(label, reasons)
+        for status, label in _LABELS.items()
+        if (reasons := [entry["why"] or "no reason was given" for entry in entries if entry["status"] == status])
     ]
 
 
-def skipped(injected: Sequence[Entry]) -> str:
-    """How many faults were skipped, and why; empty: none."""
-    why = [_why(fault) for fault in injected if fault["status"] == SKIPPED]
-    return _reasons("skipped", why) if why else ""
+def _skip_reason(fault: FaultRecord) -> str:
+    return next((text.removeprefix(f"{SKIPPED}: ") for text in fault.problems if text.startswith(SKIPPED)), SKIPPED)
 
 
-def _why(fault: Entry) -> str:
-    """The reason alone: an entry says the step before it."""
-    return next((text.removeprefix(f"{SKIPPED}: ") for text in fault["failed"] if text.startswith(SKIPPED)), SKIPPED)
+def _threshold_note(minimum: int) -> str:
+    return f" (`[thresholds]` requires {minimum})" if minimum > 1 else ""
 
 
-def _needed(came: int, least: int) -> str:
-    return "" if least <= 1 or came >= least else f" (`[thresholds]` asks for {least})"
-
-
-def _reasons(said: str, why: Sequence[str]) -> str:
-    """Each reason with its count, the most frequent first."""
-    counted = Counter(why).most_common()
-    shown = [f"{count} x {text}" if len(why) > 1 else text for text, count in counted[:MOST_REASONS]]
-    more = [f"and {len(counted) - MOST_REASONS} more reasons"] if len(counted) > MOST_REASONS else []
-    return f"{len(why)} {said}: {'; '.join((*shown, *more))}"
+def _format_reasons(label: str, reasons: Sequence[str]) -> str:
+    counts = Counter(reasons).most_common()
+    shown = [f"{count} x {text}" if len(reasons) > 1 else text for text, count in counts[:MAX_REASONS]]
+    more = [f"and {len(counts) - MAX_REASONS} more reasons"] if len(counts) > MAX_REASONS else []
+    return f"{len(reasons)} {label}: {'; '.join((*shown, *more))}"

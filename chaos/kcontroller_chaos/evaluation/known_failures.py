@@ -1,48 +1,47 @@
-"""Known failures (`[[expected]]`): which violations of a run are known, what is wrong besides, and what did not come."""
+"""Matches the violations of a run against the campaign's known failures (`[[expected]]`)."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from typing import Any
 
-from kcontroller_chaos.evaluation.outcome import worst_of
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.documents import KnownFailure, Verdicts
+from kcontroller_chaos.evaluation.outcome import overall_verdict
 
-Entry = dict[str, Any]
 
+def mark_known(verdicts: Verdicts, run: Mapping[str, Any], shortfall: str = "") -> None:
+    """Sets `unexpected`, `expected`, `lapsed`, `did_not_come` and each violation's `known` (see docs/formats.md).
 
-def mark_known(value: Entry, run: Mapping[str, Any], missing: str = "") -> None:
-    """Completes verdicts.json by what run.json says of known failures, as of the day of the run.
-
-    `known` of each violated invariant: why it is known, or empty. `unexpected`: the verdict without the known violations.
-    `expected`: why each violation is known, if nothing else is wrong. `lapsed`: entries that would make a violation known if
-    their date had not passed. `did_not_come`: those whose faults were applied, and whose invariant was not violated.
-    `missing`: why too little was exercised, or empty; violations that are all known do not hide it.
+    `run` is run.json. A known failure applies if every kind of fault that it names was applied, and if it had not expired on
+    the day of the run. `shortfall` explains why too few invariants were exercised; known violations do not hide that.
     """
-    today = str(run["started"])[:10]
-    listed = list(_in_runs_like_this(run, value))
-    valid = [known for known in listed if today <= known["until"]]
-    violated = [entry for entry in value["invariants"] if entry["verdict"] == "violated"]
-    for entry in violated:
-        entry["known"] = next((_said(known) for known in valid if known["invariant"] == entry["name"]), "")
-    come = [entry["name"] for entry in violated]
-    known = [f"{entry['name']}: {entry['known']}" for entry in violated if entry["known"]]
-    if missing and violated and len(known) == len(violated):
-        value["parts"]["invariants"] |= {"verdict": "unknown", "detail": missing}
-    value["unexpected"] = worst_of(value, but=[entry["name"] for entry in violated if entry["known"]])
-    value["expected"] = known if value["unexpected"] == "held" else []
-    value["lapsed"] = [_named(one) for one in listed if one not in valid and one["invariant"] in come]
-    value["did_not_come"] = [_named(one) for one in valid if one["invariant"] not in come]
+    today = str(run.get("started"))[:10]
+    applied = {fault["kind"] for fault in verdicts["faults"] if fault["applied_us"] is not None}
+    matching: list[KnownFailure] = [known for known in run.get("expected", ()) if applied.issuperset(known["faults"])]
+    valid = [known for known in matching if today <= known["until"]]
+    violated: list[str] = []
+    reasons: dict[str, str] = {}
+    for entry in verdicts["invariants"]:
+        if entry["verdict"] == Outcome.VIOLATED:
+            violated.append(name := entry["name"])
+            entry["known"] = next((_reason(known) for known in valid if known["invariant"] == name), "")
+            if entry["known"]:
+                reasons[name] = entry["known"]
+    if shortfall and violated and all(name in reasons for name in violated):
+        verdicts["parts"]["invariants"].update({"verdict": Outcome.UNKNOWN, "detail": shortfall})
+    verdicts["unexpected"] = overall_verdict(verdicts, ignore=reasons)
+    if verdicts["unexpected"] == Outcome.HELD:
+        verdicts["expected"] = [f"{name}: {reason}" for name, reason in reasons.items()]
+    else:
+        verdicts["expected"] = []
+    verdicts["lapsed"] = [_label(known) for known in matching if known not in valid and known["invariant"] in violated]
+    verdicts["did_not_come"] = [_label(known) for known in valid if known["invariant"] not in violated]
 
 
-def _in_runs_like_this(run: Mapping[str, Any], value: Entry) -> Iterator[Mapping[str, Any]]:
-    """The entries of the file that are about this run: a fault of every kind that they name was applied."""
-    applied = {fault["kind"] for fault in value["faults"] if fault["applied_us"] is not None}
-    return (known for known in run.get("expected", ()) if applied.issuperset(known["faults"]))
-
-
-def _said(known: Mapping[str, Any]) -> str:
+def _reason(known: KnownFailure) -> str:
     return f"{known['reason']}, until {known['until']}"
 
 
-def _named(known: Mapping[str, Any]) -> str:
-    return f"{known['invariant']}: {_said(known)}"
+def _label(known: KnownFailure) -> str:
+    return f"{known['invariant']}: {_reason(known)}"

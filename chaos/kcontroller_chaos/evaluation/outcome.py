@@ -1,12 +1,15 @@
-"""The verdict of a run from its parts, and verdicts as exit statuses."""
+"""Combines verdicts, and maps them to exit codes."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
-from typing import Any
+from collections.abc import Collection, Iterable, Sequence
+from typing import TypeVar
 
-from kcontroller_chaos.checking import SAFETY, Outcome
+from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
+from kcontroller_chaos.evaluation.documents import Verdicts
 from pytest_kcontroller.errors import ExitCode
+
+V = TypeVar("V", bound=str)
 
 _EXIT_CODES: dict[str, ExitCode] = {
     Outcome.HELD: ExitCode.OK,
@@ -25,46 +28,47 @@ _WORST_FIRST = (
 
 
 def exit_code(verdict: str) -> ExitCode:
-    """The exit code for one run's verdict."""
     return _EXIT_CODES.get(verdict, ExitCode.INTERNAL)
 
 
 def worst_exit_code(statuses: Iterable[int]) -> ExitCode:
-    """The worst of several runs' exit codes; NOTHING_RAN if there are none."""
+    """Returns the worst of several runs' exit codes, or NOTHING_RAN if there are none."""
     occurred = sorted(set(statuses))
-    return next(
-        (code for code in _WORST_FIRST if code in occurred), ExitCode.INTERNAL if occurred else ExitCode.NOTHING_RAN
-    )
+    default = ExitCode.INTERNAL if occurred else ExitCode.NOTHING_RAN
+    return next((code for code in _WORST_FIRST if code in occurred), default)
 
 
-def reported_verdict(overall: str, unexpected: str) -> str:
-    """A run's verdict where runs are counted, and told in a word: that of its exit status, but a violation that is known,
-    and nothing besides, is one all the same."""
-    return overall if unexpected in ("held", "violated") else unexpected
+def reported_verdict(overall: V, unexpected: V) -> V:
+    """Returns the verdict that summaries show for a run.
 
-
-def worst_of(value: Mapping[str, Any], *, but: Collection[str] = ()) -> str:
-    """The overall verdict of a verdicts.json, as if the invariants `but` had not been violated.
-
-    A safety violation with a witness stands whatever else failed; a run that did not end is unknown otherwise.
+    It matches the run's exit code, except that a run with only known violations is still reported as violated.
     """
-    left = [entry for entry in value["invariants"] if entry["verdict"] != "violated" or entry["name"] not in but]
-    violated = [entry for entry in left if entry["verdict"] == "violated"]
+    return overall if unexpected in (Outcome.HELD, Outcome.VIOLATED) else unexpected
+
+
+def overall_verdict(verdicts: Verdicts, *, ignore: Collection[str] = ()) -> Outcome:
+    """Combines the parts of a run's verdict, leaving out violations of the invariants named in `ignore`.
+
+    A safety violation with a witness counts whatever else failed. Otherwise a run that did not finish is unknown.
+    """
+    entries = [e for e in verdicts["invariants"] if e["verdict"] != Outcome.VIOLATED or e["name"] not in ignore]
+    violated = [entry for entry in entries if entry["verdict"] == Outcome.VIOLATED]
     if any(entry["kind"] == SAFETY and entry["witness"] for entry in violated):
-        return "violated"
-    if not value["ended"]:
-        return "unknown"
-    parts = [part["verdict"] for part in value["parts"].values()]  # that too little was exercised is in one of them
-    if "environment" in parts:
-        return "environment"
-    if violated:
-        return "violated"
-    return "unknown" if "unknown" in (*parts, judged(left, value["transactions"])) else "held"
+        return Outcome.VIOLATED
+    if not verdicts["ended"]:
+        return Outcome.UNKNOWN
+    parts = [part["verdict"] for part in verdicts["parts"].values()]
+    if Outcome.ENVIRONMENT in parts:
+        return Outcome.ENVIRONMENT
+    if Outcome.UNKNOWN in parts and not violated:
+        return Outcome.UNKNOWN
+    return invariants_verdict(entries, verdicts["transactions"])
 
 
-def judged(invariants: Sequence[Mapping[str, Any]], transactions: int) -> str:
-    """The verdict of the invariants together: what never happened in any of them does not hold."""
-    verdicts = [entry["verdict"] for entry in invariants]
-    if "violated" in verdicts:
-        return "violated"
-    return "unknown" if "unknown" in verdicts or "held" not in verdicts or not transactions else "held"
+def invariants_verdict(entries: Sequence[InvariantEntry], transactions: int) -> Outcome:
+    """Combines the verdicts of invariants. The result is unknown if none of them had anything to check."""
+    outcomes = [entry["verdict"] for entry in entries]
+    if Outcome.VIOLATED in outcomes:
+        return Outcome.VIOLATED
+    undecided = Outcome.UNKNOWN in outcomes or Outcome.HELD not in outcomes or not transactions
+    return Outcome.UNKNOWN if undecided else Outcome.HELD

@@ -1,211 +1,215 @@
-"""Facts computed once at a run's end: faults, elections, and how long it took to recover. Times in microseconds."""
+"""Extracts faults, controller elections and recovery times from a finished history."""
 
 from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 from kcontroller_chaos.checking import WRITES, accepted, controller_id, writes
+from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, LeaderAnswered, LeaderElected
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
-YES, NO, NOTHING = "yes", "no", "nothing to recover"
 NEW_TOPIC = "new"
-"""What a partition's first leader is elected for."""
+"""The election reason of a partition's first leader."""
 SKIPPED = "skipped"
-"""The status of a drawn fault that had nothing to hit, or lay in wait in vain: it counts neither as done nor as failed."""
-_STEPS = ("asked", "applied", "observed", "healed")
+"""The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""
+
+T = TypeVar("T")
+FaultKey = tuple[str, int | None]
+"""Fault id and node."""
+LeaderTerm = tuple[str, int, int]
+"""Topic, partition and leader epoch."""
+LeaderChange = tuple[str, int, int, int]
+"""A LeaderTerm and the run time at which the controller published it."""
 
 
-def faults(history: History) -> list[dict[str, Any]]:
-    """One entry per fault and node, in the order in which they were asked for.
+@dataclass(slots=True)
+class FaultRecord:
+    """The progress of one fault on one node. `status` is the last step that was recorded."""
 
-    One that lay in wait in vain was not applied; what it did all the same (`late_ephemerals` ends a session) it did from
-    `begun_us` on.
-    """
-    found: dict[tuple[str, Any], dict[str, Any]] = {}
+    id: str
+    kind: str
+    mode: str | None
+    target: str | None
+    node: int | None
+    asked_us: int | None = None
+    applied_us: int | None = None
+    observed_us: int | None = None
+    healed_us: int | None = None
+    evidence: dict[str, Any] | None = None
+    status: str = ""
+    begun_us: int | None = None
+    """Like `applied_us`, but kept if the armed fault is skipped later: `late_ephemerals` has ended a session by then."""
+    problems: list[str] = field(default_factory=list)
+
+    def entry(self) -> FaultEntry:
+        return FaultEntry(
+            id=self.id, kind=self.kind, mode=self.mode, target=self.target, node=self.node,
+            asked_us=self.asked_us, applied_us=self.applied_us, observed_us=self.observed_us, healed_us=self.healed_us,
+            evidence=self.evidence, status=self.status, why="; ".join(self.problems),
+        )  # fmt: skip
+
+
+def fault_records(history: History) -> list[FaultRecord]:
+    """Returns one record per fault and node, in the order in which the faults were requested."""
+    records: dict[FaultKey, FaultRecord] = {}
     for event in history.events:
         if not event["kind"].startswith("fault."):
             continue
-        step = event["kind"].removeprefix("fault.")
-        entry = found.setdefault((event["fault"], event.get("node")), _fault(event))
-        entry["status"] = step
-        if step in _STEPS:
-            entry[f"{step}_us"] = event["t_us"]
+        name, node = event["fault"], event.get("node")
+        new = FaultRecord(name, event["fault_kind"], event.get("mode"), event.get("target"), node)
+        record = records.setdefault((name, node), new)
+        record.status = step = event["kind"].removeprefix("fault.")
+        if step in ("asked", "applied", "observed", "healed"):
+            setattr(record, f"{step}_us", event["t_us"])
         if step == "applied":
-            entry["begun_us"] = event["t_us"]
+            record.begun_us = event["t_us"]
         if step == SKIPPED:
-            entry["applied_us"] = None  # at most it lay in wait
+            record.applied_us = None  # at most it was armed
         if step == SKIPPED or step.startswith("not-"):
-            entry["failed"].append(f"{step}: {event.get('why', '')}")
-        entry["evidence"] = event.get("evidence", entry["evidence"])
-    return list(found.values())
+            record.problems.append(f"{step}: {event.get('why', '')}")
+        record.evidence = event.get("evidence", record.evidence)
+    return list(records.values())
 
 
-def went_wrong(fault: Mapping[str, Any]) -> bool:
-    """Whether an entry of verdicts.json was not applied, observed, lasting or healed. Its status is that of its last step,
-    and one that nobody observed is healed all the same."""
+def fault_failed(fault: FaultSpan) -> bool:
+    """Whether any step of the fault failed. `status` cannot show this: a fault that was not observed is still healed."""
     return bool(fault["why"]) and fault["status"] != SKIPPED
 
 
-def _fault(event: Event) -> dict[str, Any]:
-    entry = {
-        "id": event["fault"],
-        "kind": event["fault_kind"],
-        "mode": event.get("mode"),
-        "target": event.get("target"),
-    }
-    entry |= {"node": event.get("node"), **{f"{step}_us": None for step in _STEPS}, "evidence": None}
-    return {**entry, "begun_us": None, "status": "", "failed": []}
-
-
-def elections(history: History) -> list[dict[str, Any]]:
-    """Who was elected, by ZooKeeper's log; when its failover was done, by its own record."""
-    done = {
-        (event["epoch"], event["writer"].partition(".")[0]): event["t_us"] for event in history.of(ControllerFailover)
-    }
-    found = []
+def elections(history: History) -> list[Election]:
+    """Returns the controller elections in ZooKeeper's log, each with the failover time that its winner recorded."""
+    failovers = {(e["epoch"], e["writer"].partition(".")[0]): e["t_us"] for e in history.of(ControllerFailover)}
+    result: list[Election] = []
     for txn in history.txns:
         written = {op["path"]: op["data"] for op in accepted(txn) if op["type"] != "delete"}
         if CONTROLLER_EPOCH not in written or CONTROLLER not in written:
             continue
         epoch, node = int_or_none(written[CONTROLLER_EPOCH]), controller_id(written[CONTROLLER])
         if epoch is None or node is None:
-            continue  # a program's own, in a format of its own
-        entry = {"epoch": epoch, "node": node, "session": txn["session"], "zxid": txn["zxid"]}
-        found.append({**entry, "elected_us": txn["t_us"], "failover_us": done.get((epoch, f"node-{node}"))})
-    return found
+            continue  # a user's program wrote these znodes in another format
+        result.append({
+            "epoch": epoch, "node": node, "session": txn["session"], "zxid": txn["zxid"],
+            "elected_us": txn["t_us"], "failover_us": failovers.get((epoch, f"node-{node}")),
+        })  # fmt: skip
+    return result
 
 
-def recovery(
-    history: History,
-    injected: Sequence[dict[str, Any]],
-    elected: Sequence[dict[str, Any]],
-    *,
-    converged: bool,
-) -> list[dict[str, Any]]:
-    """One entry per observed fault, in the order of their beginnings.
+def recoveries(
+    history: History, faults: Sequence[FaultRecord], elected: Sequence[Election], *, converged: bool
+) -> list[Recovery]:
+    """Returns one entry per observed fault, ordered by the time of its effect.
 
-    A new controller, and a new leader of a partition, belong to the fault that had an effect last before, in the order of
-    ZooKeeper's log; the time counts from that effect. `converged`: at the end the cluster was as it should be, so a fault
-    after which nothing was elected lost nothing.
+    A new controller or partition leader is attributed to the latest fault effect before it, in zxid order. Recovery time
+    counts from that effect. If the cluster `converged`, a fault that caused no election had nothing to recover from.
     """
-    asked = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
-    begun = [fault for fault in injected if fault["begun_us"] is not None]
-    known = [(fault, asked[key]) for fault in begun if (key := (fault["id"], fault["node"])) in asked]
-    effects = sorted(effect for fault, event in known for effect in _effects(history, fault, event))
-    controllers = _by_fault([(int(one["zxid"]), one) for one in elected], effects)
-    leaders = _by_fault(_moves(history), effects)
-    answers_us: dict[Led, int] = {}
+    requests = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
+    begun = [fault for fault in faults if fault.begun_us is not None]
+    known = [(fault, requests[key]) for fault in begun if (key := (fault.id, fault.node)) in requests]
+    effects = sorted(effect for fault, request in known for effect in _effects(history, fault, request))
+    controllers = _by_fault([(election["zxid"], election) for election in elected], effects)
+    leaders = _by_fault(_leader_changes(history), effects)
+    acks_us: dict[LeaderTerm, int] = {}
     for row in history.rows(LeaderAnswered):
-        answers_us.setdefault(_led(row), int(row["t_us"]))
-    entries = []
-    for fault in sorted((fault for fault in begun if fault["observed_us"] is not None), key=_shown):
-        key = fault["id"], fault["node"]
-        mine = sorted([*controllers.get(key, ()), *leaders.get(key, ())], key=lambda caused: caused.zxid)
-        effect_us = mine[0].effect.t_us if mine else _shown(fault)
-        new = [caused.what for caused in controllers.get(key, ())][-1:]
-        moved = {caused.what[:2]: caused.what for caused in leaders.get(key, ())}  # of each partition the last
-        entry = {"fault": fault["id"], "kind": fault["kind"], "mode": fault["mode"]}
-        entry |= {"start_us": fault["observed_us"], "effect_us": effect_us}
-        entries.append(entry | _outcome(effect_us, new, moved.values(), answers_us, converged=converged))
+        acks_us.setdefault(_term(row), int(row["t_us"]))
+    entries: list[Recovery] = []
+    for fault in sorted((fault for fault in begun if fault.observed_us is not None), key=_effect_us):
+        key = fault.id, fault.node
+        new_controllers, new_leaders = controllers.get(key, []), leaders.get(key, [])
+        changes: list[_Change[Any]] = [*new_controllers, *new_leaders]
+        first = min(changes, key=lambda change: change.zxid, default=None)
+        effect_us = _effect_us(fault) if first is None else first.effect.t_us
+        election = new_controllers[-1].value if new_controllers else None
+        latest = {change.value[:2]: change.value for change in new_leaders}  # the last change of each partition
+        entries.append(_recovery(fault, effect_us, election, latest.values(), acks_us, converged=converged))
     return entries
 
 
-def _outcome(
+def _recovery(
+    fault: FaultRecord,
     effect_us: int,
-    controllers: Sequence[dict[str, Any]],
-    moved: Collection[Move],
-    answers_us: Mapping[Led, int],
+    election: Election | None,
+    changes: Collection[LeaderChange],
+    acks_us: Mapping[LeaderTerm, int],
     *,
     converged: bool,
-) -> dict[str, Any]:
-    controller_us = controllers[-1]["failover_us"] if controllers else None
-    answers = [answers_us.get(move[:3]) for move in moved]
-    answered_us = max((t_us for t_us in answers if t_us is not None), default=None)
-    ends = [t_us for t_us in (controller_us, answered_us) if t_us is not None]
-    recovered = NO if None in answers or (controllers and controller_us is None) else YES
-    if not moved and not controllers:
-        recovered = NOTHING if converged else NO
-    return {
-        "controller_us": controller_us,
-        "published_us": max((move[3] for move in moved), default=None),
-        "answered_us": answered_us,
-        "recovered": recovered,
-        "recovery_us": max(0, max(ends) - effect_us) if recovered == YES else None,
-    }
-
-
-# --- what caused what, in the order of zxids ----------------------------------------------------------------------------
+) -> Recovery:
+    controller_us = election["failover_us"] if election else None
+    acks = [acks_us.get(change[:3]) for change in changes]
+    answered_us = max((t_us for t_us in acks if t_us is not None), default=None)
+    entry = Recovery(
+        fault=fault.id, kind=fault.kind, mode=fault.mode, start_us=fault.observed_us, effect_us=effect_us,
+        controller_us=controller_us, published_us=max((change[3] for change in changes), default=None),
+        answered_us=answered_us, recovered="no", recovery_us=None,
+    )  # fmt: skip
+    if not changes and not election:
+        entry["recovered"] = "nothing to recover" if converged else "no"
+    elif None not in acks and (not election or controller_us is not None):
+        end_us = max(t_us for t_us in (controller_us, answered_us) if t_us is not None)
+        entry["recovered"], entry["recovery_us"] = "yes", max(0, end_us - effect_us)
+    return entry
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class _Effect:
-    """One effect of a fault: after the transaction `zxid`; of two after the same one the later fault's is the last."""
+    """One effect of a fault, after transaction `zxid`. Effects with the same zxid sort in the order of their requests."""
 
     zxid: int
-    asked: int
+    request_seq: int
     t_us: int
-    fault: tuple[str, Any] = field(compare=False)
+    fault: FaultKey = field(compare=False)
 
 
-@dataclass(frozen=True, slots=True)
-class _Caused:
+@dataclass(frozen=True)
+class _Change(Generic[T]):
     zxid: int
     effect: _Effect
-    what: Any
+    value: T
 
 
-def _effects(history: History, fault: dict[str, Any], asked: Event) -> Iterator[_Effect]:
-    """That it was injected, what its evidence names in ZooKeeper's log, and each end of a session that it hit."""
-    key, order = (fault["id"], fault["node"]), int(asked["seq"])
-    evidence = fault["evidence"] or {}
-    begun_us = _shown(fault) if "zxid" not in evidence else int(fault["begun_us"])
-    yield _Effect(int(asked["zxid"]), order, begun_us, key)
+def _effects(history: History, fault: FaultRecord, request: Event) -> Iterator[_Effect]:
+    """Yields the injection itself, the transaction that the evidence names, and the end of each targeted session."""
+    key, seq, evidence = (fault.id, fault.node), int(request["seq"]), fault.evidence or {}
+    yield _Effect(int(request["zxid"]), seq, (fault.begun_us or 0) if "zxid" in evidence else _effect_us(fault), key)
     for txn in history.txns:
-        ends = txn["type"] == "close-session" and txn["session"] in asked["sessions"]
-        if int(txn["zxid"]) > asked["zxid"] and (ends or txn["zxid"] == evidence.get("zxid")):
-            yield _Effect(int(txn["zxid"]), order, int(txn["t_us"]), key)
+        closes = txn["type"] == "close-session" and txn["session"] in request["sessions"]
+        if int(txn["zxid"]) > request["zxid"] and (closes or txn["zxid"] == evidence.get("zxid")):
+            yield _Effect(int(txn["zxid"]), seq, int(txn["t_us"]), key)
 
 
-def _by_fault(happened: Iterable[tuple[int, Any]], effects: Sequence[_Effect]) -> dict[Any, list[_Caused]]:
-    """Fault -> what it caused, in order; what was before every fault is nobody's."""
-    found: dict[Any, list[_Caused]] = {}
+def _by_fault(changes: Iterable[tuple[int, T]], effects: Sequence[_Effect]) -> dict[FaultKey, list[_Change[T]]]:
+    """Attributes each (zxid, change) to the latest effect before it. Changes before the first effect are dropped."""
+    result: dict[FaultKey, list[_Change[T]]] = {}
     zxids = [effect.zxid for effect in effects]
-    for zxid, what in happened:
-        if at := bisect_left(zxids, zxid):
-            found.setdefault(effects[at - 1].fault, []).append(_Caused(zxid, effects[at - 1], what))
-    return found
+    for zxid, value in changes:
+        if index := bisect_left(zxids, zxid):
+            result.setdefault(effects[index - 1].fault, []).append(_Change(zxid, effects[index - 1], value))
+    return result
 
 
-def _moves(history: History) -> list[tuple[int, Move]]:
-    """New leaders of partitions that had one, each with the transaction that wrote its state; a new topic lost nothing."""
-    written: dict[Led, int] = {}
+def _leader_changes(history: History) -> list[tuple[int, LeaderChange]]:
+    """Returns each leader change with the zxid of its state write. A new topic's first leader is not a change."""
+    written: dict[LeaderTerm, int] = {}
     for write in writes(history):
         if (tp := parse_state_path(write.path)) is None or write.type not in WRITES:
             continue
-        state = write.json  # anything, if somebody else wrote it
+        state = write.json  # another client may have written anything
         if isinstance(state, dict) and isinstance(epoch := state.get("leader_epoch"), int):
             written.setdefault((tp.topic, tp.partition, epoch), write.zxid)
-    moves = ((_led(row), row) for row in history.rows(LeaderElected) if row["reason"] != NEW_TOPIC)
-    return sorted((written[led], (*led, int(row["t_us"]))) for led, row in moves if led in written)
+    changes = ((_term(row), row) for row in history.rows(LeaderElected) if row["reason"] != NEW_TOPIC)
+    return sorted((written[term], (*term, int(row["t_us"]))) for term, row in changes if term in written)
 
 
-def _shown(fault: dict[str, Any]) -> int:
-    """When it had its effect by its evidence; one whose evidence has no time had it when it was applied."""
-    evident_us = (fault["evidence"] or {}).get("t_us")
-    return int(evident_us) if isinstance(evident_us, int) else int(fault["begun_us"])
+def _effect_us(fault: FaultRecord) -> int:
+    """Returns the time in the fault's evidence or, if there is none, the time at which the fault was applied."""
+    t_us = (fault.evidence or {}).get("t_us")
+    return int(t_us) if isinstance(t_us, int) else fault.begun_us or 0
 
 
-Led = tuple[str, int, int]
-"""Topic, partition and leader epoch: a leader of a partition, from its election until the next."""
-Move = tuple[str, int, int, int]
-"""The same, and the run time at which it was told."""
-
-
-def _led(row: Event) -> Led:
+def _term(row: Event) -> LeaderTerm:
     return str(row["topic"]), int(row["partition"]), int(row["leader_epoch"])

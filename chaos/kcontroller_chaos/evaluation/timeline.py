@@ -1,16 +1,24 @@
-"""What a run looks like over time, for people: spans of controllers, leaders, sessions and faults, and decisive windows.
+"""Builds timeline.json (docs/formats.md): spans of controllers, leaders, sessions and faults, and the failure windows.
 
-It is drawn, never judged: invariants read the history itself. Where two tell of one thing, both views are kept
-(ZooKeeper's and the node's own), because a zombie is where they disagree. A killed, cut or empty history gives what
-there is of it. docs/formats.md has the shape of timeline.json.
+The timeline is only displayed; invariants read the history itself. It keeps both ZooKeeper's view and each node's own view,
+because they disagree about a zombie controller. An incomplete history gives a partial timeline.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic, node_of, nodes_of_sessions
+from kcontroller_chaos.evaluation.documents import (
+    ControllerSpan,
+    FaultSpan,
+    Findings,
+    LeaderSpan,
+    OwnerSpan,
+    SessionSpan,
+    Timeline,
+)
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.upgrade import SCHEMA
@@ -30,189 +38,141 @@ from pytest_kcontroller.model.history import (
 from pytest_kcontroller.model.text import int_or_none, json_or_none
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
-ZOOKEEPER, NODE, CLIENT, PROGRAM = "zookeeper", "node", "client", "program"
-Entry = dict[str, Any]
 
-
-def timeline(history: History, verdicts: Mapping[str, Any]) -> Entry:
-    """The content of timeline.json; `verdicts` is that of verdicts.json. `to_us` null: until the end."""
-    ended = [int(event["t_us"]) for event in history.of(RunEnded)]
-    started = [int(event["t_us"]) for event in history.of(RunStarted)]
+def timeline(history: History, findings: Findings) -> Timeline:
     nodes = nodes_of_sessions(history)
     return {
         "schema": SCHEMA,
-        "started_us": min(started, default=None),
-        "ended_us": max(ended, default=None),
+        "started_us": min((int(event["t_us"]) for event in history.of(RunStarted)), default=None),
+        "ended_us": max((int(event["t_us"]) for event in history.of(RunEnded)), default=None),
         "last_us": max((int(event["t_us"]) for event in history.events), default=0),
         "controllers": [*_controllers_by_zookeeper(history), *_controllers_by_node(history)],
-        "owners": [*_owners(history, verdicts, nodes), *_believers(history, verdicts)],
+        "owners": list(_owners(history, [Pattern(path) for path in owned_paths(findings["invariants"])], nodes)),
         "leaders": _leaders(history),
         "sessions": [*_sessions_by_zookeeper(history, nodes), *_sessions_by_client(history)],
-        "faults": [_fault(fault) for fault in verdicts["faults"]],
-        "windows": failure_windows(history, verdicts, nodes),
+        "faults": [_fault_span(fault) for fault in findings["faults"]],
+        "windows": failure_windows(history, findings, nodes),
     }
 
 
-# --- controllers ------------------------------------------------------------------------------------------------
-
-
-def _controllers_by_zookeeper(history: History) -> list[Entry]:
-    """Who /controller named: until it was deleted, or its owner's session was closed."""
-    spans: list[Entry] = []
-    holding: Entry | None = None
-
-    def end(t_us: int) -> None:
-        nonlocal holding
-        if holding is not None:
-            holding["to_us"] = t_us
-            holding = None
-
+def _controllers_by_zookeeper(history: History) -> list[ControllerSpan]:
+    """Returns one span per value of /controller. It ends when the znode changes or its owner's session closes."""
+    spans: list[ControllerSpan] = []
     for txn in history.txns:
-        if txn["type"] == "close-session" and holding is not None and txn["session"] == holding["session"]:
-            end(int(txn["t_us"]))
         written = {op["path"]: op for op in accepted(txn)}
-        if CONTROLLER not in written:
-            continue
-        end(int(txn["t_us"]))
-        if written[CONTROLLER]["type"] in WRITES:
+        if spans and spans[-1]["to_us"] is None:
+            closed = txn["type"] == "close-session" and txn["session"] == spans[-1]["session"]
+            spans[-1]["to_us"] = int(txn["t_us"]) if closed or CONTROLLER in written else None
+        if CONTROLLER in written and written[CONTROLLER]["type"] in WRITES:
             node = controller_id(written[CONTROLLER].get("data"))
             epoch = int_or_none(written[CONTROLLER_EPOCH].get("data")) if CONTROLLER_EPOCH in written else None
-            holding = {"view": ZOOKEEPER, "node": node, "epoch": epoch, "session": txn["session"]}
-            holding |= {"from_us": txn["t_us"], "to_us": None}
-            spans.append(holding)
+            spans.append({
+                "view": "zookeeper", "node": node, "epoch": epoch, "session": txn["session"],
+                "from_us": txn["t_us"], "to_us": None,
+            })  # fmt: skip
     return spans
 
 
-def _controllers_by_node(history: History) -> list[Entry]:
-    """Who believed to be the controller: from its own `controller.elected` until it resigned or its process ended."""
-    spans = []
+def _controllers_by_node(history: History) -> Iterator[ControllerSpan]:
+    """Yields one span per `controller.elected`. It ends when the node resigns or its process exits."""
     for event in history.of(ControllerElected):
-        ends = [
-            int(other["t_us"])
-            for other in history.of(ControllerResigned)
-            if other["writer"] == event["writer"] and other.get("epoch") == event["epoch"] and _after(other, event)
-        ]
-        ends += [t for t in (_process_end(history, event),) if t is not None]
-        span = {"view": NODE, "node": node_of(event), "epoch": event["epoch"], "session": event.get("session")}
-        spans.append({**span, "from_us": event["t_us"], "to_us": min(ends, default=None)})
-    return spans
+        resignations = (other for other in history.of(ControllerResigned) if other.get("epoch") == event["epoch"])
+        yield ControllerSpan(
+            view="node", node=node_of(event), epoch=event["epoch"], session=event.get("session"),
+            from_us=event["t_us"], to_us=_end_us(history, event, resignations),
+        )  # fmt: skip
 
 
-# --- owners of znodes of the user's own -------------------------------------------------------------------------
+def _owners(history: History, patterns: list[Pattern], nodes: Mapping[str, int]) -> Iterator[OwnerSpan]:
+    """Yields the owners of these znodes according to ZooKeeper's log, then according to the programs' own claims."""
+    for owner in (owner for pattern in patterns for owner in ownerships(history, pattern)):
+        yield OwnerSpan(
+            view="zookeeper", path=owner.lock, node=nodes.get(owner.session), epoch=None, session=owner.session,
+            from_us=owner.from_us, to_us=owner.to_us,
+        )  # fmt: skip
+    for claim in (claim for pattern in patterns for claim in beliefs(history, pattern)):
+        yield OwnerSpan(
+            view="program", path=claim.lock, node=claim.node, epoch=claim.epoch, session=None,
+            from_us=claim.from_us, to_us=claim.to_us,
+        )  # fmt: skip
 
 
-def _owners(history: History, verdicts: Mapping[str, Any], nodes: Mapping[str, int]) -> list[Entry]:
-    """Whose session owned what an invariant is about, by ZooKeeper's log."""
-    return [
-        {"view": ZOOKEEPER, "path": one.lock, "node": nodes.get(one.session), "epoch": None, "session": one.session}
-        | {"from_us": one.from_us, "to_us": one.to_us}
-        for path in owned_paths(verdicts["invariants"])
-        for one in ownerships(history, Pattern(path))
-    ]
+def _leaders(history: History) -> list[LeaderSpan]:
+    """Returns each partition's leaders according to its state znode, from the creation of its topic."""
+    spans: dict[tuple[str, int], list[LeaderSpan]] = {}
 
-
-def _believers(history: History, verdicts: Mapping[str, Any]) -> list[Entry]:
-    """Who believed to own it, by the program's own lines."""
-    return [
-        {"view": PROGRAM, "path": one.lock, "node": one.node, "epoch": one.epoch, "session": None}
-        | {"from_us": one.from_us, "to_us": one.to_us}
-        for path in owned_paths(verdicts["invariants"])
-        for one in beliefs(history, Pattern(path))
-    ]
-
-
-# --- leaders ----------------------------------------------------------------------------------------------------
-
-
-def _leaders(history: History) -> list[Entry]:
-    """Leader of each partition by its state znode, from the creation of its topic; leader null: there was none."""
-    spans: dict[tuple[str, int], list[Entry]] = {}
-
-    def begin(key: tuple[str, int], t_us: int, leader: int | None, leader_epoch: Any, controller_epoch: Any) -> None:
-        known = spans.setdefault(key, [])
-        now = {"leader": leader, "leader_epoch": leader_epoch, "controller_epoch": controller_epoch}
-        if known and all(known[-1][name] == value for name, value in now.items()):
-            return
-        if known:
-            known[-1]["to_us"] = t_us
-        known.append({"topic": key[0], "partition": key[1], **now, "from_us": t_us, "to_us": None})
+    def begin(topic: str, partition: int, t_us: int, state: Mapping[str, Any]) -> None:
+        leader, leader_epoch, controller_epoch = (
+            value if type(value := state.get(key)) is int else None
+            for key in ("leader", "leader_epoch", "controller_epoch")
+        )
+        span = LeaderSpan(
+            topic=topic, partition=partition, leader=None if leader is None or leader < 0 else leader,
+            leader_epoch=leader_epoch, controller_epoch=controller_epoch, from_us=t_us, to_us=None,
+        )  # fmt: skip
+        if earlier := spans.setdefault((topic, partition), []):
+            if {**earlier[-1], "from_us": t_us} == span:
+                return
+            earlier[-1]["to_us"] = t_us
+        earlier.append(span)
 
     for txn in history.txns:
         for op in accepted(txn):
             value = json_or_none(op.get("data")) if op["type"] in WRITES else None
             if is_topic(op["path"]) and isinstance(value, dict) and isinstance(value.get("partitions"), dict):
                 for name in sorted(value["partitions"]):
-                    key = (op["path"].rpartition("/")[2], int_or_none(name) or 0)
-                    if key not in spans:
-                        begin(key, txn["t_us"], None, None, None)
+                    if (key := (op["path"].rpartition("/")[2], int_or_none(name) or 0)) not in spans:
+                        begin(*key, txn["t_us"], {})
             elif (tp := parse_state_path(op["path"])) is not None and isinstance(value, dict):
-                leader = _number(value, "leader")
-                begin(
-                    (tp.topic, tp.partition), txn["t_us"], None if leader is None or leader < 0 else leader,
-                    _number(value, "leader_epoch"), _number(value, "controller_epoch"),
-                )  # fmt: skip
+                begin(tp.topic, tp.partition, txn["t_us"], value)
     return [span for key in sorted(spans) for span in spans[key]]
 
 
-# --- sessions ---------------------------------------------------------------------------------------------------
-
-
-def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[Entry]:
-    """Each session from its creation to its end; `ended`: expired (ZooKeeper gave it up) or closed (a client did)."""
-    spans: dict[str, Entry] = {}
+def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[SessionSpan]:
+    spans: dict[str, SessionSpan] = {}
     for txn in history.txns:
         session = str(txn["session"])
         if txn["type"] == "create-session" and session not in spans:
-            spans[session] = {"view": ZOOKEEPER, "node": nodes.get(session), "session": session, "state": "alive"}
-            spans[session] |= {"from_us": txn["t_us"], "to_us": None, "ended": None}
+            spans[session] = SessionSpan(
+                view="zookeeper", node=nodes.get(session), session=session, state="alive",
+                from_us=txn["t_us"], to_us=None, ended=None,
+            )  # fmt: skip
         elif txn["type"] == "close-session" and session in spans:
-            spans[session] |= {"to_us": txn["t_us"], "ended": "closed" if txn.get("cxid") else "expired"}
+            spans[session].update({"to_us": txn["t_us"], "ended": "closed" if txn.get("cxid") else "expired"})
     return list(spans.values())
 
 
-def _sessions_by_client(history: History) -> list[Entry]:
-    """What each node's client said, from one `zk.state` to its next or to the end of its process."""
-    spans = []
+def _sessions_by_client(history: History) -> Iterator[SessionSpan]:
+    """Yields one span per `zk.state`. It ends at the node's next `zk.state`, or when its process exits."""
     for event in history.of(ZkState):
-        if event["state"] == "closed":
-            continue
-        ends = [
-            int(other["t_us"])
-            for other in history.of(ZkState)
-            if other["writer"] == event["writer"] and _after(other, event)
-        ]
-        ends += [t for t in (_process_end(history, event),) if t is not None]
-        span = {"view": CLIENT, "node": node_of(event), "session": event.get("session"), "state": event["state"]}
-        spans.append({**span, "from_us": event["t_us"], "to_us": min(ends, default=None), "ended": None})
-    return spans
+        if event["state"] != "closed":
+            yield SessionSpan(
+                view="client", node=node_of(event), session=event.get("session"), state=event["state"],
+                from_us=event["t_us"], to_us=_end_us(history, event, history.of(ZkState)), ended=None,
+            )  # fmt: skip
 
 
-def _process_end(history: History, event: Event) -> int | None:
-    """When the process that wrote `event` ended, by its own word, its supervisor's, or its successor's start."""
+def _end_us(history: History, event: Event, enders: Iterable[Event]) -> int | None:
+    """Returns the time of the first of `enders` that the same process wrote after `event`, or of that process's end.
+
+    The end of a process is recorded by itself, by its supervisor, or by the start of its successor.
+    """
     node = node_of(event)
-    ends = [
-        int(other["t_us"])
+    ends = [other for other in enders if other["writer"] == event["writer"] and other["seq"] > event["seq"]]
+    ends += [
+        other
         for other in history.of(NodeStopping, ProcessExited, NodeStarted)
         if other.get("node") == node
-        and int(other["t_us"]) > int(event["t_us"])
+        and other["t_us"] > event["t_us"]
         and (other["kind"] != NodeStarted.kind or other["writer"] != event["writer"])
     ]
-    return min(ends, default=None)
+    return min((int(other["t_us"]) for other in ends), default=None)
 
 
-def _after(other: Event, event: Event) -> bool:
-    return int(other["seq"]) > int(event["seq"])
-
-
-# --- faults, and values of znodes -------------------------------------------------------------------------------
-
-
-def _fault(fault: Mapping[str, Any]) -> Entry:
-    """A fault of verdicts.json without its evidence; the span that is drawn is from applied (or asked) to healed."""
-    kept = ("id", "kind", "mode", "node", "status", "why", "asked_us", "applied_us", "observed_us", "healed_us")
-    return {name: fault.get(name) for name in kept}
-
-
-def _number(value: Any, key: str) -> int | None:
-    found = value.get(key) if isinstance(value, dict) else None
-    return found if isinstance(found, int) and not isinstance(found, bool) else None
+def _fault_span(fault: FaultSpan) -> FaultSpan:
+    """Returns a fault's entry without its target and evidence."""
+    return FaultSpan(
+        id=fault["id"], kind=fault["kind"], mode=fault["mode"], node=fault["node"], status=fault["status"],
+        why=fault["why"], asked_us=fault["asked_us"], applied_us=fault["applied_us"],
+        observed_us=fault["observed_us"], healed_us=fault["healed_us"],
+    )  # fmt: skip

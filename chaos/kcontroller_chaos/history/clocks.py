@@ -39,14 +39,14 @@ class WallClockConverter:
         self._spans = [_Span()]
         self._last_us = -math.inf
         for step in steps:
-            self.begin(step["step_us"], since_us=step["since_us"], after_zxid=step["after_zxid"])
-            self.settle(until_us=step["until_us"], until_zxid=step["until_zxid"])
+            self.begin_step(step["step_us"], since_us=step["since_us"], after_zxid=step["after_zxid"])
+            self.end_step(until_us=step["until_us"], until_zxid=step["until_zxid"])
 
-    def begin(self, step_us: int, *, since_us: int, after_zxid: int) -> None:
+    def begin_step(self, step_us: int, *, since_us: int, after_zxid: int) -> None:
         """A step has been seen: at the look before, at `since_us`, `after_zxid` was the newest transaction in the log."""
         self._spans.append(_Span(self._spans[-1].ahead_us + step_us, since_us, after_zxid))
 
-    def settle(self, *, until_us: int, until_zxid: int) -> None:
+    def end_step(self, *, until_us: int, until_zxid: int) -> None:
         """All that was stamped before the step that began last is in the log now, which has got to `until_zxid`."""
         self._spans[-2].until_us, self._spans[-2].until_zxid = until_us, until_zxid
 

@@ -97,7 +97,7 @@ class TxnLogFollower:
         if abs(step_us := ahead_us - self._ahead_us) > STEP_US:
             self.record_step()
             self._ahead_us, self._step = ahead_us, _Step(step_us, self._last, now_us)
-            self._times.begin(step_us, since_us=self._last.at_us, after_zxid=self._last.zxid)
+            self._times.begin_step(step_us, since_us=self._last.at_us, after_zxid=self._last.zxid)
         self._last = _Look(now_us, self._newest)
 
     def record_step(self) -> None:
@@ -106,7 +106,7 @@ class TxnLogFollower:
             return
         self._step = _NO_STEP
         until_us, until_zxid = self._clock.now_us(), self._newest
-        self._times.record_step(until_us=until_us, until_zxid=until_zxid)
+        self._times.end_step(until_us=until_us, until_zxid=until_zxid)
         self._record(
             ClockStepped(
                 step_us=step.step_us,

@@ -17,7 +17,7 @@ from functools import partial
 from types import ModuleType
 from typing import Any, ClassVar
 
-from kcontroller_chaos.checking import VERDICTS, Verdict
+from kcontroller_chaos.checking import VERDICTS, InvariantEntry, Outcome, Verdict
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.compat.imports import with_former_names
@@ -61,7 +61,7 @@ class Invariant(ABC):
         text = vars(type(self)).get("__doc__") or sys.modules[type(self).__module__].__doc__ or ""
         return " ".join(inspect.cleandoc(text).partition("\n\n")[0].split())
 
-    def evaluate(self, history: History) -> dict[str, Any]:
+    def evaluate(self, history: History) -> InvariantEntry:
         """Its entry of verdicts.json. An invariant may come from a plugin: one that fails, or whose answer is none, is
         `unknown`, with a sentence that names it, and hides nothing of the others."""
         try:
@@ -72,7 +72,7 @@ class Invariant(ABC):
             verdict = Verdict.unknown(f"{self._class}.check raised {type(failed).__name__}: {_text(failed)}")
         if problem := _problem(verdict):
             verdict = Verdict.unknown(f"{self._class}.check gave {problem}")
-        elif verdict.verdict == "held" and not verdict.checks:
+        elif verdict.verdict == Outcome.HELD and not verdict.checks:
             verdict = Verdict.of(0)
         return verdict.entry(self.name, self.kind, self.expected)
 
@@ -110,7 +110,7 @@ def named(name: str) -> Invariant:
     return {made.name: made() for made in kcontroller_invariants()}[name]
 
 
-def check_all(history: History, invariants: Sequence[Invariant] | None = None) -> list[dict[str, Any]]:
+def check_all(history: History, invariants: Sequence[Invariant] | None = None) -> list[InvariantEntry]:
     """Every invariant's entry of verdicts.json, by name; None: ours."""
     chosen = [made() for made in kcontroller_invariants()] if invariants is None else invariants
     return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]

@@ -28,7 +28,8 @@ class MetadataAgreesAfterHealing(Invariant):
             for what, expected, seen in metadata_pairs(tree, event["metadata"]):
                 checks += 1
                 if expected != seen:
-                    said = f"node {event['node']} was told {format_value(seen)} of {what}; ZooKeeper has {format_value(expected)}"
+                    said = f"node {event['node']} has {format_value(seen)} for {what}, "
+                    said += f"but ZooKeeper has {format_value(expected)}"
                     witness = {"node": event["node"], "what": what, "told": seen, "zookeeper": expected}
                     return Verdict.violated(checks, seen=said, where=what, witness=witness)
         return Verdict.of(checks)

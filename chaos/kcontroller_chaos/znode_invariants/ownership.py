@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, accepted
+from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, of_nodes, parameter, seconds, who
 from kcontroller_chaos.znode_invariants.leadership_claims import Belief, beliefs, uncounted, who_leads
@@ -135,10 +135,10 @@ class OneBeliever(ZnodeInvariant):
         return Verdict.violated(checks, seen=seen, where=where, witness=witness)
 
 
-def owned_paths(entries: Iterable[Mapping[str, Any]]) -> list[str]:
+def owned_paths(entries: Iterable[InvariantEntry]) -> list[str]:
     """What the verdicts of `one_owner` are about, by their names."""
     begins = f"{OneOwner.rule}("
-    return [str(one["name"])[len(begins) : -1] for one in entries if str(one["name"]).startswith(begins)]
+    return [one["name"][len(begins) : -1] for one in entries if one["name"].startswith(begins)]
 
 
 def _at(owned: Ownership, t_us: int) -> bool:
@@ -214,7 +214,7 @@ class OwnedAfterHealing(ZnodeInvariant):
         return self._now(history) if has_ended(history) else Verdict.unknown("the run did not reach its end")
 
     def pending(self, history: History) -> bool:
-        return self._now(history).verdict != "held"
+        return self._now(history).verdict != Outcome.HELD
 
     def _now(self, history: History) -> Verdict:
         last: dict[str, Ownership] = {one.lock: one for one in ownerships(history, Pattern(self.path))}

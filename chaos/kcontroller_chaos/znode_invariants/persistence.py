@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, ended_by_test
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, of_nodes, parameter, seconds, who
 from kcontroller_chaos.znode_invariants.znodes import (
@@ -202,7 +202,7 @@ class ExistsAfterHealing(ZnodeInvariant):
         return self._now(history) if has_ended(history) else Verdict.unknown("the run did not reach its end")
 
     def pending(self, history: History) -> bool:
-        return self._now(history).verdict != "held"
+        return self._now(history).verdict != Outcome.HELD
 
     def _now(self, history: History) -> Verdict:
         mine = [life for life in lives(history) if Pattern(self.path).matches(life.path)]

@@ -1,4 +1,4 @@
-"""From campaign file to verdict without a cluster: each check is also shown to fail."""
+"""From a campaign file to a verdict, without a cluster. Each check is also shown to fail."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ LOG = ROOT / "tests/data/zookeeper_log"
 
 
 @pytest.mark.parametrize("name", ["smoke", "zombie"])
-def test_schedules_come_from_the_seed_alone(name, tmp_path):
+def test_schedule_depends_only_on_seed(name, tmp_path):
     campaign = load_campaign(ROOT / f"chaos/campaigns/{name}.toml")
-    drawn = draw(campaign, 7)
-    assert drawn == draw(campaign, 7)
-    assert drawn.actions != draw(campaign, 8).actions
-    drawn.save(tmp_path / "s")
-    assert Schedule.load(tmp_path / "s", campaign) == drawn
+    schedule = draw(campaign, 7)
+    assert schedule == draw(campaign, 7)
+    assert schedule.actions != draw(campaign, 8).actions
+    schedule.save(tmp_path / "s")
+    assert Schedule.load(tmp_path / "s", campaign) == schedule
 
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
@@ -97,19 +97,19 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
         (HEAD + '[generator]\nfaults = ["kill"]\ncrash_points = nan\n', 6, "nan is no number"),
     ],
 )
-def test_a_bad_file_is_named_with_line_and_key(tmp_path, text, line, named):
+def test_invalid_campaign_error_names_line_and_key(tmp_path, text, line, named):
     (tmp_path / "campaign.toml").write_text(text)
-    with pytest.raises(UsageError, match=f"campaign.toml:{line}") as bad:
+    with pytest.raises(UsageError, match=f"campaign.toml:{line}") as raised:
         load_campaign(tmp_path / "campaign.toml")
-    assert named in str(bad.value)
+    assert named in str(raised.value)
 
 
-def test_a_mark_before_the_first_byte_is_no_error(tmp_path):
+def test_accepts_byte_order_mark(tmp_path):
     (tmp_path / "campaign.toml").write_text(HEAD, encoding="utf-8-sig")
     assert load_campaign(tmp_path / "campaign.toml").name == "x"
 
 
-def test_a_growing_log_is_read_transaction_by_transaction(tmp_path):
+def test_reads_growing_txn_log_incrementally(tmp_path):
     data = (LOG / "log.1").read_bytes()
     reader, found = txnlog.TxnLogReader(tmp_path), []
     for end in range(0, len(data) + 1, 37):
@@ -124,7 +124,7 @@ def test_a_growing_log_is_read_transaction_by_transaction(tmp_path):
     assert reader.torn is None
 
 
-def test_a_wrong_checksum_is_an_error(tmp_path):
+def test_rejects_bad_checksum(tmp_path):
     data = bytearray((LOG / "log.1").read_bytes())
     data[60] ^= 1
     (tmp_path / "log.1").write_bytes(data)
@@ -132,29 +132,29 @@ def test_a_wrong_checksum_is_an_error(tmp_path):
         read_all(tmp_path)
 
 
-def test_a_system_that_did_not_start_is_not_judged():
-    """Status 6, whatever it did until then; and the cause is one line."""
+def test_invariants_are_not_checked_if_system_did_not_start():
+    """The verdict is `environment` whatever happened before, and the detail is one line."""
     failed = engine("run.failed", error="node 0 did not start: no port\n  -> start it by hand") | {"seq": 90}
     stale = state(6, "0xa", 1)
     value = evaluate_history(History((*GOOD, stale, failed)), Plan(faults=("gc",)))
     assert value["overall"] == "environment"
     assert {entry["verdict"] for entry in value["invariants"]} == {"never exercised"}
-    told = [part["detail"] for name, part in value["parts"].items() if name != "invariants" and part["detail"]]
-    assert told == ["the cluster failed: node 0 did not start: no port"]
+    details = [part["detail"] for name, part in value["parts"].items() if name != "invariants" and part["detail"]]
+    assert details == ["the cluster failed: node 0 did not start: no port"]
     started = engine("run.started") | {"t_us": -1}
     assert evaluate_history(History((started, *GOOD, stale, failed)))["overall"] == "violated"
 
 
-def test_a_fault_that_was_not_applied_is_told_once():
+def test_unapplied_fault_is_reported_once():
     fields = {"fault": "gc", "fault_kind": "pause", "mode": None, "target": "owner-of:/x", "node": None}
     asked, not_applied = engine("fault.asked", **fields), engine("fault.not-applied", **fields, why="nobody owns it")
     value = evaluate_history(History((*GOOD, asked, not_applied)), Plan(faults=("gc",)))
     assert value["overall"] == "environment"
-    told = [part["detail"] for part in value["parts"].values() if "gc" in part["detail"]]
-    assert told == ["gc (pause); not-applied: nobody owns it"]
+    details = [part["detail"] for part in value["parts"].values() if "gc" in part["detail"]]
+    assert details == ["gc (pause); not-applied: nobody owns it"]
 
 
-def test_the_overall_verdict():
+def test_overall_verdict():
     asked = engine("fault.asked", fault="f", fault_kind="kill", node=1)
     assert evaluate_history(History(GOOD))["overall"] == "held"
     assert evaluate_history(History((*GOOD, asked)))["overall"] == "environment"
@@ -163,11 +163,11 @@ def test_the_overall_verdict():
     assert evaluate_history(History(GOOD[:3]))["overall"] == "unknown"
 
 
-def test_a_fault_that_somebody_else_took_back_is_the_environment():
+def test_fault_reverted_externally_is_environment_error():
     steps = ({}, {}, {"evidence": {"silent_links": 2}}, {"why": "the link 0 -> 1 passes everything"}, {})
     kinds = ("fault.asked", "fault.applied", "fault.observed", "fault.not-lasting", "fault.healed")
-    of_it = {"fault": "f", "fault_kind": "partition", "node": 0}
-    events = [engine(kind, **of_it, **more) for kind, more in zip(kinds, steps, strict=True)]
+    fields = {"fault": "f", "fault_kind": "partition", "node": 0}
+    events = [engine(kind, **fields, **more) for kind, more in zip(kinds, steps, strict=True)]
     assert evaluate_history(History((*GOOD, *events[:3], events[4])))["overall"] == "held"
     value = evaluate_history(History((*GOOD, *events)))
     assert value["overall"] == "environment"
@@ -182,14 +182,14 @@ def test_a_fault_that_somebody_else_took_back_is_the_environment():
     assert value["faults"][0]["why"] == "not-lasting: the link 0 -> 1 passes everything"
 
 
-def test_an_expiry_that_no_fault_explains_is_the_host():
+def test_unexplained_session_expiry_is_host_overload():
     overload = engine("host.overload", session="0xb", zxid=9)
     value = evaluate_history(History((*GOOD, overload)))
     assert value["overall"] == "environment"
     assert "overloaded" in value["parts"]["observed"]["detail"]
 
 
-def test_a_killed_run_is_judged_unknown(tmp_path):
+def test_killed_run_is_unknown(tmp_path):
     run = RunDirectory.create(
         tmp_path, {"name": "x", "file": "x.toml", "sha256": ""}, 1, RunStart(10**18, 0), backend="process"
     )
@@ -208,12 +208,12 @@ def test_a_killed_run_is_judged_unknown(tmp_path):
 
 
 @pytest.mark.parametrize(("statuses", "status"), [((0, 4, 6), 6), ((6, 1, 0), 1), ((), 5), ((0, 5), 5), ((0,), 0)])
-def test_the_status_of_many_runs(statuses, status):
+def test_worst_exit_code(statuses, status):
     assert worst_exit_code(statuses) == status
 
 
 @pytest.mark.parametrize("text", ["no JSON", "[]", "{}", '{"leader_epoch": null}'])
-def test_a_state_that_somebody_has_overwritten_is_judged_too(text: str) -> None:
+def test_evaluates_run_with_corrupt_partition_state(text: str) -> None:
     value = evaluate_history(History((*GOOD, write(6, "0xa", ops={STATE: text}))))
     assert value["overall"] in ("unknown", "violated")
 
@@ -222,7 +222,7 @@ def test_a_state_that_somebody_has_overwritten_is_judged_too(text: str) -> None:
     ("controller", "epoch"),
     [("node-1", "1"), ("{}", "1"), ({"base64": "/w=="}, "1"), (None, None), ('{"brokerid": 1}', "one")],
 )
-def test_a_program_may_have_znodes_of_kafka_s_names_in_a_format_of_its_own(controller: Any, epoch: Any) -> None:
+def test_tolerates_kafka_znode_paths_in_another_format(controller: Any, epoch: Any) -> None:
     written = {"/controller": controller, "/controller_epoch": epoch}
     ops = [{"type": "create", "path": path, "data": data} for path, data in written.items()]
     history = History((*GOOD, {**write(6, "0xd", ops={}), "ops": ops}))

@@ -1,4 +1,4 @@
-"""A failure in words: what others wrote reaches no terminal raw."""
+"""Formatting of failures. Text from plugins and logs is escaped before it reaches the terminal."""
 
 from __future__ import annotations
 
@@ -18,37 +18,37 @@ from tests.tools.histories import GOOD, engine
 ODD = "raw \x1b[31m \u202e\nand more"
 
 
-def test_what_a_fault_raised_is_one_printable_line() -> None:
+def test_fault_error_is_one_printable_line() -> None:
     fault = {"id": "f", "kind": "odd", "mode": None, "node": 0, "status": "not-applied", "why": f"not-applied: {ODD}"}
     assert format_failures({"faults": [fault]}, []) == "fault f (odd): not-applied: raw \\x1b[31m \\u202e\\x0aand more"
 
 
-def test_a_fault_that_nobody_observed_is_told_with_its_window_although_it_was_healed() -> None:
-    of_it = {"fault": "f", "fault_kind": "kill", "node": 1}
+def test_unobserved_fault_is_shown_even_if_healed() -> None:
+    fields = {"fault": "f", "fault_kind": "kill", "node": 1}
     steps = ("asked", "applied", "not-observed", "healed")
     why = {"why": "no evidence within 5 s"}
-    events = [engine(f"fault.{step}", **of_it, **(why if step == "not-observed" else {})) for step in steps]
+    events = [engine(f"fault.{step}", **fields, **(why if step == "not-observed" else {})) for step in steps]
     history = History((*GOOD, *events))
     value = evaluate_history(history)
     assert value["faults"][0]["status"] == "healed"
     text = format_failures(value, timeline(history, value)["windows"])
-    assert text.startswith("fault f (kill): not-observed: no evidence within 5 s\n  what happened around it:\n")
+    assert text.startswith("fault f (kill): not-observed: no evidence within 5 s\n  events around the failure:\n")
     assert "\n> " in text
 
 
-def test_a_fault_that_was_skipped_is_no_failure() -> None:
+def test_skipped_fault_is_not_a_failure() -> None:
     fault = {"id": "f", "kind": "hold", "mode": None, "node": 0, "status": "skipped", "why": "skipped: nothing to hit"}
     assert format_failures({"faults": [fault]}, []) == ""
 
 
-def test_the_lines_of_a_log_stay_lines_and_become_printable(tmp_path: Path) -> None:
+def test_log_excerpt_is_escaped_line_by_line(tmp_path: Path) -> None:
     (tmp_path / "node-0.log").write_text(f"Traceback\n{ODD}\n", encoding="utf-8")
     ((title, text),) = log_excerpts(tmp_path, WallClockConverter(RunStart.now()), 0, 1)
     assert title == "node-0.log: 3 lines of that time"
     assert text == "Traceback\nraw \\x1b[31m \\u202e\nand more"
 
 
-def test_the_lines_of_a_log_are_found_by_the_run_s_own_time_whatever_the_clock_did(tmp_path: Path) -> None:
+def test_log_excerpt_accounts_for_clock_steps(tmp_path: Path) -> None:
     start = RunStart(10**18, 0)  # 2001-09-09 01:46:40
     lines = [f"2001-09-09 01:46:{second},000 {text}" for second, text in ((40, "early"), (44, "old"), (42, "new"))]
     (tmp_path / "node-0.log").write_text("\n".join(lines), encoding="utf-8")
@@ -59,7 +59,7 @@ def test_the_lines_of_a_log_are_found_by_the_run_s_own_time_whatever_the_clock_d
 
 
 @pytest.mark.parametrize(
-    ("verdicts", "said"),
+    ("verdicts", "expected"),
     [
         ({"overall": "held"}, ""),
         (
@@ -108,5 +108,5 @@ def test_the_lines_of_a_log_are_found_by_the_run_s_own_time_whatever_the_clock_d
         ),
     ],
 )
-def test_the_reason_of_a_run_is_one_line(verdicts: dict[str, Any], said: str) -> None:
-    assert failure_reason(verdicts) == said
+def test_failure_reason_is_one_line(verdicts: dict[str, Any], expected: str) -> None:
+    assert failure_reason(verdicts) == expected

@@ -1,4 +1,4 @@
-"""`[[expected]]`: which violated runs are known failures."""
+"""`[[expected]]` marks violations as known failures."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def run(started: str = "2027-03-01T23:59:59.000Z", **changes: Any) -> dict[str, 
 def marked(
     *violated: str, of: dict[str, Any] | None = None, applied: tuple[str, ...] = ("kill",), observed: str = "held"
 ) -> dict[str, Any]:
-    """What verdicts.json says of a run in which these are violated; `of` is its run.json."""
+    """Returns verdicts.json for a run with these violations. `of` is its run.json."""
     names = ("epochs-grow", "leader-in-isr", "nodes-stay-up")
     entries = [{"name": n, "kind": "safety", "verdict": "violated" if n in violated else "held"} for n in names]
     parts = {"observed": {"verdict": observed}, "invariants": {"verdict": "violated" if violated else "held"}}
@@ -36,7 +36,7 @@ def marked(
     return value
 
 
-def test_a_file_says_what_is_known(tmp_path: Path) -> None:
+def test_loads_known_failure(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(HEAD + ENTRY)
     (known,) = load_campaign(tmp_path / "c.toml").expected
     assert (known.invariant, known.faults, known.reason, known.until) == (
@@ -58,7 +58,7 @@ def test_a_file_says_what_is_known(tmp_path: Path) -> None:
         ('reason = "ISSUE-1"\n', "", "c.toml:4: `expected.reason`: the key `reason` is missing"),
     ],
 )
-def test_a_wrong_entry_names_file_line_and_key(tmp_path: Path, before: str, after: str, message: str) -> None:
+def test_invalid_entry_error_names_file_line_and_key(tmp_path: Path, before: str, after: str, message: str) -> None:
     (tmp_path / "c.toml").write_text(HEAD + ENTRY.replace(before, after))
     with pytest.raises(UsageError) as caught:
         load_campaign(tmp_path / "c.toml")
@@ -69,14 +69,14 @@ TEXT = "epochs-grow: ISSUE-1, until 2027-03-01"
 LATE = "2027-03-02T00:00:00.000Z"
 
 
-def test_it_counts_until_the_end_of_its_day_and_no_longer() -> None:
+def test_known_failure_expires_after_its_last_day() -> None:
     found = marked("epochs-grow")
     assert (found["expected"], found["lapsed"], found["unexpected"]) == ([TEXT], [], "held")
     late = marked("epochs-grow", of=run(LATE))
     assert (late["expected"], late["lapsed"], late["unexpected"]) == ([], [TEXT], "violated")
 
 
-def test_a_known_violation_hides_no_other_and_is_marked() -> None:
+def test_known_violation_does_not_hide_new_one() -> None:
     found = marked("epochs-grow", "leader-in-isr")
     assert (found["expected"], found["unexpected"]) == ([], "violated")
     known = {entry["name"]: entry.get("known") for entry in found["invariants"]}
@@ -84,25 +84,25 @@ def test_a_known_violation_hides_no_other_and_is_marked() -> None:
 
 
 @pytest.mark.parametrize("verdict", ["environment", "unknown"])
-def test_a_known_violation_hides_nothing_else_that_is_wrong(verdict: str) -> None:
+def test_known_violation_does_not_hide_other_verdicts(verdict: str) -> None:
     found = marked("epochs-grow", observed=verdict)
     assert (found["expected"], found["unexpected"]) == ([], verdict)
 
 
-def test_only_where_its_faults_were_applied() -> None:
+def test_applies_only_if_its_faults_were_applied() -> None:
     assert marked("epochs-grow", applied=())["unexpected"] == "violated"
     assert marked("epochs-grow", of=run(faults=["kill", "pause"]))["unexpected"] == "violated"
     assert marked("epochs-grow", of=run(faults=[]))["unexpected"] == "held"
 
 
-def test_what_was_expected_and_did_not_come_is_said() -> None:
+def test_reports_known_failure_that_did_not_occur() -> None:
     assert marked("leader-in-isr")["did_not_come"] == [TEXT]
     assert marked("epochs-grow")["did_not_come"] == []
     assert marked(of=run(LATE))["did_not_come"] == [], "its date has passed"
-    assert marked(applied=())["did_not_come"] == [], "it could not come"
+    assert marked(applied=())["did_not_come"] == [], "its fault was not applied"
 
 
-def test_what_is_new_is_told_before_what_is_known() -> None:
+def test_new_violations_are_listed_first() -> None:
     common = {"kind": "safety", "verdict": "violated", "seen": "x", "where": "y", "expected": "z", "witness": None}
     entries = [{"name": "old", **common, "known": "ISSUE-1, until 2027-03-01"}, {"name": "new", **common, "known": ""}]
     text = format_failures({"invariants": entries}, [])

@@ -88,7 +88,7 @@ def test_times_keep_the_order_of_zxids_and_are_near_the_truth(steps, stamps, lat
                 writer.append(zxid, machine.stamp_ms(at_us))
             log.look()
             machine.now += LOOK_US
-        log.settle()
+        log.record_step()
         (run / "history").mkdir()
         (run / "history" / "engine.jsonl").write_text("".join(map(encoded, machine.recorded)), encoding="utf-8")
         import_txn_log(run, START)

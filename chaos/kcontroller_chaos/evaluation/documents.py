@@ -1,0 +1,177 @@
+"""The types of verdicts.json and timeline.json. docs/formats.md describes every key.
+
+A document that was read from a file holds plain strings in place of `Outcome` members, so compare verdicts with `==`.
+Times are microseconds since the start of the run. A `to_us` of None means until the end of the run.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any, Literal, TypedDict, cast
+
+from kcontroller_chaos.checking import InvariantEntry, Outcome
+from kcontroller_chaos.history.rundir import read_document
+
+
+class Part(TypedDict):
+    verdict: Outcome
+    count: int
+    of: int
+    detail: str
+
+
+class FaultSpan(TypedDict):
+    id: str
+    kind: str
+    mode: str | None
+    node: int | None
+    status: str
+    why: str
+    asked_us: int | None
+    applied_us: int | None
+    observed_us: int | None
+    healed_us: int | None
+
+
+class FaultEntry(FaultSpan):
+    target: str | None
+    evidence: dict[str, Any] | None
+
+
+class Operation(TypedDict):
+    id: str
+    action: str
+    status: str
+    why: str
+
+
+class Election(TypedDict):
+    epoch: int
+    node: int
+    session: str
+    zxid: int
+    elected_us: int
+    failover_us: int | None
+
+
+class Recovery(TypedDict):
+    fault: str
+    kind: str
+    mode: str | None
+    start_us: int | None
+    effect_us: int
+    controller_us: int | None
+    published_us: int | None
+    answered_us: int | None
+    recovered: Literal["yes", "no", "nothing to recover"]
+    recovery_us: int | None
+
+
+class KnownFailure(TypedDict):
+    """An `[[expected]]` entry of a campaign, as run.json stores it."""
+
+    invariant: str
+    faults: list[str]
+    reason: str
+    until: str
+
+
+class Findings(TypedDict):
+    """The keys of verdicts.json that explain a failure."""
+
+    faults: list[FaultEntry]
+    invariants: list[InvariantEntry]
+
+
+class Verdicts(Findings):
+    """The content of verdicts.json."""
+
+    schema: int
+    overall: Outcome
+    ended: bool
+    parts: dict[str, Part]
+    transactions: int
+    operations: list[Operation]
+    elections: list[Election]
+    recovery: list[Recovery]
+    overloaded: list[str]
+    cut: list[str]
+    notes: list[str]
+    unexpected: Outcome
+    expected: list[str]
+    lapsed: list[str]
+    did_not_come: list[str]
+
+
+class Span(TypedDict):
+    from_us: int
+    to_us: int | None
+
+
+class NodeSpan(Span):
+    view: Literal["zookeeper", "node", "client", "program"]
+    node: int | None
+    session: str | None
+
+
+class ControllerSpan(NodeSpan):
+    epoch: int | None
+
+
+class OwnerSpan(ControllerSpan):
+    path: str
+
+
+class SessionSpan(NodeSpan):
+    state: str
+    ended: Literal["closed", "expired"] | None
+
+
+class LeaderSpan(Span):
+    topic: str
+    partition: int
+    leader: int | None
+    leader_epoch: int | None
+    controller_epoch: int | None
+
+
+class WindowEvent(TypedDict):
+    t_us: int
+    writer: str
+    text: str
+    witness: bool
+
+
+class Window(TypedDict):
+    at_us: int
+    from_us: int
+    to_us: int
+    left_out: int
+    events: list[WindowEvent]
+
+
+class FailureWindow(Window):
+    about: Literal["invariant", "fault"]
+    name: str
+    partition: str | None
+    nodes: list[int]
+
+
+class Timeline(TypedDict):
+    """The content of timeline.json."""
+
+    schema: int
+    started_us: int | None
+    ended_us: int | None
+    last_us: int
+    controllers: list[ControllerSpan]
+    owners: list[OwnerSpan]
+    leaders: list[LeaderSpan]
+    sessions: list[SessionSpan]
+    faults: list[FaultSpan]
+    windows: list[FailureWindow]
+
+
+def read_verdicts(path: Path) -> Verdicts:
+    """Reads a verdicts.json in the current format, without validating its keys. Raises UsageError."""
+    return cast(Verdicts, read_document(path))
