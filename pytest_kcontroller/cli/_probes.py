@@ -51,8 +51,8 @@ def _safely(probe: tuple[str, Callable[[str], Finding]]) -> Finding:
     try:
         return work(name)
     except (UsageError, EnvironmentFailure) as lacking:
-        where = f"{missing_packages.where}: " if missing_packages.where else ""
-        return Finding(name, MISSING, f"{where}{missing_packages.what}", missing_packages.hint)
+        where = f"{lacking.where}: " if lacking.where else ""
+        return Finding(name, MISSING, f"{where}{lacking.what}", lacking.hint)
     except Exception as failed:  # noqa: BLE001 - a doctor that dies helps nobody
         return Finding(name, MISSING, f"it could not be looked at: {failed!r}")
 
