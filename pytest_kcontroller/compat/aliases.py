@@ -94,6 +94,12 @@ ATTRIBUTES: dict[str, str] = {
     "Disks.mend_log_dir": "repair_log_dir",
     "ZooKeepers.mend_zookeeper": "recover_zookeeper",
     "SimulatorFaults.take_back_write": "revert_last_write",
+    "KSystem.said": "messages",
+    "KSystem.wait_until_said": "wait_for_message",
+    "KStub.wait_until_led": "wait_for_leader",
+    "KStub.refuse": "reject",
+    "KStub.refused": "rejected",
+    "KStub.behave": "respond_normally",
 }
 """Former CLASS.NAME -> current name of that method or attribute. The class is decorated with `imports.with_former_names`."""
 

@@ -86,7 +86,7 @@ class StubBroker:
         self.epoch = UNKNOWN_EPOCH
         """The czxid of the last registration."""
         self.requests: list[ReceivedRequest] = []
-        self.refused: list[str] = []
+        self.rejected: list[str] = []
         self.metadata: dict[TopicPartition, UpdateMetadataPartitionState] = {}
         self.live_brokers: dict[int, Address] = {}
         self.replicas: dict[TopicPartition, LeaderAndIsrPartitionState] = {}
@@ -218,7 +218,7 @@ class StubBroker:
 
     # --- how it answers
 
-    def refuse(
+    def reject(
         self,
         error: int,
         *,
@@ -244,7 +244,7 @@ class StubBroker:
         """Closes the connection in place of an answer."""
         self._rules.add(Rule(hang_up=True, api=api, times=times))
 
-    def behave(self) -> None:
+    def respond_normally(self) -> None:
         """Forgets all of that, and answers what is held."""
         self._rules.clear()
         self._release()
@@ -274,7 +274,9 @@ class StubBroker:
         Raises EnvironmentFailure: there is no controller, or it does not answer.
         """
         epoch = self.epoch if broker_epoch is None else broker_epoch
-        return await self.ask(ControlledShutdownRequest(broker_id=self.id, broker_epoch=epoch), version, timeout_s)
+        return await self.send_to_controller(
+            ControlledShutdownRequest(broker_id=self.id, broker_epoch=epoch), version, timeout_s
+        )
 
     async def alter_partition(
         self,
@@ -309,7 +311,7 @@ class StubBroker:
             broker_epoch=self.epoch if broker_epoch is None else broker_epoch,
             topics=[AlterPartitionTopic(topic_name=topic, topic_id=topic_id, partitions=[entry])],
         )
-        response = await self.ask(request, version, timeout_s)
+        response = await self.send_to_controller(request, version, timeout_s)
         self._take_isr(tp, response)
         return response
 
@@ -319,7 +321,9 @@ class StubBroker:
                 epoch = answered.partition_epoch
                 self.replicas[tp] = replace(self.replicas[tp], isr=answered.isr, partition_epoch=epoch)
 
-    async def ask(self, request: Request[R], version: int | None = None, timeout_s: float = ANSWER_S) -> R:
+    async def send_to_controller(
+        self, request: Request[R], version: int | None = None, timeout_s: float = ANSWER_S
+    ) -> R:
         """Sends any request to the controller that ZooKeeper names. Raises EnvironmentFailure: there is none, or no answer
         within `timeout_s`, of ZooKeeper or of the controller."""
         clock = self._runtime.clock
@@ -353,7 +357,7 @@ class _Connection:
 
     def service(self) -> Service:
         handlers: dict[int, Any] = {int(api): self._answer for api in SERVED}
-        return Service(handlers=handlers, on_request=self._receive, on_rejected=self._stub.refused.append)
+        return Service(handlers=handlers, on_request=self._receive, on_rejected=self._stub.rejected.append)
 
     def _receive(self, message: Request[Response], version: int) -> None:
         if message.API_KEY in SERVED:

@@ -204,7 +204,7 @@ def test_every_warning_is_where_the_page_says() -> None:
 def test_a_page_has_everything_that_they_give(page: str, prefix: str, kind: Kind) -> None:
     text = (ROOT / f"docs/{page}.md").read_text()
     of_the_fixture_itself = {"start", "begin_test", "close", "check_zookeeper"}
-    of_the_fixture_itself |= {"heal_faults", "cut_links", "heal_links"}
+    of_the_fixture_itself |= {"heal_faults", "last_moments", "cut_links", "heal_links"}
     for name, _ in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or isinstance(member, property)):
         if not name.startswith("_") and name not in of_the_fixture_itself:
             assert re.search(rf"`{prefix}{name}\b", text), name

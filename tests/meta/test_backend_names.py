@@ -24,7 +24,7 @@ OTHER_MEANINGS = {
     ("chaos/kcontroller_chaos/injection.py", "process"): "what a fault needs for itself of its node",
     ("pytest_kcontroller/cli/_probes.py", "kafka"): "where releases come from",
     ("pytest_kcontroller/cli/doctor.py", "kafka"): "where releases come from",
-    ("pytest_kcontroller/fixtures/definitions.py", "kafka"): "what --kc-require calls it",
+    ("pytest_kcontroller/fixtures/definitions/brokers.py", "kafka"): "what --kc-require calls it",
     ("pytest_kcontroller/fixtures/options.py", "kafka"): "what --kc-require calls it",
     ("pytest_kcontroller/infra/kafka/jars.py", "kafka"): "a directory",
     **dict.fromkeys(
@@ -32,7 +32,7 @@ OTHER_MEANINGS = {
             ("pytest_kcontroller/cli/_probes.py", "docker"),
             ("pytest_kcontroller/infra/docker/containers.py", "docker"),
             ("pytest_kcontroller/infra/docker/network.py", "docker"),
-            ("pytest_kcontroller/fixtures/definitions.py", "docker"),
+            ("pytest_kcontroller/fixtures/definitions/common.py", "docker"),
             ("pytest_kcontroller/fixtures/options.py", "docker"),
         ],
         "the engine, its command, or the extra that asks it",

@@ -11,7 +11,7 @@ from kcontroller_chaos.history.committed import read_all
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.real.cluster import RealCluster
-from pytest_kcontroller.fixtures.brokers.stub_brokers import Place
+from pytest_kcontroller.fixtures.brokers.stub_brokers import StubHost
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.model.cluster import Address
@@ -45,7 +45,7 @@ class RealGround:
     def stub(self, number: int) -> StubBroker:
         where = self.cluster.zookeeper.connect_string
         connector = KazooConnector(where, timeout_ms=STUB_SESSION_MS)
-        return StubBroker(number, Place(where, self._clock, connector, SocketTransport()))
+        return StubBroker(number, StubHost(where, self._clock, connector, SocketTransport()))
 
     def address_of(self, node: int) -> tuple[Transport, Address]:
         return self.cluster.route(str(node), str(node))

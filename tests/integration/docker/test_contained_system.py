@@ -238,14 +238,14 @@ def test_a_fixture_has_it_as_nodes_and_holds_up_what_they_fork(kc_system: KSyste
     command = ["-c", FORKING, "{zk}", "{id}", "{session_timeout_ms}"]
     system = kc_system(command, image=image, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=4000)
     first = system.wait_for_owner(LEADER)
-    system.wait_until_said(first, leads=LEADER)
+    system.wait_for_message(first, leads=LEADER)
 
-    before = len(system.said(first))
+    before = len(system.messages(first))
     system.pause(first)
     assert states(first) == {psutil.STATUS_STOPPED}
     second = system.wait_for_owner(LEADER, other_than=first)
     system.resume(first)
-    system.wait_until_said(first, follows=LEADER, since=before)
+    system.wait_for_message(first, follows=LEADER, since=before)
 
     with system.chaos.fault("disconnect", target=f"owner-of:{LEADER}") as alone:
         assert alone.nodes == (second,)
@@ -261,9 +261,9 @@ def test_a_fault_has_lasted_where_another_container_was_started_in_its_place(kc_
     for kind in ("memory_limit", "disconnect"):
         fault = system.chaos.inject(kind, target="node:0")
         fault.observed()
-        before = len(system.said(0))
+        before = len(system.messages(0))
         first_process(0).kill()
-        system.wait_until_said(0, leads=LEADER, since=before)
+        system.wait_for_message(0, leads=LEADER, since=before)
         fault.heal()
     system.wait_until_ready()
     system.check()
@@ -275,8 +275,8 @@ def test_faults_hit_what_containers_say_to_each_other_and_are_seen(kc_system: KS
     assert_links_are_hit_and_seen(system)
 
     for node in system.nodes:
-        assert any("lost" in line for line in system.said(node)), "the programs have seen it too"
-    before = len(system.said(0))
+        assert any("lost" in line for line in system.messages(node)), "the programs have seen it too"
+    before = len(system.messages(0))
     system.restart(0)
-    system.wait_until_said(0, hears=1, since=before)
+    system.wait_for_message(0, hears=1, since=before)
     system.check()

@@ -17,8 +17,8 @@ def test_kafkas_controller_replaces_a_leader_that_goes(kafka_release, zookeeper,
     )
 
     assert "Created topic orders." in said
-    stubs[102].wait_until_led("orders", by=101)
+    stubs[102].wait_for_leader("orders", by=101)
     stubs[101].stop()
-    stubs[102].wait_until_led("orders", by=102)
+    stubs[102].wait_for_leader("orders", by=102)
     assert {request.controller for request in stubs[102].requests} == {1}
-    assert stubs[102].refused == ()
+    assert stubs[102].rejected == ()

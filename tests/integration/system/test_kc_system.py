@@ -23,7 +23,7 @@ from pytest_kcontroller.errors import (
     UsageError,
     WaitTimeoutError,
 )
-from pytest_kcontroller.fixtures.stash import clusters_key
+from pytest_kcontroller.fixtures.definitions.clusters import clusters_key
 from pytest_kcontroller.infra.supervision.processes import Leftover, leftovers, session_id
 
 ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
@@ -43,14 +43,14 @@ def nothing_is_there_for_another_run(request: pytest.FixtureRequest) -> Iterator
 def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
     first = system.wait_for_owner(LEADER)
-    assert system.wait_until_said(first, leads=LEADER)["at_ns"] > 0
+    assert system.wait_for_message(first, leads=LEADER)["at_ns"] > 0
     with pytest.raises(WaitTimeoutError, match=r"node \d says \{.*\} after the first 1 that it said: "):
-        system.wait_until_said(first, leads=LEADER, since=1, timeout_s=0.1)
+        system.wait_for_message(first, leads=LEADER, since=1, timeout_s=0.1)
     for since in (-1, None, True, "1"):
         with pytest.raises(
             UsageError, match=f"since={since!r} is no number of objects\n  -> a whole number, 0 or more"
         ):
-            system.wait_until_said(first, leads=LEADER, since=since)  # type: ignore[arg-type]
+            system.wait_for_message(first, leads=LEADER, since=since)  # type: ignore[arg-type]
     assert system.zk.get(LEADER)[0] == str(first).encode()
 
     system.kill(first)
@@ -66,12 +66,12 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
     assert expired in [int(event["session"], 16) for event in system.history.of("session.granted")]
 
     third = system.wait_for_owner(LEADER)
-    before = {node: len(system.said(node)) for node in system.nodes}
+    before = {node: len(system.messages(node)) for node in system.nodes}
     with system.chaos.fault("pause", target=f"owner-of:{LEADER}") as paused:
         assert paused.nodes == (third,)
         other = system.wait_for_owner(LEADER, other_than=third)
-        system.wait_until_said(other, leads=LEADER, since=before[other])
-    system.wait_until_said(third, follows=LEADER, since=before[third])
+        system.wait_for_message(other, leads=LEADER, since=before[other])
+    system.wait_for_message(third, follows=LEADER, since=before[third])
     system.wait_until_ready()
     with pytest.raises(InvariantError, match="one-believer"):
         system.check(one_owner(LEADER))
@@ -398,7 +398,7 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     system._driver.call(system._cluster.drain_output())
     others = r"2 lines were printed that are no JSON object; the first: INFO me - \{\}"
     with pytest.raises(WaitTimeoutError, match=rf"node 0 says .*: it has said nothing; {others}"):
-        system.wait_until_said(0, leads="/x", timeout_s=0.1)
+        system.wait_for_message(0, leads="/x", timeout_s=0.1)
     with pytest.raises(
         UsageError, match=r'latency: this backend has no .*\n  -> name {peers} .*; or use mode="zookeeper"'
     ):

@@ -57,8 +57,8 @@ def assert_links_are_hit_and_seen(system: KSystem) -> None:
     """Of three nodes of talk.py: what does nothing is not observed, and each kind of fault on links is."""
     for node in system.nodes:
         for other in {*system.nodes} - {node}:
-            system.wait_until_said(node, hears=other)
-    assert seen_where_nothing_is_done(system._on.backend, [*ON_LINKS.values()]) == []
+            system.wait_for_message(node, hears=other)
+    assert seen_where_nothing_is_done(system.backend, [*ON_LINKS.values()]) == []
     for faults in TOGETHER:
         injected = [system.chaos.inject(kind, target=f"node:{node}", **given) for kind, node, given in faults]
         for fault in injected:
@@ -71,7 +71,7 @@ def assert_links_are_hit_and_seen(system: KSystem) -> None:
 @pytest.mark.kcontroller(backends=["process"])
 def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=3, ready="port")
-    told = system.wait_until_said(1)
+    told = system.wait_for_message(1)
     hosts = [told["peers"][name].rpartition(":")[0] for name in "012"]
     assert hosts == ["127.2.2.1", "127.0.0.1", "127.2.2.3"], "proxies, and where it listens itself"
     assert told["first"] == told["peers"]["0"]
@@ -79,18 +79,18 @@ def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystem
 
     joined = system.add_node()
     for other in system.nodes[:-1]:
-        system.wait_until_said(joined, hears=other)
+        system.wait_for_message(joined, hears=other)
     system.net.cut(joined, 0)
-    system.wait_until_said(joined, lost=0)
+    system.wait_for_message(joined, lost=0)
     system.net.heal()
     with pytest.raises(
         EnvironmentFailure, match=rf"node {joined} is connected with node 1 itself, at {told['peers']['1']}, "
     ):
         system.net.cut(joined, 1)
     system.net.heal()
-    before = len(system.said(0))
+    before = len(system.messages(0))
     system.restart(0)
-    system.wait_until_said(0, hears=joined, since=before)
+    system.wait_for_message(0, hears=joined, since=before)
     system.check()
 
 
