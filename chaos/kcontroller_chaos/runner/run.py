@@ -19,6 +19,7 @@ from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.compat.names import current_noop
+from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, evaluate_run
 from kcontroller_chaos.history.rundir import RunDirectory
@@ -176,7 +177,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     async def work(run: Run) -> None:
         await play_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
-    def judged() -> dict[str, Any]:
+    def judged() -> Verdicts:
         """What was proven stands, however the run ended."""
         details = evaluate_run(directory.path, invariants)
         directory.end(start.wall_ns + clock.now_us() * 1000, details["overall"])
@@ -190,7 +191,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         raise
     except EnvironmentFailure as failed:
         details = await run_in_thread(judged, grace_s=patience_s)  # environment, unless a violation was proven before
-        shown = {} if details["overall"] == ENVIRONMENT else details
+        shown: Mapping[str, Any] = {} if details["overall"] == ENVIRONMENT else details
         return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, shown, str(failed), options.plugins)
     details = await run_in_thread(judged, grace_s=patience_s)
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details, plugins=options.plugins)

@@ -16,7 +16,7 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.evaluation.verdict import HELD, VIOLATED
+from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.mutants import kcontroller_mutants
 from kcontroller_chaos.runner.run import Options, run_once
@@ -43,14 +43,14 @@ def play(out: Path, file: Path, seed: int, mutant: str | None) -> dict[str, Any]
 
 
 def violated(verdicts: dict[str, Any]) -> set[str]:
-    return {entry["name"] for entry in verdicts["invariants"] if entry["verdict"] == VIOLATED}
+    return {entry["name"] for entry in verdicts["invariants"] if entry["verdict"] == Outcome.VIOLATED}
 
 
 def assert_found(out: Path, name: str, seed: int) -> None:
     """Held without the mutant; with it its invariant is violated, and what it has changed ran."""
-    assert play(out, FILES[name], seed, None)["overall"] == HELD
+    assert play(out, FILES[name], seed, None)["overall"] == Outcome.HELD
     found = play(out, FILES[name], seed, name)
-    assert found["overall"] == VIOLATED, found["parts"]
+    assert found["overall"] == Outcome.VIOLATED, found["parts"]
     assert set(MUTANTS[name].breaks) <= violated(found)
     assert sum(found["counts"].values()) >= 1
 
