@@ -37,7 +37,7 @@ def log_dir_names(count: int) -> tuple[str, ...]:
     return ("",) if count == 1 else tuple(f"log-dir-{number}" for number in range(count))
 
 
-def checkpointed(data: bytes) -> list[TopicPartition]:
+def parse_checkpoint(data: bytes) -> list[TopicPartition]:
     """The logs that a checkpoint names. Of one that is torn, what is left of it: a log that it has lost is not there."""
     rows = (line.split(" ") for line in data.decode("utf-8", "replace").split("\n")[2:])
     named = ((row[0], int_or_none(row[1])) for row in rows if len(row) == 3)
@@ -77,7 +77,7 @@ class LogDir:
         return f"{self.name}/{name}" if self.name else name
 
     def load(self) -> None:
-        for tp in checkpointed(self.read(CHECKPOINT) or b""):
+        for tp in parse_checkpoint(self.read(CHECKPOINT) or b""):
             self.add(tp)
 
     def add(self, tp: TopicPartition) -> None:

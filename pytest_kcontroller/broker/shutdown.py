@@ -41,7 +41,7 @@ class ShutdownLimits:
         return cls(tries=tries, pause_us=pause_us)
 
     @property
-    def longest_us(self) -> int:
+    def max_duration_us(self) -> int:
         """How long it takes if nobody ever answers."""
         return self.tries * REQUEST_TIMEOUT_US + (self.tries - 1) * self.pause_us
 

@@ -89,15 +89,15 @@ def _ask(
     selector: LeaderSelector, view: PartitionView, reason: ElectionReason, limit_s: float | None
 ) -> tuple[object, str | None]:
     """As a controller asks: the answer, and why it is rejected."""
-    from pytest_kcontroller.controller.decide.isolated import Isolated
-    from pytest_kcontroller.controller.decide.leader import rejection
+    from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
+    from pytest_kcontroller.controller.decide.leader import rejection_reason
     from pytest_kcontroller.model.text import safe_repr
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
     from pytest_kcontroller.runtime.scale import scale_timeout
 
     limit_s = scale_timeout(limit_s or LIMIT_S)
     try:
-        choice = call_with_timeout(limit_s, lambda: Isolated(selector).select(view, reason))
+        choice = call_with_timeout(limit_s, lambda: IsolatedSelector(selector).select(view, reason))
     except CallTimeoutError as late:
         return None, str(late)
     except (Exception, SystemExit) as failed:  # noqa: BLE001 - a plugin may raise anything; its author needs the place
@@ -105,7 +105,7 @@ def _ask(
         if os.environ.get("KCONTROLLER_DEBUG") == "1":
             traceback.print_exception(raised)
         return None, f"it raised {safe_repr(raised)} at {_place(raised)}"
-    return choice, None if choice is None else rejection(choice, view, reason)
+    return choice, None if choice is None else rejection_reason(choice, view, reason)
 
 
 def _options(given: list[str]) -> dict[str, Any]:

@@ -180,7 +180,7 @@ class BaseCluster(ABC):
     def stop_s(self) -> float:
         """See contract.Cluster."""
         limits = ShutdownLimits.of(self.settings.config)
-        return CLOSE_S + (0 if limits is None else limits.longest_us / 1e6)
+        return CLOSE_S + (0 if limits is None else limits.max_duration_us / 1e6)
 
     @property
     def checkpoint_s(self) -> float:

@@ -32,12 +32,12 @@ from pytest_kcontroller.zookeeper.znodes import (
 
 
 @dataclass(frozen=True, slots=True)
-class Won:
+class ElectedEpoch:
     epoch: int
     epoch_version: int
 
 
-async def win(store: Store, node: int, clock: Clock) -> Won | None:
+async def register_controller(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
     """None: somebody else has /controller, and it is watched.
 
     An own /controller counts only if this session owns it: then an earlier try went through whose answer was lost. One that
@@ -50,7 +50,7 @@ async def win(store: Store, node: int, clock: Clock) -> Won | None:
             epoch = await store.get(CONTROLLER_EPOCH)
             if epoch is None:
                 return None
-            return Won(decode_controller_epoch(epoch.data), epoch.stat.version)
+            return ElectedEpoch(decode_controller_epoch(epoch.data), epoch.stat.version)
         won = await _try(store, node, clock)
         if won is not None:
             return won
@@ -62,7 +62,7 @@ def is_won(controller: Node, session_id: int) -> bool:
     return controller.stat.ephemeral_owner == session_id
 
 
-async def _try(store: Store, node: int, clock: Clock) -> Won | None:
+async def _try(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
     known = await store.get(CONTROLLER_EPOCH)
     try:
         if known is None:
@@ -78,7 +78,7 @@ async def _try(store: Store, node: int, clock: Clock) -> Won | None:
     except (NodeExistsError, BadVersionError, ConnectionLossError):
         return None
     assert isinstance(stat, Stat)
-    return Won(epoch, stat.version)
+    return ElectedEpoch(epoch, stat.version)
 
 
 async def step_down(store: Store) -> None:

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any, Literal
 
-from pytest_kcontroller.controller.candidacy import step_down, win
+from pytest_kcontroller.controller.candidacy import register_controller, step_down
 from pytest_kcontroller.controller.channels import Answered, Channels, MakeChannels
 from pytest_kcontroller.controller.decide.leader import Elections, Selectors
 from pytest_kcontroller.controller.event_queue import EventQueue
@@ -220,7 +220,7 @@ class Controller:
         """Stands for /controller, if there is a session and no term; if it is won, a term begins."""
         if self._store is None or self.active:
             return
-        if (won := await win(self._store, self._node, self._runtime.clock)) is None:
+        if (won := await register_controller(self._store, self._node, self._runtime.clock)) is None:
             self._phase = "follower"
             return
         store, self._phase, self._failover_failed = self._store, "loading", False

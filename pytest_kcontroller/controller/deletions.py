@@ -37,7 +37,7 @@ class Deletions:
     def start(self, topics: Iterable[str]) -> None:
         self._started |= dict.fromkeys(topics)
 
-    def hold(self, topics: Iterable[str]) -> list[str]:
+    def mark_ineligible(self, topics: Iterable[str]) -> list[str]:
         """They are ineligible; those of them that are queued, which this is all about. Ascending."""
         held = sorted(topic for topic in topics if topic in self._queued)
         self._ineligible |= dict.fromkeys(held)

@@ -35,7 +35,7 @@ async def fail_over(term: Term) -> None:
     await start_machines(term)
     await resume_at_failover(term, await start_requested(term))
     await topic_deletion.resume_at_failover(term)
-    await PreferredReplicaElection().act(term)
+    await PreferredReplicaElection().process(term)
     schedule_first(term)
     term.record(
         ControllerFailover(

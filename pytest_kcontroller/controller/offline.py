@@ -27,6 +27,6 @@ async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> Non
     any_elected = await term.partitions.trigger_online(cause)
     kept = {broker: left for broker, tps in replicas.items() if (left := context.not_deleted(list(tps)))}
     await term.replicas.transition(kept, ReplicaTransition(target=ReplicaState.OFFLINE, cause=cause))
-    await topic_deletion.fail(term, replicas)
+    await topic_deletion.fail_replica_deletion(term, replicas)
     if not kept and not any_elected:
         await term.requests.update_metadata(context.registered_ids())

@@ -119,7 +119,7 @@ async def _advance_or_fail(term: Term, tp: TopicPartition, assignment: Assignmen
 
 
 async def _advance(term: Term, tp: TopicPartition, assignment: Assignment) -> None:
-    term.context.deletions.hold([tp.topic])
+    term.context.deletions.mark_ineligible([tp.topic])
     await _update(term, tp, assignment)
     if await _in_sync(term, tp):
         await _finish(term, tp)
@@ -194,7 +194,7 @@ async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:
         before = states[tp]
         bumped = replace(before, leader_epoch=next_epoch(before.leader_epoch), controller_epoch=context.epoch)
         await rewrite.write({tp: bumped})
-    if (why := rewrite.changed.refused.get(tp)) is not None or before is None:
+    if (why := rewrite.changed.failed.get(tp)) is not None or before is None:
         raise CannotReassignError(f"the leader epoch of {tp} cannot be raised: {why}")
     state = rewrite.changed.written[tp]
     keep_bumped(context, tp, before)
@@ -228,7 +228,7 @@ async def _finish(term: Term, tp: TopicPartition) -> None:
     await take_out(term, lambda other, target: other == tp and target == done.replicas)
     context.end_reassignment(tp)
     await term.requests.update_metadata(context.registered_ids(), [tp])
-    await topic_deletion.resume_for(term, [tp.topic])
+    await topic_deletion.resume_for_topics(term, [tp.topic])
 
 
 @seam("controller.tell-target")

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.controller.batch import Requests
-from pytest_kcontroller.controller.candidacy import Won
+from pytest_kcontroller.controller.candidacy import ElectedEpoch
 from pytest_kcontroller.controller.channels import ChannelManager
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
@@ -33,7 +33,7 @@ class Term:
         self,
         runtime: Runtime,
         node: int,
-        won: Won,
+        won: ElectedEpoch,
         store: Store,
         elections: Elections,
         channels: ChannelManager,

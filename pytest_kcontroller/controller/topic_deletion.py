@@ -49,7 +49,7 @@ async def load(term: Term) -> None:
         return
     deletions = term.context.deletions
     deletions.queue(marked)
-    deletions.hold(topic for topic in marked if _anyone_offline(term.context, topic))
+    deletions.mark_ineligible(topic for topic in marked if _anyone_offline(term.context, topic))
 
 
 @seam("controller.resume-deletions-at-start")
@@ -70,10 +70,10 @@ async def resume_with(term: Term, brokers: Iterable[int]) -> None:
     if not context.deletions.queued:
         return
     found = {tp.topic: None for tps in context.replicas_on(brokers).values() for tp in tps if context.to_be_deleted(tp)}
-    await resume_for(term, list(found))
+    await resume_for_topics(term, list(found))
 
 
-async def resume_for(term: Term, topics: Sequence[str]) -> None:
+async def resume_for_topics(term: Term, topics: Sequence[str]) -> None:
     """What these have waited for is over."""
     queued = [topic for topic in topics if topic in term.context.deletions.queued]
     if queued:
@@ -81,15 +81,15 @@ async def resume_for(term: Term, topics: Sequence[str]) -> None:
         await resume(term)
 
 
-async def fail(term: Term, replicas: Replicas) -> None:
+async def fail_replica_deletion(term: Term, replicas: Replicas) -> None:
     """They cannot be deleted now."""
     if failed := _queued(term.context, replicas):
         await _move(term, failed, ReplicaState.DELETION_INELIGIBLE)
-        term.context.deletions.hold(_topics(failed))
+        term.context.deletions.mark_ineligible(_topics(failed))
         await resume(term)
 
 
-async def complete(term: Term, replicas: Replicas) -> None:
+async def complete_replica_deletion(term: Term, replicas: Replicas) -> None:
     """Their brokers have deleted them."""
     await _move(term, _queued(term.context, replicas), ReplicaState.DELETION_SUCCESSFUL)
     await resume(term)
@@ -154,7 +154,7 @@ async def _start(term: Term, topics: Sequence[str]) -> None:
     there = {b: on for b, tps in left.items() if (on := [tp for tp in tps if context.online(tp, b)])}
     await _move(term, there, ReplicaState.OFFLINE)
     await _move(term, there, ReplicaState.DELETION_STARTED)
-    context.deletions.hold(_topics(away))
+    context.deletions.mark_ineligible(_topics(away))
 
 
 def _take_over(context: Context, topics: Sequence[str]) -> None:

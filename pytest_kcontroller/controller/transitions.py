@@ -76,7 +76,7 @@ class ReplicaTransition:
     cause: str
 
 
-class Why(StrEnum):
+class FailureReason(StrEnum):
     """Why a partition or a replica stayed as it was (Kafka: StateChangeFailedException)."""
 
     ILLEGAL = "it cannot go there from its state"

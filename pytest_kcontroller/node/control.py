@@ -32,7 +32,7 @@ from pytest_kcontroller.runtime.timeouts import within
 
 CATCH_UP = "catch-up"
 LONGEST_LINE = 64 * 1024 * 1024
-LONGEST_PATH = 100
+MAX_SOCKET_PATH_BYTES = 100
 """A Unix socket's path must fit into 108 bytes on Linux, 104 elsewhere."""
 
 
@@ -102,9 +102,9 @@ class ControlServer:
         self._clients: list[asyncio.StreamWriter] = []
 
     async def __aenter__(self) -> ControlServer:
-        if len(str(self._path).encode()) > LONGEST_PATH:
+        if len(str(self._path).encode()) > MAX_SOCKET_PATH_BYTES:
             raise UsageError(
-                f"the control socket's path has more than {LONGEST_PATH} bytes",
+                f"the control socket's path has more than {MAX_SOCKET_PATH_BYTES} bytes",
                 where=str(self._path),
                 hint="shorten it",
             )

@@ -16,7 +16,7 @@ from typing import Any
 from pytest_kcontroller.broker.broker import BrokerHalf
 from pytest_kcontroller.broker.clients.context import ClientSide
 from pytest_kcontroller.broker.clients.znodes import notify
-from pytest_kcontroller.broker.handlers import OLDEST
+from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.broker.log_dir import LogDirFailedError, LogDirs
 from pytest_kcontroller.broker.registration import prepare_cluster, register
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
@@ -122,7 +122,7 @@ class Node:
             draw=rng.stream("topic-ids").randrange,
         )
 
-    async def live(self, pid: int, ready: Callable[[Address], None]) -> None:
+    async def run_recorded(self, pid: int, ready: Callable[[Address], None]) -> None:
         """`run`, with its beginning and its end in the history."""
         self._runtime.record(NodeStarted(node=self._settings.node_id, pid=pid))
         try:
@@ -289,7 +289,7 @@ class Node:
         """
         service = Service(
             handlers=with_faults({**self._broker.handlers(), **self._controller.handlers()}, self._runtime.holds),
-            min_versions=OLDEST,
+            min_versions=MIN_VERSIONS,
             on_rejected=lambda why: self._runtime.record(NodeRefusedRequest(why=why)),
         )
 

@@ -119,7 +119,7 @@ async def _run(node: Node, runtime: RealRuntime, settings: NodeSettings, mutant:
             tasks.start(collect_garbage(), name="garbage")
             if mutant is not None:
                 tasks.start(_watch_counts(mutant, runtime.record), name="mutant counts")
-            await node.live(os.getpid(), ready=lambda address: _say_ready(settings.node_id, address))
+            await node.run_recorded(os.getpid(), ready=lambda address: _say_ready(settings.node_id, address))
     except asyncio.CancelledError:
         if not asked:
             raise

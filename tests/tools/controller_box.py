@@ -75,7 +75,7 @@ from pytest_kcontroller.zookeeper.znodes import (
     state_path,
     topic_path,
 )
-from tests.tools.broker_answers import answer_of
+from tests.tools.broker_responses import response_to
 from tests.tools.recording_channels import RecordingChannels, Sent
 
 T = TypeVar("T")
@@ -340,7 +340,7 @@ class ControllerBox:
         """The broker has done what a LeaderAndIsr or a StopReplica asked, but for the partitions that failed; with `error`
         it has refused the request. A StopReplica's answer does not name those that are `unnamed`."""
         for one in sent:
-            response = answer_of(one.request, failed or {}, error, unnamed)
+            response = response_to(one.request, failed or {}, error, unnamed)
             self._loop.call_soon(self.terms[-1].answered, one.broker, one.request, response)
         self.settle()
 

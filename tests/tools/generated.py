@@ -21,8 +21,8 @@ from pathlib import Path
 from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.history import formats
-from pytest_kcontroller.broker.clients import OF_CONTROLLER
-from pytest_kcontroller.broker.handlers import OLDEST
+from pytest_kcontroller.broker.clients import CONTROLLER_ONLY_APIS
+from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.compat import aliases
 from pytest_kcontroller.infra.kafka import releases
 from pytest_kcontroller.model import kafka_config
@@ -110,9 +110,9 @@ def _served_versions() -> str:
     """What a node serves, as ApiVersions says it."""
     lines = ["| request | key | versions | answered by |", "|---|---|---|---|"]
     for key, api in sorted(APIS.items()):
-        oldest = max(api.min_version, OLDEST.get(key, 0))
+        oldest = max(api.min_version, MIN_VERSIONS.get(key, 0))
         versions = str(oldest) if oldest == api.max_version else f"{oldest} to {api.max_version}"
-        by = "controller" if key in OF_CONTROLLER else "every node"
+        by = "controller" if key in CONTROLLER_ONLY_APIS else "every node"
         lines.append(f"| {api.request.__name__.removesuffix('Request')} | {key} | {versions} | {by} |")
     return "\n".join(lines) + "\n"
 

@@ -43,7 +43,7 @@ HANDLERS: Mapping[ApiKey, Callable[[ClientSide, Any], Awaitable[Response]]] = {
     ApiKey.DESCRIBE_CLUSTER: describe_cluster.handle,
 }
 
-OF_CONTROLLER: tuple[ApiKey, ...] = (
+CONTROLLER_ONLY_APIS: tuple[ApiKey, ...] = (
     ApiKey.CONTROLLED_SHUTDOWN,
     ApiKey.CREATE_TOPICS,
     ApiKey.DELETE_TOPICS,

@@ -18,7 +18,7 @@ from typing import Any, ClassVar, Protocol
 
 import psutil
 
-from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_names
+from pytest_kcontroller.broker.log_dir import CHECKPOINT, log_dir_names, parse_checkpoint
 from pytest_kcontroller.cluster.nodes import disk_faults
 from pytest_kcontroller.cluster.usage_errors import check_log_dir, failed_already, not_running, running_already
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, UsageError
@@ -26,7 +26,7 @@ from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.directories import temporary_name
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.node.control import LONGEST_PATH, ControlClient, ControlError
+from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES, ControlClient, ControlError
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.manager import child_environment
 from pytest_kcontroller.runtime.timeouts import within
@@ -43,7 +43,7 @@ def short_temp_dir() -> Path:
     """Where the directories of nodes go, whose control sockets must have short paths whatever TMPDIR is."""
     usual = Path(tempfile.gettempdir())
     longest = usual / temporary_name() / "node-249" / "control"
-    return usual if len(os.fsencode(longest)) <= LONGEST_PATH or not Path("/tmp").is_dir() else Path("/tmp")
+    return usual if len(os.fsencode(longest)) <= MAX_SOCKET_PATH_BYTES or not Path("/tmp").is_dir() else Path("/tmp")
 
 
 class Child(Protocol):
@@ -380,7 +380,7 @@ class BuiltinNode(SupervisedNode):
         return log_dir_names(self._settings.log_dirs)
 
     def _kept_in(self, log_dir: Path) -> list[str]:
-        return [str(tp) for tp in checkpointed(disk_faults.read(log_dir / CHECKPOINT))]
+        return [str(tp) for tp in parse_checkpoint(disk_faults.read(log_dir / CHECKPOINT))]
 
     @property
     def links(self) -> Mapping[str, str]:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from pytest_kcontroller.broker.log_dir import CHECKPOINT, checkpointed, log_dir_names
+from pytest_kcontroller.broker.log_dir import CHECKPOINT, log_dir_names, parse_checkpoint
 from pytest_kcontroller.cluster.admin.session import TIMEOUT_MS
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings
 from pytest_kcontroller.cluster.capabilities import (
@@ -256,7 +256,7 @@ class SimCluster(BaseCluster):
         disk = self._world.disk(self._node(node).machine)
         live = [name for name in log_dir_names(self.log_dirs) if not disk.has_failed(name)]
         kept = {name: disk.read_durable(f"{name}/{CHECKPOINT}" if name else CHECKPOINT) or b"" for name in live}
-        return {name: [str(tp) for tp in checkpointed(data)] for name, data in kept.items()}
+        return {name: [str(tp) for tp in parse_checkpoint(data)] for name, data in kept.items()}
 
     def fail_log_dir(self, node: int, name: str) -> None:
         check_log_dir(node, name, log_dir_names(self.log_dirs))

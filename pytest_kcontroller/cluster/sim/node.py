@@ -83,7 +83,7 @@ class SimNode:
         self._loop = loop = self._world.scheduler.process(name)
         self._runtime = self._world.runtime(loop, self.machine, session_timeout_ms=self._settings.session_timeout_ms)
         self._node = Node(self._runtime, self._settings, plugins)  # type: ignore[arg-type]
-        self._life = loop.create_task(self._node.live(self._starts, ready=lambda _: None), name="node")
+        self._life = loop.create_task(self._node.run_recorded(self._starts, ready=lambda _: None), name="node")
         self._life.add_done_callback(self._ended)
 
     def _ended(self, life: asyncio.Task[None]) -> None:

@@ -9,7 +9,7 @@ from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
 
 
-class Isolated:
+class IsolatedSelector:
     """Nothing is so frozen in Python that it cannot be changed, and a list in an answer may be used for the next one. Behind
     this, an answer is checked against what is true, and what was checked is what is written."""
 

@@ -14,7 +14,7 @@ from functools import partial
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
-from pytest_kcontroller.controller.decide.isolated import Isolated
+from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import INITIAL_LEADER_EPOCH, LeaderAndIsr, TopicPartition, make_state, next_epoch
 from pytest_kcontroller.model.election import (
@@ -128,7 +128,7 @@ class Elections:
         late = self._stuck.get(selector.name)
         if late is None:
             try:
-                call_with_timeout(self._limit_s, partial(self._ask, asked, Isolated(selector), answers))
+                call_with_timeout(self._limit_s, partial(self._ask, asked, IsolatedSelector(selector), answers))
             except CallTimeoutError as passed:
                 answers = answers[:]  # what a call that was given up still adds is nobody's
                 late = f"{passed}; it is not asked again in this term"
@@ -153,7 +153,7 @@ class Elections:
     def _one(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Answer:
         try:
             choice = selector.select(view, reason)
-            why = None if choice is None else rejection(choice, view, reason)
+            why = None if choice is None else rejection_reason(choice, view, reason)
         except BaseException as raised:  # a plugin may raise anything, and no partition may suffer
             ours = isinstance(raised, CallAborted) or type(selector) in self._trusted
             if ours and not isinstance(raised, Exception):
@@ -200,7 +200,7 @@ def _elected(
     return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], context.table({}), reason))
 
 
-def rejection(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
+def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
     """Why an answer is not safe, or None."""
     if not isinstance(choice, LeaderChoice):
         return f"{safe_repr(choice)} is no LeaderChoice"

@@ -30,7 +30,7 @@ class AutoPreferredReplicaLeaderElection(TermEvent):
     source = "a timer, if auto.leader.rebalance.enable"
     metric = "AutoLeaderBalanceRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         try:
             most = LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(term.config)
             for broker, preferred in (await _by_preferred(term.context)).items():

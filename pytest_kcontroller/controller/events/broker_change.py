@@ -26,7 +26,7 @@ class BrokerChange(TermEvent):
     source = "the children of /brokers/ids"
     metric = "LeaderElectionRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         before = dict(term.context.brokers)
         now = await registered_brokers(term)
         new = [broker for id_, broker in now.items() if id_ not in before]

@@ -23,10 +23,10 @@ class BrokerModifications(TermEvent):
     source = "the data of /brokers/ids/ID"
     metric = "LeaderElectionRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         known, now = term.context.brokers.get(self.broker), (await read_brokers(term, [self.broker])).get(self.broker)
         if known is None and now is not None:  # nobody could read its registration until now
-            await BrokerChange().act(term)
+            await BrokerChange().process(term)
         if known is None or now is None or now.epoch != known.epoch or now.address == known.address:
             return
         term.channels.move(now)

@@ -27,7 +27,7 @@ class ConfigChange(TermEvent):
     name = "ConfigChange"
     source = "the children of /config/changes"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         changes = await term.configs.changes(term.runtime.clock.wall_ms())
         for topic in dict.fromkeys(name for kind, name in changes.changed if kind == TOPIC_CONFIGS):
             if (await term.configs.unclean_of(topic)) is True:

@@ -42,10 +42,10 @@ class TermEvent(Event):
 
     async def handle(self, controller: Controller) -> None:
         if (term := controller.term) is not None:
-            await self.act(term)
+            await self.process(term)
 
     @abstractmethod
-    async def act(self, term: Term) -> None: ...
+    async def process(self, term: Term) -> None: ...
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +62,7 @@ class AnswerEvent(TermEvent):
 
     async def handle(self, controller: Controller) -> None:
         if (term := controller.term) is not None and term.context.epoch == self.request.controller_epoch:
-            await self.act(term)
+            await self.process(term)
 
 
 @dataclass(frozen=True, slots=True)

@@ -21,7 +21,7 @@ class IsrChangeNotification(TermEvent):
     source = "the children of /isr_change_notification"
     metric = "IsrChangeRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         context = term.context
         async with notifications(term, ISR_CHANGE_NOTIFICATION, decode_partitions) as told:
             changed = sorted({tp: None for tps in told for tp in tps if tp in context.assignments})

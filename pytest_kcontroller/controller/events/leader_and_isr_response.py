@@ -26,7 +26,7 @@ class LeaderAndIsrResponseReceived(AnswerEvent):
     source = "a broker answers LeaderAndIsr"
     metric = "LeaderAndIsrResponseReceivedRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         if (error := self.response.error_code) != ErrorCode.NONE:
             _log.error("broker %d refused LeaderAndIsr with error %d", self.broker, error)
             return

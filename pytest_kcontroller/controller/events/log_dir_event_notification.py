@@ -22,7 +22,7 @@ class LogDirEventNotification(TermEvent):
     source = "the children of /log_dir_event_notification"
     metric = "LogDirChangeRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         async with notifications(term, LOG_DIR_EVENT_NOTIFICATION, decode_log_dir_event) as brokers:
             for broker in brokers:
                 if broker not in term.context.brokers:

@@ -31,7 +31,7 @@ class PartitionModifications(TermEvent):
     source = "the data of /brokers/topics/TOPIC"
     metric = "TopicChangeRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         context = term.context
         for topic in await read_topics(term, [self.topic]):
             if context.topic_id(topic.name) not in (None, topic.topic_id):

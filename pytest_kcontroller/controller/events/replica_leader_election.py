@@ -82,7 +82,7 @@ class PreferredReplicaElection(TermEvent):
     source = "/admin/preferred_replica_election"
     metric = METRIC
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         """The znode goes whatever became of the elections, for that is how the tool knows that they have ended.
 
         One that cannot be understood is left alone. Its deletion, by whomever, is an event too, which watches it again.

@@ -26,7 +26,7 @@ class TopicChange(TermEvent):
     source = "the children of /brokers/topics"
     metric = "TopicChangeRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         context = term.context
         names = await topic_names(term)
         there = frozenset(names)

@@ -25,10 +25,10 @@ class TopicDeletion(TermEvent):
     source = "the children of /admin/delete_topics"
     metric = "TopicDeletionRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         marked, context = await topics_to_delete(term), term.context
         if unknown := [topic for topic in marked if not context.has_topic(topic)]:
-            await TopicChange().act(term)
+            await TopicChange().process(term)
             there = await existing_topics(term, unknown)
             await reject(term, [topic for topic in unknown if topic not in there], "the topic does not exist")
             marked = [topic for topic in marked if topic not in unknown or topic in there]

@@ -9,7 +9,7 @@ from typing import Any
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.term import Term
-from pytest_kcontroller.controller.topic_deletion import complete, fail
+from pytest_kcontroller.controller.topic_deletion import complete_replica_deletion, fail_replica_deletion
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -33,15 +33,15 @@ class TopicDeletionStopReplicaResponseReceived(TermEvent):
     source = "a broker answers a StopReplica that deletes"
     metric = "TopicDeletionRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         if term.context.epoch != self.epoch or not self._lives(term.context):
             return
         failed = sorted(tp for tp, error in self.errors.items() if error != ErrorCode.NONE)
         done = sorted(tp for tp, error in self.errors.items() if error == ErrorCode.NONE)
         if failed:
-            await fail(term, {self.broker: failed})
+            await fail_replica_deletion(term, {self.broker: failed})
         if done:
-            await complete(term, {self.broker: done})
+            await complete_replica_deletion(term, {self.broker: done})
 
     def _lives(self, context: Context) -> bool:
         """What a broker has said before it bounced, or died, is over: its return, or its end, was acted upon since."""
@@ -49,7 +49,7 @@ class TopicDeletionStopReplicaResponseReceived(TermEvent):
         return known is not None and known.epoch == self.broker_epoch
 
 
-def deletion_answered(
+def deletion_response_event(
     context: Context, broker: int, request: Any, response: Any
 ) -> TopicDeletionStopReplicaResponseReceived | None:
     """None: it is about nothing that is being deleted. An error of the request as a whole is one of each partition;

@@ -16,7 +16,7 @@ class UncleanLeaderElectionEnable(TermEvent):
     source = "unclean.leader.election.enable is switched on for all topics"
     metric = "UncleanLeaderElectionEnableRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         await term.partitions.trigger_online(self.name)
 
 
@@ -30,5 +30,5 @@ class TopicUncleanLeaderElectionEnable(TermEvent):
     source = "unclean.leader.election.enable is switched on for a topic"
     metric = "TopicUncleanLeaderElectionEnableRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         await term.partitions.trigger_online(self.name, self.topic)

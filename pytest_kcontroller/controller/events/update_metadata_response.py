@@ -20,6 +20,6 @@ class UpdateMetadataResponseReceived(AnswerEvent):
     source = "a broker answers UpdateMetadata"
     metric = "UpdateMetadataResponseReceivedRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         if (error := self.response.error_code) != ErrorCode.NONE:
             _log.error("broker %d refused UpdateMetadata with error %d", self.broker, error)

@@ -22,7 +22,7 @@ class ZkPartitionReassignment(TermEvent):
     source = "/admin/reassign_partitions"
     metric = "PartitionReassignmentRateAndTimeMs"
 
-    async def act(self, term: Term) -> None:
+    async def process(self, term: Term) -> None:
         await start_requested(term)
 
 

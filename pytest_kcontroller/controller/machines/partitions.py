@@ -11,7 +11,7 @@ from pytest_kcontroller.controller.decide.leader import Elections, first_leader
 from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.states import Refused, States, StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
-from pytest_kcontroller.controller.transitions import PARTITION_FROM, PartitionState, PartitionTransition, Why
+from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import LeaderElected, Record
@@ -96,7 +96,7 @@ class PartitionMachine:
                 if states.get(tp, PartitionState.NON_EXISTENT) in origins:
                     legal.append(tp)
                 else:
-                    refused[tp] = Why.ILLEGAL
+                    refused[tp] = FailureReason.ILLEGAL
         return legal, refused
 
     async def _online(self, tps: Sequence[TopicPartition], to: PartitionTransition) -> Refused:
@@ -122,7 +122,7 @@ class PartitionMachine:
         async for piece in Chunks(tps):
             for tp in piece:
                 if (state := first_leader(self._context, tp)) is None:
-                    nobody[tp] = Why.NO_LEADER
+                    nobody[tp] = FailureReason.NO_LEADER
                     self._report(tp, f"gets no leader: {self._why_no_first_leader(tp)}")
                 else:
                     first[tp] = state
@@ -133,7 +133,7 @@ class PartitionMachine:
             self._led(dict(written), FIRST_LEADER)
             for tp, state in written:
                 batch.leader_and_isr(state.isr, tp, state, is_new=True)
-        return nobody | changed.refused
+        return nobody | changed.failed
 
     def _why_no_first_leader(self, tp: TopicPartition) -> str:
         replicas = self._context.assignments[tp].replicas
@@ -164,10 +164,10 @@ class PartitionMachine:
                 for tp, election in self._elections.elect(self._context, dict(piece), to.election, unclean, counts):
                     nobody.pop(tp, None)
                     if election is None:
-                        nobody[tp], leaderless[tp] = Why.NO_LEADER, states[tp]
+                        nobody[tp], leaderless[tp] = FailureReason.NO_LEADER, states[tp]
                     elif tp not in unreadable:
                         elected[tp], recipients[tp] = election.state, election.recipients
-            nobody |= dict.fromkeys(unreadable, Why.NO_CONFIG)
+            nobody |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)
             await rewrite.write(elected)
             await rewrite.read_again(leaderless)
         changed = rewrite.changed
@@ -175,7 +175,7 @@ class PartitionMachine:
             self._led(dict(written), to.election.value)
             for tp, state in written:
                 batch.leader_and_isr(recipients[tp], tp, state, is_new=False)
-        return nobody | changed.refused
+        return nobody | changed.failed
 
     async def _unclean(
         self, states: States, to: PartitionTransition

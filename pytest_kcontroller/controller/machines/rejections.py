@@ -6,7 +6,7 @@ import logging
 from collections.abc import Mapping
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState, Why
+from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import ControllerStateChangeFailed, Record
 
@@ -27,10 +27,10 @@ class Refusals:
         machine: str,
         target: PartitionState | ReplicaState,
         cause: str,
-        refused: Mapping[TopicPartition, Why] | Mapping[tuple[TopicPartition, int], Why],
+        refused: Mapping[TopicPartition, FailureReason] | Mapping[tuple[TopicPartition, int], FailureReason],
     ) -> None:
         """`machine`: partition or replica. A partition that nobody may lead is no mistake: it is offline, and stays so."""
-        mistakes = {_name(key): why for key, why in refused.items() if why is not Why.NO_LEADER}
+        mistakes = {_name(key): why for key, why in refused.items() if why is not FailureReason.NO_LEADER}
         if not mistakes:
             return
         named = {name: mistakes[name].value for name in sorted(mistakes)[:RECORDED]}

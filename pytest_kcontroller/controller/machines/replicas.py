@@ -11,13 +11,13 @@ from pytest_kcontroller.controller.decide.broker_order import in_order
 from pytest_kcontroller.controller.decide.isr import recipients_of_removal, without
 from pytest_kcontroller.controller.machines.rejections import Refusals
 from pytest_kcontroller.controller.machines.states import StateZnodes
-from pytest_kcontroller.controller.transitions import REPLICA_FROM, ReplicaState, ReplicaTransition, Why
+from pytest_kcontroller.controller.transitions import REPLICA_FROM, FailureReason, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
 
-Refused = dict[tuple[TopicPartition, int], Why]
-_GONE = (Why.VANISHED, Why.NO_STATE)
+Refused = dict[tuple[TopicPartition, int], FailureReason]
+_GONE = (FailureReason.VANISHED, FailureReason.NO_STATE)
 """There is no state to leave the ISR of."""
 
 
@@ -27,7 +27,7 @@ class ReplicaMachine:
     def __init__(self, context: Context, states: StateZnodes, requests: Requests, refusals: Refusals) -> None:
         self._context, self._states, self._requests, self._refusals = context, states, requests, refusals
         self._actions: Mapping[
-            ReplicaState, Callable[[int, Sequence[TopicPartition], Batch], Mapping[TopicPartition, Why]]
+            ReplicaState, Callable[[int, Sequence[TopicPartition], Batch], Mapping[TopicPartition, FailureReason]]
         ] = {
             ReplicaState.NEW: self._new,
             ReplicaState.ONLINE: self._online,
@@ -58,7 +58,7 @@ class ReplicaMachine:
             tps = replicas[broker]
             legal = await self._legal(broker, tps, to.target)
             if len(legal) < len(tps):
-                refused |= dict.fromkeys(((tp, broker) for tp in _left_out(tps, legal)), Why.ILLEGAL)
+                refused |= dict.fromkeys(((tp, broker) for tp in _left_out(tps, legal)), FailureReason.ILLEGAL)
             failed = await self._act(broker, legal, to.target, batch)
             refused |= {(tp, broker): why for tp, why in failed.items()}
         await self._requests.send(batch)
@@ -75,18 +75,20 @@ class ReplicaMachine:
 
     async def _act(
         self, broker: int, tps: Sequence[TopicPartition], target: ReplicaState, batch: Batch
-    ) -> Mapping[TopicPartition, Why]:
+    ) -> Mapping[TopicPartition, FailureReason]:
         if target is ReplicaState.OFFLINE:  # the only one for which something is written
             return await self._offline(broker, tps, batch)
-        refused: dict[TopicPartition, Why] = {}
+        refused: dict[TopicPartition, FailureReason] = {}
         async for piece in Chunks(tps):
             refused |= self._actions[target](broker, piece, batch)
         return refused
 
-    def _new(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, Why]:
+    def _new(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
         """It is told whom to follow; of a new partition its first LeaderAndIsr comes with the first leader."""
         leadership = self._context.leadership
-        leads = dict.fromkeys((tp for tp in tps if tp in leadership and leadership[tp].leader == broker), Why.LEADS)
+        leads = dict.fromkeys(
+            (tp for tp in tps if tp in leadership and leadership[tp].leader == broker), FailureReason.LEADS
+        )
         followed = [tp for tp in tps if tp not in leads]
         for tp in followed:
             if (state := leadership.get(tp)) is not None:
@@ -94,7 +96,7 @@ class ReplicaMachine:
         self._context.set_replica_state(broker, followed, ReplicaState.NEW)
         return leads
 
-    def _online(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, Why]:
+    def _online(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
         """A New replica has had its LeaderAndIsr already; any other is sent its state, if there is one."""
         leadership, states = self._context.leadership, self._context.replica_states(broker)
         batch.leader_and_isr_of(
@@ -108,7 +110,9 @@ class ReplicaMachine:
         self._context.set_replica_state(broker, tps, ReplicaState.ONLINE)
         return {}
 
-    async def _offline(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, Why]:
+    async def _offline(
+        self, broker: int, tps: Sequence[TopicPartition], batch: Batch
+    ) -> dict[TopicPartition, FailureReason]:
         """It stops and leaves the ISR; the last member stays in it, without a leader (KAFKA-5083).
 
         The state of a topic that is to be deleted may be gone already, and nobody is told of it.
@@ -126,7 +130,7 @@ class ReplicaMachine:
             async for held in Chunks(states.items()):
                 left |= without(context, dict(held), broker)
             await rewrite.write(left)
-        failed = rewrite.changed.refused
+        failed = rewrite.changed.failed
         async for piece in Chunks(known):
             self._tell_of_removal(broker, [tp for tp in piece if tp not in failed], batch)
         refused = {tp: why for tp, why in failed.items() if why not in _GONE or not context.to_be_deleted(tp)}
@@ -144,19 +148,21 @@ class ReplicaMachine:
                 recipients_of_removal(context.assignments[tp].replicas, broker, state), tp, state, is_new=False
             )
 
-    def _start_deletion(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, Why]:
+    def _start_deletion(
+        self, broker: int, tps: Sequence[TopicPartition], batch: Batch
+    ) -> dict[TopicPartition, FailureReason]:
         batch.stop_replicas(broker, tps, delete=True)
         self._context.set_replica_state(broker, tps, ReplicaState.DELETION_STARTED)
         return {}
 
     def _only(
         self, state: ReplicaState, broker: int, tps: Sequence[TopicPartition], batch: Batch
-    ) -> dict[TopicPartition, Why]:
+    ) -> dict[TopicPartition, FailureReason]:
         """Nobody is told."""
         self._context.set_replica_state(broker, tps, state)
         return {}
 
-    def _end(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, Why]:
+    def _end(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
         """It is no replica any more."""
         for tp in tps:
             self._context.reassign(tp, self._context.assignments[tp].without(broker))

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.fences import fence_of_states
 from pytest_kcontroller.controller.skipped import Skipped
-from pytest_kcontroller.controller.transitions import Why
+from pytest_kcontroller.controller.transitions import FailureReason
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.history import ControllerFenced, Record
 from pytest_kcontroller.model.turns import Chunks
@@ -33,7 +33,7 @@ READ_AT_ONCE = 5_000
 """States. They are read by the hundred, and so many answers are waited for together."""
 
 States = dict[TopicPartition, LeaderAndIsr]
-Refused = dict[TopicPartition, Why]
+Refused = dict[TopicPartition, FailureReason]
 
 
 @dataclass(slots=True)
@@ -44,7 +44,7 @@ class Changed:
     """As they are in ZooKeeper now."""
     stale: list[TopicPartition] = field(default_factory=list)
     """Somebody has written them since; the context has what is there."""
-    refused: Refused = field(default_factory=dict)
+    failed: Refused = field(default_factory=dict)
 
 
 class StateZnodes:
@@ -87,7 +87,7 @@ class StateZnodes:
             Create(state_path(tp), encode_state(state)) async for piece in Chunks(states.items()) for tp, state in piece
         ]
         changed = await self._sort_out(states, await self._write(ops))
-        changed.refused.update(dict.fromkeys(changed.stale, Why.EXISTS))
+        changed.failed.update(dict.fromkeys(changed.stale, FailureReason.EXISTS))
         return changed
 
     def rewrite(self, tps: Iterable[TopicPartition]) -> Rewrite:
@@ -124,24 +124,24 @@ class StateZnodes:
             if isinstance(result, Written):
                 there[tp] = changed.written[tp] = state.at(result.version)
             elif not isinstance(result, Stale):
-                changed.refused[tp] = Why.TOO_BIG
+                changed.failed[tp] = FailureReason.TOO_BIG
             elif result.now is None:
-                changed.refused[tp] = Why.VANISHED
+                changed.failed[tp] = FailureReason.VANISHED
             elif isinstance(found := self._understood(tp, result.now), LeaderAndIsr):
                 there[tp] = found
                 changed.stale.append(tp)
             else:
-                changed.refused[tp] = found
+                changed.failed[tp] = found
         self._context.set_leadership(there)
 
-    def _understood(self, tp: TopicPartition, node: Node) -> LeaderAndIsr | Why:
+    def _understood(self, tp: TopicPartition, node: Node) -> LeaderAndIsr | FailureReason:
         """A state that this term may change; one of a newer controller is left alone."""
         try:
             state = decode_state(tp, node.data, node.stat.version)
         except CorruptZnodeError as bad:
             self._skipped.unreadable(bad, node, event="read state")
-            return Why.NO_STATE
-        return state if state.controller_epoch <= self._context.epoch else Why.SUPERSEDED
+            return FailureReason.NO_STATE
+        return state if state.controller_epoch <= self._context.epoch else FailureReason.SUPERSEDED
 
     async def _write(self, ops: Sequence[Create | SetData]) -> list[WriteResult]:
         """Fenced. Raises FencedError, and records what was refused."""
@@ -171,7 +171,7 @@ class Rewrite:
         async for piece in Chunks(self._pending):
             for tp in piece:
                 if (state := self._znodes.known(tp)) is None:
-                    self.changed.refused[tp] = Why.NO_STATE
+                    self.changed.failed[tp] = FailureReason.NO_STATE
                 else:
                     states[tp] = state
         self._pending = ()
@@ -181,7 +181,7 @@ class Rewrite:
         """Those of them that shall be otherwise. Raises FencedError."""
         written = await self._znodes.compare_and_set(decided)
         self.changed.written.update(written.written)
-        self.changed.refused.update(written.refused)
+        self.changed.failed.update(written.failed)
         self._pending = written.stale
 
     async def read_again(self, decided: Mapping[TopicPartition, LeaderAndIsr]) -> None:

@@ -7,13 +7,13 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from pytest_kcontroller.controller.candidacy import Won, win
+from pytest_kcontroller.controller.candidacy import ElectedEpoch, register_controller
 from pytest_kcontroller.controller.events.api_partition_reassignment import ApiPartitionReassignment
 from pytest_kcontroller.controller.events.controlled_shutdown import ControlledShutdown
 from pytest_kcontroller.controller.events.list_partition_reassignments import ListPartitionReassignments
 from pytest_kcontroller.controller.events.replica_leader_election import ElectLeaders, ReplicaLeaderElection
 from pytest_kcontroller.controller.machines.states import StateZnodes
-from pytest_kcontroller.controller.transitions import Why
+from pytest_kcontroller.controller.transitions import FailureReason
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE
@@ -164,10 +164,10 @@ def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
             return results
 
         store.get, store.write_all = get, write_all  # type: ignore[method-assign]
-        won = await win(store, 1, runtime.clock)
+        won = await register_controller(store, 1, runtime.clock)
         epoch = await read(CONTROLLER_EPOCH)
         assert epoch is not None
-        took = won == Won(decode_controller_epoch(epoch.data), epoch.stat.version)
+        took = won == ElectedEpoch(decode_controller_epoch(epoch.data), epoch.stat.version)
         there = "success, take the znode version (the multi had gone through before the connection loss)"
         moved = bool(refused) and (won is None or won.epoch > 8)
         return {
@@ -228,7 +228,7 @@ def _updates(inputs: Mapping[str, Any]) -> dict[str, Any]:
         states = dict.fromkeys(tps.values(), STATE)
         znodes: StateZnodes = on.term.states
         changed = on.box.run(znodes.compare_and_set(states))
-        failed = {str(tp): "NoNode" for tp, why in changed.refused.items() if why is Why.VANISHED}
+        failed = {str(tp): "NoNode" for tp, why in changed.failed.items() if why is FailureReason.VANISHED}
         all_failed = sorted(failed) == sorted(writes) and not isinstance(wanted, Mapping)
         return {
             "finished": sorted(map(str, changed.written)),

@@ -11,7 +11,7 @@ from typing import Any
 from pytest_kcontroller.controller import topic_deletion
 from pytest_kcontroller.controller.events.topic_deletion_stop_replica_response import (
     TopicDeletionStopReplicaResponseReceived,
-    deletion_answered,
+    deletion_response_event,
 )
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
 from pytest_kcontroller.model.cluster import Address, Broker, TopicPartition
@@ -49,7 +49,7 @@ def _held(inputs: Mapping[str, Any]) -> dict[str, Any]:
     """Only topics that are to be deleted can be ineligible for that."""
     with stage(brokers=BROKERS) as on:
         on.context.deletions.queue(inputs.get("to_delete", inputs.get("queued", ())))
-        on.context.deletions.hold(inputs.get("ineligible", inputs.get("mark_ineligible", ())))
+        on.context.deletions.mark_ineligible(inputs.get("ineligible", inputs.get("mark_ineligible", ())))
         return {
             "to_be_deleted": list(on.context.deletions.queued),
             "ineligible": list(on.context.deletions.ineligible),
@@ -73,7 +73,7 @@ def _resumed(inputs: Mapping[str, Any]) -> dict[str, Any]:
         if inputs.get("queued", True):
             on.context.deletions.queue([TOPIC])
         if inputs.get("ineligible") or failed:
-            on.context.deletions.hold([TOPIC])
+            on.context.deletions.mark_ineligible([TOPIC])
         on.box.run(topic_deletion.resume(on.term))
         again = failed and on.context.replica_state(TP, 2) is ReplicaState.OFFLINE
         return {
@@ -94,11 +94,11 @@ def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
             on.context.deletions.queue([topic])
             on.context.deletions.start([topic])
         request, response = _stop(topics, on.context.brokers[1].epoch), _stopped(inputs)
-        event = deletion_answered(on.context, 1, request, response)
+        event = deletion_response_event(on.context, 1, request, response)
         assert event is not None
         order: list[tuple[str, list[TopicPartition]]] = []
         on.term.replicas.transition = _noting(order)  # type: ignore[method-assign]
-        on.box.run(TopicDeletionStopReplicaResponseReceived.act(event, on.term))
+        on.box.run(TopicDeletionStopReplicaResponseReceived.process(event, on.term))
         moved = {target: sorted(map(str, tps)) for target, tps in reversed(order)}
         targets = [target for target, _ in order]
         failed, done = ReplicaState.DELETION_INELIGIBLE.value, ReplicaState.DELETION_SUCCESSFUL.value
@@ -207,15 +207,15 @@ class _Deletion:
             self._dead += numbers
             for broker in numbers:
                 on.context.unregister(broker)
-            await topic_deletion.fail(on.term, on.context.replicas_on(numbers))
+            await topic_deletion.fail_replica_deletion(on.term, on.context.replicas_on(numbers))
         elif "back" in step:
             for broker in numbers:
                 on.context.register(Broker(id=broker, address=Address("127.0.0.1", 9000 + broker), epoch=99))
-            await topic_deletion.resume_for(on.term, self._topics)
+            await topic_deletion.resume_for_topics(on.term, self._topics)
         else:
             away = [broker for broker in self._dead if broker not in on.context.brokers]
             brokers = numbers or [broker for broker in self._brokers if broker not in away]
-            await topic_deletion.complete(on.term, on.context.replicas_on(brokers))
+            await topic_deletion.complete_replica_deletion(on.term, on.context.replicas_on(brokers))
 
     @contextmanager
     def _counted(self) -> Iterator[None]:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from pytest_kcontroller.controller import topic_deletion
-from pytest_kcontroller.controller.transitions import PartitionState, PartitionTransition, Why
+from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE
 from pytest_kcontroller.zookeeper.session import Delete, SessionExpiredError
@@ -49,7 +49,7 @@ def _transition(inputs: Mapping[str, Any]) -> dict[str, Any]:
         told = on.told()["leader_and_isr"]
         made = [state for name, state in on.box.states_written() if name == str(TP)]
         return {
-            "valid": refused.get(TP) is not Why.ILLEGAL,
+            "valid": refused.get(TP) is not FailureReason.ILLEGAL,
             "state_after": on.context.partition_state(TP).value,
             "error_raised_to_caller": raised,
             "create_state": shown(made[0]) if made else None,
@@ -79,7 +79,7 @@ def _requests(on: Stage) -> list[Sent]:
     ]
 
 
-def _try(on: Stage, move: PartitionTransition, *, expired: bool) -> tuple[bool, dict[TopicPartition, Why]]:
+def _try(on: Stage, move: PartitionTransition, *, expired: bool) -> tuple[bool, dict[TopicPartition, FailureReason]]:
     """Whether it raised, and who was refused. `expired`: the session ends before the write."""
     if not expired:
         return False, on.box.run(on.term.partitions.transition([TP], move))

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState, ReplicaTransition, Why
+from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr
 from tests.fidelity.stage import TOPIC, TP, Stage, shown, stage, state_of
 from tests.fidelity.vectors import Vector
@@ -38,13 +38,13 @@ def _transition(inputs: Mapping[str, Any]) -> dict[str, Any]:
         on.context.set_replica_state(REPLICA, [TP], origin)
         refused, raised = _move(on, REPLICA, target)
         return {
-            "valid": refused is not Why.ILLEGAL,
+            "valid": refused is not FailureReason.ILLEGAL,
             "state_after": on.context.replica_state(TP, REPLICA).value,
             "error_raised_to_caller": raised,
         }
 
 
-def _move(on: Stage, replica: int, target: ReplicaState) -> tuple[Why | None, bool]:
+def _move(on: Stage, replica: int, target: ReplicaState) -> tuple[FailureReason | None, bool]:
     """Why it stayed where it was, and whether it raised."""
     try:
         refused = on.box.run(

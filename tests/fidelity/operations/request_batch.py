@@ -7,11 +7,11 @@ from typing import Any
 
 from pytest_kcontroller.controller.batch import Batch, UnsentRequestsError
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.events.topic_deletion_stop_replica_response import deletion_answered
+from pytest_kcontroller.controller.events.topic_deletion_stop_replica_response import deletion_response_event
 from pytest_kcontroller.model.cluster import Address, Assignment, Broker, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.wire.messages import LeaderAndIsrRequest, StopReplicaRequest, UpdateMetadataRequest
 from tests.fidelity.vectors import Vector
-from tests.tools.broker_answers import answer_of
+from tests.tools.broker_responses import response_to
 from tests.tools.controller_box import ControllerBox
 
 BROKERS = (1, 2, 3)
@@ -158,7 +158,7 @@ def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
     context.deletions.start(inputs.get("started", ()))
     tps = list(context.partitions())
     ((_, request),) = _built(context, lambda batch: batch.stop_replicas(2, tps, delete=inputs["delete"]))
-    event = deletion_answered(context, 2, request, answer_of(request, {}))
+    event = deletion_response_event(context, 2, request, response_to(request, {}))
     topics = [] if event is None else list(dict.fromkeys(tp.topic for tp in event.errors))
     epochs = {topic.topic_name: topic.partition_states[0].leader_epoch for topic in request.topic_states}
     return {

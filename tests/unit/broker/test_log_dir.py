@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from pytest_kcontroller.broker.handlers import leader_and_isr, stop_replica
-from pytest_kcontroller.broker.log_dir import CHECKPOINT, LogDirFailedError, LogDirs, checkpointed
+from pytest_kcontroller.broker.log_dir import CHECKPOINT, LogDirFailedError, LogDirs, parse_checkpoint
 from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerLogDirFailed, BrokerLogDirOffline, HistoryEvent
@@ -65,7 +65,7 @@ class Several:
     def where(self) -> dict[str, list[int]]:
         """Directory -> numbers of the partitions that its checkpoint names."""
         kept = {each.name: self.disk.read_durable(f"{each.name}/{CHECKPOINT}") for each in self.dirs.live}
-        return {name: [tp.partition for tp in checkpointed(data or b"")] for name, data in kept.items()}
+        return {name: [tp.partition for tp in parse_checkpoint(data or b"")] for name, data in kept.items()}
 
 
 def test_what_is_hosted_is_written_down_until_the_directory_is_gone(tmp_path: Path) -> None:
@@ -231,7 +231,7 @@ def test_with_the_last_directory_the_broker_halts_whoever_is_out_of_reach(count:
     ],
 )
 def test_of_a_torn_checkpoint_what_is_whole_is_there(data: bytes, numbers: list[int]) -> None:
-    assert checkpointed(data) == of_t(*numbers)
+    assert parse_checkpoint(data) == of_t(*numbers)
 
 
 HEAD: dict[str, Any] = {"controller_id": 0, "controller_epoch": 1, "broker_epoch": -1}

@@ -110,7 +110,7 @@ def test_no_turn_handles_two_pieces(big: ControllerBox, monkeypatch: pytest.Monk
 
 def test_answers_that_wait_are_handled_in_many_turns(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
     handled = Counter[int]()
-    act = LeaderAndIsrResponseReceived.act
+    act = LeaderAndIsrResponseReceived.process
 
     async def counted(event: LeaderAndIsrResponseReceived, term: Term) -> None:
         handled[turn()] += event.size

@@ -16,11 +16,11 @@ from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import (
     PARTITION_FROM,
     REPLICA_FROM,
+    FailureReason,
     PartitionState,
     PartitionTransition,
     ReplicaState,
     ReplicaTransition,
-    Why,
 )
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason
@@ -65,10 +65,10 @@ def test_partitions_follow_kafkas_table_and_the_others_of_a_batch_go_on(
     term.context.set_partition_state([OTHER], companion)
     move = PartitionTransition(target=target, cause="test", election=ElectionReason.OFFLINE)
     refused = box.run(term.partitions.transition([TP, OTHER], move))
-    assert (refused.get(TP) is Why.ILLEGAL) == (not legal)
+    assert (refused.get(TP) is FailureReason.ILLEGAL) == (not legal)
     if not legal:
         assert term.context.partition_state(TP) == origin
-        assert failures(box) == [("partition", {"t-0": Why.ILLEGAL.value})]
+        assert failures(box) == [("partition", {"t-0": FailureReason.ILLEGAL.value})]
     assert term.context.partition_state(OTHER) == target
 
 
@@ -82,17 +82,17 @@ def test_replicas_follow_kafkas_table_and_the_others_of_a_batch_go_on(
     term.context.set_replica_state(2, [OTHER], companion)
     move = ReplicaTransition(target=target, cause="test")
     refused = box.run(term.replicas.transition({2: [TP, OTHER]}, move))
-    assert refused == ({} if legal else {(TP, 2): Why.ILLEGAL})
+    assert refused == ({} if legal else {(TP, 2): FailureReason.ILLEGAL})
     assert term.context.replica_state(TP, 2) == (target if legal else origin)
     assert term.context.replica_state(OTHER, 2) == target
-    assert failures(box) == ([] if legal else [("replica", {"t-0 on 2": Why.ILLEGAL.value})])
+    assert failures(box) == ([] if legal else [("replica", {"t-0 on 2": FailureReason.ILLEGAL.value})])
 
 
 def test_an_illegal_transition_is_recorded_with_its_cause(box: ControllerBox, term: Term) -> None:
     box.run(term.partitions.transition([TP], PartitionTransition(target=PartitionState.NEW, cause="TopicChange")))
     (event,) = box.events("controller.state-change-failed")
     assert (event["cause"], event["target"], event["count"]) == ("TopicChange", "NewPartition", 1)
-    assert event["failed"] == {"t-0": Why.ILLEGAL.value}
+    assert event["failed"] == {"t-0": FailureReason.ILLEGAL.value}
 
 
 # --- what ZooKeeper says
@@ -116,7 +116,7 @@ def test_a_stale_state_of_a_newer_controller_is_left_alone(box: ControllerBox, t
     box.remove_broker(1)
     assert box.state("t-0") == replace(newer, partition_epoch=1)
     assert box.state("t-1").leader == 2
-    assert ("partition", {"t-0": Why.SUPERSEDED.value}) in failures(box)
+    assert ("partition", {"t-0": FailureReason.SUPERSEDED.value}) in failures(box)
 
 
 def test_a_state_that_has_vanished_is_not_made_again(box: ControllerBox, term: Term) -> None:
@@ -125,7 +125,7 @@ def test_a_state_that_has_vanished_is_not_made_again(box: ControllerBox, term: T
     box.remove_broker(1)
     assert box.find_state("t-0") is None
     assert box.state("t-1").leader == 2
-    assert ("partition", {"t-0": Why.VANISHED.value}) in failures(box)
+    assert ("partition", {"t-0": FailureReason.VANISHED.value}) in failures(box)
 
 
 def test_a_new_partition_whose_state_is_there_stays_new(box: ControllerBox, term: Term) -> None:
@@ -133,7 +133,7 @@ def test_a_new_partition_whose_state_is_there_stays_new(box: ControllerBox, term
     box.forget()
     term.context.set_partition_state([TP], PartitionState.NEW)
     online = PartitionTransition(target=PartitionState.ONLINE, cause="test", election=ElectionReason.OFFLINE)
-    assert box.run(term.partitions.transition([TP], online)) == {TP: Why.EXISTS}
+    assert box.run(term.partitions.transition([TP], online)) == {TP: FailureReason.EXISTS}
     assert term.context.partition_state(TP) is PartitionState.NEW
     assert box.recipients("LeaderAndIsr") == {}
 
@@ -149,7 +149,7 @@ def test_a_state_that_is_too_big_costs_only_itself(monkeypatch: pytest.MonkeyPat
         monkeypatch.setattr("pytest_kcontroller.sim.zookeeper.session.MAX_REQUEST_BYTES", 480)
         box.remove_broker(1)
         assert [box.state(f"{topic}-0").leader for topic in ("a", long, "z")] == [2, 1, 2]
-        assert ("partition", {f"{long}-0": Why.TOO_BIG.value}) in failures(box)
+        assert ("partition", {f"{long}-0": FailureReason.TOO_BIG.value}) in failures(box)
 
 
 def test_a_partition_that_nobody_may_lead_is_offline_and_no_mistake(box: ControllerBox, term: Term) -> None:
@@ -209,7 +209,7 @@ def test_a_new_replica_of_a_partition_that_is_led_is_told_so_and_its_leader_cann
     for broker in (1, 2):
         term.context.set_replica_state(broker, [TP], ReplicaState.NON_EXISTENT)
     move = ReplicaTransition(target=ReplicaState.NEW, cause="test")
-    assert box.run(term.replicas.transition({1: [TP], 2: [TP]}, move)) == {(TP, 1): Why.LEADS}
+    assert box.run(term.replicas.transition({1: [TP], 2: [TP]}, move)) == {(TP, 1): FailureReason.LEADS}
     assert term.context.replica_state(TP, 1) is ReplicaState.NON_EXISTENT
     assert box.recipients("LeaderAndIsr") == {2: ["t-0"]}
     assert box.entry("LeaderAndIsr", "t-0", to=2).is_new

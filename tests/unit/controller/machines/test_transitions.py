@@ -10,11 +10,11 @@ import pytest
 from pytest_kcontroller.controller.machines.states import Changed
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import (
+    FailureReason,
     PartitionState,
     PartitionTransition,
     ReplicaState,
     ReplicaTransition,
-    Why,
 )
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.zookeeper.session import Delete, SetData
@@ -39,7 +39,7 @@ def failures(box: ControllerBox) -> list[tuple[str, str, str, dict[str, str]]]:
     return [(event["cause"], event["machine"], event["target"], event["failed"]) for event in failed]
 
 
-def failed_election(why: Why) -> list[tuple[str, str, str, dict[str, str]]]:
+def failed_election(why: FailureReason) -> list[tuple[str, str, str, dict[str, str]]]:
     """Broker 2 is dead; neither could t-0 be led by another, nor could 2 leave its ISR."""
     return [
         ("BrokerChange", "partition", "OnlinePartition", {"t-0": why.value}),
@@ -52,16 +52,16 @@ def failed_election(why: Why) -> list[tuple[str, str, str, dict[str, str]]]:
 
 def test_an_illegal_transition_of_a_partition_is_recorded(box: ControllerBox, term: Term) -> None:
     to_new = PartitionTransition(target=PartitionState.NEW, cause="TopicChange")
-    assert box.act(term.partitions.transition([T0], to_new)) == {T0: Why.ILLEGAL}
-    assert failures(box) == [("TopicChange", "partition", "NewPartition", {"t-0": Why.ILLEGAL.value})]
+    assert box.act(term.partitions.transition([T0], to_new)) == {T0: FailureReason.ILLEGAL}
+    assert failures(box) == [("TopicChange", "partition", "NewPartition", {"t-0": FailureReason.ILLEGAL.value})]
     assert term.context.partition_state(T0) is PartitionState.ONLINE
 
 
 def test_an_illegal_transition_of_a_replica_is_recorded_and_the_batch_goes_on(box: ControllerBox, term: Term) -> None:
     term.context.set_replica_state(1, [T0], ReplicaState.DELETION_STARTED)
     offline = ReplicaTransition(target=ReplicaState.OFFLINE, cause="BrokerChange")
-    assert box.act(term.replicas.transition({1: [T0, T1]}, offline)) == {(T0, 1): Why.ILLEGAL}
-    assert failures(box) == [("BrokerChange", "replica", "OfflineReplica", {"t-0 on 1": Why.ILLEGAL.value})]
+    assert box.act(term.replicas.transition({1: [T0, T1]}, offline)) == {(T0, 1): FailureReason.ILLEGAL}
+    assert failures(box) == [("BrokerChange", "replica", "OfflineReplica", {"t-0 on 1": FailureReason.ILLEGAL.value})]
     assert term.context.replica_state(T1, 1) is ReplicaState.OFFLINE
     assert [name for name, _ in box.states_written()] == ["t-1"]
 
@@ -74,7 +74,7 @@ def test_a_state_that_vanished_fails_alone(box: ControllerBox, term: Term) -> No
         box.write(Delete(state_path(T0)))
         box.remove_broker(2)
     assert box.state("t-1").leader == 1
-    assert failures(box) == failed_election(Why.VANISHED)
+    assert failures(box) == failed_election(FailureReason.VANISHED)
 
 
 def test_a_stale_state_is_taken_over_and_decided_anew(box: ControllerBox, term: Term) -> None:
@@ -95,7 +95,7 @@ def test_a_state_of_a_newer_controller_is_left_alone(box: ControllerBox, term: T
         box.remove_broker(2)
     assert box.state("t-0") == replace(newer, partition_epoch=1)
     assert box.state("t-1").leader == 1
-    assert failures(box) == failed_election(Why.SUPERSEDED)
+    assert failures(box) == failed_election(FailureReason.SUPERSEDED)
 
 
 def test_a_state_that_cannot_be_read_any_more_fails_alone(box: ControllerBox, term: Term) -> None:
@@ -104,14 +104,14 @@ def test_a_state_that_cannot_be_read_any_more_fails_alone(box: ControllerBox, te
         box.remove_broker(2)
     assert box.data(state_path(T0)) == b"{"
     assert box.state("t-1").leader == 1
-    assert failures(box) == failed_election(Why.NO_STATE)
+    assert failures(box) == failed_election(FailureReason.NO_STATE)
 
 
 def test_a_state_that_is_too_big_fails_alone(box: ControllerBox, term: Term) -> None:
     states = dict(term.context.leadership)
     wanted = {T0: replace(states[T0], isr=tuple(range(200_000))), T1: replace(states[T1], isr=(2,))}
     changed: Changed = box.act(term.states.compare_and_set(wanted))
-    assert changed.refused == {T0: Why.TOO_BIG}
+    assert changed.failed == {T0: FailureReason.TOO_BIG}
     assert list(changed.written) == [T1] and box.state("t-1").isr == (2,)
     assert term.context.leadership[T0] == states[T0]
 

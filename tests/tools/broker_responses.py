@@ -16,7 +16,7 @@ from pytest_kcontroller.wire.messages import (
 )
 
 
-def answer_of(
+def response_to(
     request: Any,
     failed: Mapping[str, ErrorCode],
     error: ErrorCode = ErrorCode.NONE,
