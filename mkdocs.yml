@@ -36,6 +36,21 @@ exclude_docs: site_hooks.py
 plugins:
   - search
   - offline
+  - mkdocstrings:
+      handlers:
+        python:
+          paths: [., chaos]
+          options:
+            allow_inspection: false # read the source; the docs environment does not install the package
+            filters: ["!^_"]
+            members_order: source
+            merge_init_into_class: true
+            separate_signature: true
+            show_bases: true
+            show_if_no_docstring: true
+            show_root_heading: true
+            show_signature_annotations: true
+            show_source: false
 
 markdown_extensions:
   - admonition
@@ -84,6 +99,12 @@ nav:
       - File formats: formats.md
       - Performance: performance.md
       - Glossary: glossary.md
+  - Python API:
+      - Fixtures: api/fixtures.md
+      - Selectors and strategies: api/plugins.md
+      - Faults: api/faults.md
+      - Invariants and mutants: api/invariants.md
+      - ZooKeeper: api/zookeeper.md
   - Explanation:
       - ZooKeeper sessions and kazoo states: zookeeper.md
       - The controller: controller.md
