@@ -1,5 +1,4 @@
-"""The chaos engine: from a campaign file and a seed to a verdict.
+"""The chaos engine: turns a campaign file and a seed into a verdict.
 
-Public, for authors of faults and invariants (docs/extending.md), and for tests: `checking`, `injection`, `feed`, and what
-`faults`, `invariants`, `history` and `znode_invariants` say is public of them; all else may move.
+docs/compatibility.md lists the public modules, and docs/extending.md shows how to write faults and invariants.
 """

@@ -1,7 +1,7 @@
-"""What happens, as it happens: the growing history files of all writers and ZooKeeper's growing transaction log.
+"""A live stream of events from all history files and from ZooKeeper's transaction log.
 
-The engine, the triggers and the observers of faults read only this. Nothing in it comes from an injector except the
-engine's own records, which an observer never looks at.
+The engine, triggers and fault observers read it. Only the engine's own events come from an injector; never use those as
+evidence.
 """
 
 from __future__ import annotations
@@ -21,18 +21,19 @@ SUFFIX = ".jsonl"
 
 
 class Tail:
-    """The complete lines that a directory's `*.jsonl` files have gained since the last look; a part of a line waits."""
+    """Follows the `*.jsonl` files in a directory, except those whose stem is in `skip`."""
 
     def __init__(self, directory: Path, skip: tuple[str, ...] = ()) -> None:
         self._directory, self._skip = directory, skip
         self._offsets: dict[str, int] = {}
-        """By the file's name."""
+        """Bytes already read, by file name."""
 
     def poll(self) -> list[Event]:
+        """Returns the events appended since the last call. An incomplete last line waits for a later call."""
         return [event for name in sorted(self._grown()) for event in self._read(name)]
 
     def _grown(self) -> list[str]:
-        """Most looks find nothing, and must cost next to nothing."""
+        """Returns the files that have grown. This must be cheap, because most polls find nothing."""
         with suppress(FileNotFoundError), os.scandir(self._directory) as entries:
             return [
                 entry.name
@@ -48,15 +49,15 @@ class Tail:
         with (self._directory / name).open("rb") as file:
             file.seek(offset)
             data = file.read()
-        whole, newline, _ = data.rpartition(b"\n")
+        complete, newline, _ = data.rpartition(b"\n")
         if not newline:
             return []
-        self._offsets[name] = offset + len(whole) + 1
-        return [event for line in whole.split(b"\n") if (event := _decode(line)) is not None]
+        self._offsets[name] = offset + len(complete) + 1
+        return [event for line in complete.split(b"\n") if (event := _decode(line)) is not None]
 
 
 def _decode(line: bytes) -> Event | None:
-    """A line that a killed writer cut in half, and another one wrote on, is not an event."""
+    """Returns None for a corrupt line, such as one that a killed writer left unfinished and its successor appended to."""
     try:
         value = json.loads(line)
     except ValueError:
@@ -65,40 +66,43 @@ def _decode(line: bytes) -> Event | None:
 
 
 class EventSource(Protocol):
-    """Something that grows: files, ZooKeeper's log (its transactions as `zk.txn` events), the list of a simulated world."""
+    """A growing source of events: history files, ZooKeeper's log (as `zk.txn` events) or a simulation's event list."""
 
     def poll(self) -> list[Event]:
-        """What is new since the last look."""
+        """Returns the events added since the last call."""
         ...
 
 
 class Feed:
-    """Events in the order in which they were seen. `position` marks a place in it: `wait(..., since=position)`."""
+    """A run's events in arrival order. Save `position`, then call `wait(..., since=position)` to match only later
+    events.
+    """
 
     def __init__(self, tail: EventSource, txns: EventSource) -> None:
         self._tail, self._txns = tail, txns
         self.events: list[Event] = []
         self.ended_sessions: dict[str, None] = {}
-        """Those that ZooKeeper has closed or given up, as in events, in their order."""
+        """The hex ids of closed and expired sessions, in order."""
         self.zxid = 0
-        """Of the newest transaction that has been seen."""
+        """The newest zxid read so far."""
         self._changed = asyncio.Event()
         self._waiting, self._awaited = 0, asyncio.Event()
 
     @property
     def position(self) -> int:
-        """Behind all that has happened by now."""
+        """The index of the next event. Polls first, so that everything that has already happened is before it."""
         self.poll()
         return len(self.events)
 
     async def follow(self) -> None:
-        """Reads whenever somebody waits, until cancelled."""
+        """Polls the sources whenever a `wait` is pending. Runs until cancelled."""
         while True:
             await self._awaited.wait()
             self.poll()
             await asyncio.sleep(POLL_S)
 
     def poll(self) -> None:
+        """Reads new events from the sources and wakes pending `wait` calls."""
         txns = self._txns.poll()
         if new := [*txns, *self._tail.poll()]:
             self.events.extend(new)
@@ -108,19 +112,19 @@ class Feed:
             self._changed = asyncio.Event()
 
     def find(self, matches: Callable[[Event], bool], *, since: int = 0) -> Event | None:
-        """The first matching event at or after the position `since` that has been seen."""
+        """Returns the first matching event at or after position `since`, or None. Does not poll."""
         return next((event for event in self.events[since:] if matches(event)), None)
 
     async def wait(self, matches: Callable[[Event], bool], *, since: int = 0) -> Event:
-        """The first matching event at or after `since`, now or later; the caller sets the time limit."""
+        """Waits for the first matching event at or after position `since`. The caller sets the timeout."""
         self._waiting += 1
         self._awaited.set()
         try:
             while True:
-                changed, seen = self._changed, len(self.events)
+                changed, count = self._changed, len(self.events)
                 if (event := self.find(matches, since=since)) is not None:
                     return event
-                since = max(since, seen)
+                since = max(since, count)
                 await changed.wait()
         finally:
             self._waiting -= 1
@@ -129,5 +133,5 @@ class Feed:
 
 
 def writer_is(writer: str, node: int) -> bool:
-    """Whether a history's writer is a process of this node; a restarted one is `node-1.2`."""
+    """Returns whether an event's `writer` is a process of this node: `node-1`, or `node-1.2` after a restart."""
     return writer.partition(".")[0] == f"node-{node}"

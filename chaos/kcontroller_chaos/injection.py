@@ -1,4 +1,4 @@
-"""What a fault's inject, observe and heal are given: the cluster, the feed, and what is known of this one injection."""
+"""The context that a fault's methods receive (`Injection`), and the other types for writing a fault."""
 
 from __future__ import annotations
 
@@ -18,30 +18,35 @@ add_former_names(__name__)
 
 Evidence = dict[str, Any]
 NO_NODE = -1
-"""The node of a fault that is on no node."""
+"""The value of `Injection.node` for a fault on ZooKeeper's servers."""
 PROGRAM_READY_TIMEOUT_S = 15.0
-"""What comes after the healing (`when = "healed:..."`) waits so long, unscaled, for a program of a user's to be ready."""
+"""How long healing waits for a restarted user's program to become ready, unscaled. This also delays `healed:` triggers.
+"""
 KeyProblem = tuple[str, str, str]
-"""A key of a fault's table, what is wrong with its value, and what to write instead."""
+"""A validation error: the fault's key, the message and a hint."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Placement:
-    """Where a fault of a file or a test stands: what is known of it before it is injected. Of a file, `nodes` are with those
-    that join."""
+    """What is known about a fault's cluster and target before injection. For a campaign, `nodes` includes nodes added
+    later.
+    """
 
     nodes: int
     session_timeout_ms: int
     still_ms: float = 0
     log_dirs: int = 1
     target: str = ""
-    """As the file or the test says it."""
+    """The target as written in the campaign or test."""
 
 
 @dataclass(slots=True, kw_only=True)
 class Injection:
-    """One fault on one node. `session` is what the node had when the fault was asked for; `since` is the feed's position
-    then, so that nothing older can pass for evidence."""
+    """One fault on one node: the `on` argument of a fault's methods.
+
+    `session` is the node's session id at the start of the injection. `since` is the feed position at that time; pass it
+    to the feed so that older events cannot count as evidence.
+    """
 
     cluster: Cluster
     feed: Feed
@@ -52,18 +57,20 @@ class Injection:
     since: int
     duration_s: float | None = None
     target: str = ""
-    """As it was asked for."""
+    """The target as written in the campaign or test."""
     kept: list[Any] = field(default_factory=list)
-    """What `inject` leaves to `observe` and `heal`, such as connections of its own: a fault itself has no memory."""
+    """State that `inject` passes to `observe` and `heal`, such as open connections. The fault object itself is
+    immutable.
+    """
     others: tuple[int, ...] = field(init=False)
-    """The other nodes that there were when the fault was asked for; one that joins later is not concerned."""
+    """The other nodes at the start of the injection. Nodes that join later are not affected."""
 
     def __post_init__(self) -> None:
         self.others = tuple(node for node in self.cluster.nodes if node != self.node)
 
     @classmethod
     def on_zookeeper(cls, cluster: Cluster, feed: Feed, clock: Clock, *, fault: str, duration_s: float | None) -> Self:
-        """Now, on no node: all of them are others."""
+        """Starts an injection on ZooKeeper's servers. `node` is NO_NODE, and `others` has all nodes."""
         feed.poll()
         return cls(
             cluster=cluster,
@@ -77,24 +84,28 @@ class Injection:
         )
 
     def closed(self, *, by_client: bool) -> Event | None:
-        """This session's closeSession seen since, if a client asked for it, or if ZooKeeper gave the session up."""
+        """Returns the session's closeSession transaction, if any: by a client if `by_client`, otherwise by expiry."""
         return self.feed.find(lambda event: self.is_close(event, by_client=by_client), since=self.since)
 
     @property
     def outlives_session(self) -> bool:
-        """Whether whom nobody hears meanwhile loses its session: ZooKeeper expires them in steps of its tick, so one lives
-        up to a half longer than its time-out."""
+        """Whether the fault lasts long enough to expire a silent node's session.
+
+        ZooKeeper expires sessions in ticks, so a session can last up to 1.5 times its timeout.
+        """
         return self.duration_s is None or self.duration_s * 1000 > 1.5 * self.cluster.session_timeout_ms
 
     def has_ended(self) -> bool:
-        """Whether the end of the node's process has been seen since."""
+        """Returns whether the feed shows that the node's process has exited since the injection."""
         return self.feed.find(self._is_exit, since=self.since) is not None
 
     def _is_exit(self, event: Event) -> bool:
         return bool(event["kind"] == ProcessExited.kind and event["node"] == self.node)
 
     def is_close(self, event: Event, *, by_client: bool) -> bool:
-        """ZooKeeper logs its own closeSession of an expired session with cxid 0; a client's has the client's xid."""
+        """Returns whether the event closes the session. ZooKeeper logs an expiry with cxid 0, and a client's close with
+        its xid.
+        """
         return bool(
             event["kind"] == ZkTxn.kind
             and event["type"] == "close-session"
@@ -115,9 +126,9 @@ class Injection:
         session: NodeSession | None,
         target: str = "",
     ) -> Self:
-        """Now, on this session of the node's (session_meant). Raises EnvironmentFailure: nothing could be observed."""
+        """Starts an injection on a node. Raises EnvironmentFailure if the node is paused or has no live session."""
         if cluster.process_state(node) == "T":
-            raise EnvironmentFailure(f"node {node} is paused already, so nothing can be observed of a fault on it")
+            raise EnvironmentFailure(f"node {node} is already paused, so a fault on it cannot be observed")
         feed.poll()
         why = session_problem(session, feed, node)
         if session is None or why is not None:
@@ -135,6 +146,7 @@ class Injection:
         )
 
     async def wait_closed(self, *, by_client: bool) -> Evidence:
+        """Waits until a client closes the session (`by_client`) or it expires, and returns that as evidence."""
         event = await self.feed.wait(lambda e: self.is_close(e, by_client=by_client), since=self.since)
         return {"zxid": event["zxid"], "session": event["session"], "cxid": event["cxid"], "t_us": event["t_us"]}
 
@@ -147,9 +159,10 @@ def asked_event(
     statuses: Sequence[int] | None,
     parameters: Mapping[str, Any],
 ) -> FaultAsked:
-    """That its moment has come. `fields` identify it, `members` are whom it hits, nobody if it cannot be injected.
+    """Builds the `fault.asked` event. `fields` identify the fault; `members` is empty if it cannot be injected.
 
-    `statuses`: how their processes may end by it; empty: anyhow, None: they may not."""
+    `statuses` are the allowed exit statuses: empty allows any, and None means that the processes must not exit.
+    """
     return FaultAsked(
         **fields,
         nodes=[member.node for member in members if member.node != NO_NODE],
@@ -162,27 +175,29 @@ def asked_event(
 
 
 def session_problem(session: NodeSession | None, feed: Feed, node: int) -> str | None:
-    """That the node, whose `session` is known from its link, has none which a fault could be observed on; None: it has one.
+    """Returns why the node has no live session on which to observe a fault, or None.
 
-    So it is for a moment when a node goes on that was paused or cut off for long: ZooKeeper has ended its session, and the
-    node does not know it yet; or it does, and has no other yet.
+    This happens briefly after a long pause or partition, between the expiry of the old session and the creation of a
+    new one.
     """
     if session is None:
-        return f"node {node} has no session, so nothing can be observed of a fault on it"
+        return f"node {node} has no session, so a fault on it cannot be observed"
     if hex(session.session_id) in feed.ended_sessions:
-        return f"the session {session.session_id:#x} of node {node} has ended, and the node does not know it yet"
+        return f"the session {session.session_id:#x} of node {node} has ended, but the node has not noticed yet"
     return None
 
 
 TASKS, SESSION, PROCESS, NETWORK = "tasks", "session", "process", "network"
-"""What a fault needs to have for itself, of its node; NETWORK: of the whole cluster, as a link has two ends."""
+"""Resources of the target node that a fault can claim exclusively. NETWORK covers the whole cluster, as links have two
+ends.
+"""
 EVERYTHING = "everything"
-"""No other fault, wherever it is: without ZooKeeper hardly one could be observed."""
+"""A claim that excludes all other faults, because hardly any can be observed without ZooKeeper."""
 CLAIMS = (TASKS, SESSION, PROCESS, NETWORK, EVERYTHING)
 
 
 def target_fields(members: Sequence[Injection]) -> dict[str, Any]:
-    """Whom a fault hits, in each of its events: None for several, and for nobody."""
+    """Returns the `node` and `session` fields of a fault's events. Both are None unless it affects exactly one node."""
     on = members[0]
     single = len(members) == 1 and on.node != NO_NODE
     return {"node": on.node if single else None, "session": hex(on.session) if single else None}
@@ -190,25 +205,26 @@ def target_fields(members: Sequence[Injection]) -> dict[str, Any]:
 
 @with_former_names
 class Injectable(Protocol):
-    """What is played: a fault, or one in a wrapper. They use different means: `observe` never looks at what `inject`
-    did itself."""
+    """The interface of a fault, or of a wrapper around one. `observe` must use evidence that is independent of
+    `inject`.
+    """
 
     async def inject(self, on: Injection) -> None:
-        """Does it. Raises EnvironmentFailure if it could not: the fault was not applied."""
+        """Applies the fault. Raises EnvironmentFailure if it cannot be applied."""
         ...
 
     async def observe(self, on: Injection) -> Evidence:
-        """Waits for the evidence; the engine limits the time to `within_s`."""
+        """Waits for evidence of the fault. Times out after `within_s`."""
         ...
 
     async def verify_active(self, on: Injection) -> None:
-        """Just before it is healed, once it has been observed. Raises EnvironmentFailure: it is not in force any more."""
+        """Raises EnvironmentFailure if the fault is no longer in effect. Called after `observe`, just before `heal`."""
         ...
 
     async def heal(self, on: Injection) -> None:
-        """Takes it back; called exactly once, also after a failed or interrupted inject."""
+        """Reverts the fault. Called exactly once, even after a failed or interrupted `inject`."""
         ...
 
     def within_s(self, on: Injection) -> float:
-        """The time that the observation may take, in seconds, unscaled."""
+        """Returns the timeout of `observe` in seconds, unscaled."""
         ...

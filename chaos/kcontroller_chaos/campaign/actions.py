@@ -81,6 +81,10 @@ class Action:
         return self.does.mode if isinstance(self.does, Fault) else None
 
     @property
+    def duration_s(self) -> float | None:
+        return None if self.duration_us is None else self.duration_us / 1e6
+
+    @property
     def parameters(self) -> dict[str, Any]:
         return self.does.parameters
 

@@ -1,1 +1,1 @@
-"""Playing a schedule on a cluster: engine, faults in time, targets, triggers."""
+"""Runs a schedule on a cluster."""

@@ -1,4 +1,4 @@
-"""What the faults that go on need for themselves: no drawn fault takes it from them, else neither could be observed."""
+"""Tracks the resources that active faults hold exclusively. Two faults on one resource could hide each other's effect."""
 
 from __future__ import annotations
 
@@ -11,46 +11,49 @@ from kcontroller_chaos.injection import EVERYTHING, NETWORK, PROCESS, SESSION, I
 ENDS_OF_A_LINK = 2
 
 Claim = tuple[str, int | None]
-"""A claim of injection.py, and the node or session that it is on; None: the whole cluster."""
+"""A name from `injection.CLAIMS`, and the node or session it applies to (None for the whole cluster)."""
 
 
 @dataclass(slots=True)
 class Claims:
-    """`taken`: the id of a fault -> what it has; those that a file has at once may have the same. `freed` is set when some
-    are given back next."""
+    """`taken` maps each active fault's id to its claims; required faults may overlap. `released` is set on the next
+    release.
+    """
 
     taken: dict[str, Sequence[Claim]] = field(default_factory=dict)
-    freed: asyncio.Event = field(default_factory=asyncio.Event)
+    released: asyncio.Event = field(default_factory=asyncio.Event)
 
     def of(self, names: Sequence[str], members: Sequence[Injection], running: Sequence[int]) -> list[Claim]:
-        """What a fault with these claims needs on these nodes; a node may be all that is left at one end of the links."""
-        claims = [(claim, _whose(claim, member)) for member in members for claim in names]
+        """Returns the claims of a fault on these members. It also claims the network if fewer than two nodes stay
+        unaffected.
+        """
+        claims = [(claim, _scope(claim, member)) for member in members for claim in names]
         if PROCESS in names and len(self._free(running, {member.node for member in members})) < ENDS_OF_A_LINK:
-            claims.append((NETWORK, None))  # no link would have somebody at its other end who could be asked
+            claims.append((NETWORK, None))  # a link fault would have no healthy peer to probe
         return claims
 
     def holders(self, claims: Sequence[Claim]) -> list[str]:
-        """The faults that have one of them."""
+        """Returns the ids of the faults that conflict with these claims."""
         if (EVERYTHING, None) in claims:
-            return [fault for fault, its in self.taken.items() if its]
-        return [fault for claim in ((EVERYTHING, None), *claims) for fault, its in self.taken.items() if claim in its]
+            return [fault for fault, held in self.taken.items() if held]
+        return [fault for claim in ((EVERYTHING, None), *claims) for fault, held in self.taken.items() if claim in held]
 
     def is_taken(self, claim: Claim) -> bool:
-        return any(claim in its for its in self.taken.values())
+        return any(claim in held for held in self.taken.values())
 
     def take(self, claims: Sequence[Claim], fault: str) -> None:
         self.taken[fault] = claims
 
-    def give_back(self, fault: str) -> None:
+    def release(self, fault: str) -> None:
         self.taken.pop(fault, None)
-        self.freed.set()
-        self.freed = asyncio.Event()
+        self.released.set()
+        self.released = asyncio.Event()
 
-    def _free(self, running: Sequence[int], but: set[int]) -> list[int]:
-        """The running nodes, but these, that are in the hands of no fault."""
-        return [node for node in running if node not in but and not self.is_taken((PROCESS, node))]
+    def _free(self, running: Sequence[int], excluded: set[int]) -> list[int]:
+        """Returns the running nodes that are not excluded and whose process no fault has claimed."""
+        return [node for node in running if node not in excluded and not self.is_taken((PROCESS, node))]
 
 
-def _whose(claim: str, member: Injection) -> int | None:
-    """What a claim is on. Two sessions of a node, one after the other, are two."""
+def _scope(claim: str, member: Injection) -> int | None:
+    """Returns what a claim applies to. Successive sessions of a node are separate resources."""
     return {NETWORK: None, EVERYTHING: None, SESSION: member.session}.get(claim, member.node)

@@ -1,21 +1,21 @@
-"""One fault of a schedule or a test, from its injection to its healing. Every step is recorded; healing always happens.
+"""Injects, observes and heals one fault, for campaigns and for the `chaos` fixture. Records every step and always
+heals.
 
-A fault may come from a plugin, so nothing that it does is trusted: an exception, an answer that is none or that cannot be
-written down is a step that failed, with a sentence that says where, and everything else goes on.
+The fault may be plugin code. An exception, a timeout or an invalid result fails only that step; the run continues.
 """
 
 from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from traceback import extract_tb
 from typing import Any, TypeVar
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.injection import Evidence, Injectable, Injection
+from kcontroller_chaos.injection import NO_NODE, Evidence, Injectable, Injection, asked_event, target_fields
+from kcontroller_chaos.runner.wrappers import AtPoint, Group, Noop
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
@@ -42,173 +42,190 @@ from pytest_kcontroller.runtime.plugin_guard import (
 )
 from pytest_kcontroller.runtime.timeouts import within
 
-INJECT_S = 20.0
-LOOK_S = 20.0
-HEAL_S = 20.0
-RESTART_S = 60.0
-"""Besides, for each node that a healing starts again: what a broker of Kafka's has for its start. Not once the run is to
-end: whoever ends it waits for HEAL_S and little more."""
-LONGEST_S = 3600.0
-LATE = {
+INJECT_TIMEOUT_S = VERIFY_TIMEOUT_S = HEAL_TIMEOUT_S = 20.0
+RESTART_TIMEOUT_S = 60.0
+"""Extra healing time per restarted node: a Kafka broker's start-up timeout. A cancelled run gets only HEAL_TIMEOUT_S."""
+MAX_OBSERVE_S = 3600.0
+TIMED_OUT = {
     "inject": "injecting took longer than",
     "observe": "no evidence within",
-    "verify_active": "looking again took longer than",
+    "verify_active": "verify_active took longer than",
     "heal": "healing took longer than",
 }
 
 T = TypeVar("T")
 
 
-def healing_s(fault: Fault, members: Sequence[Injection]) -> float:
-    """How long its healing may take on all of them, one after the other; unscaled."""
-    restarts = fault.on_zookeeper or fault.allowed_exit_statuses(members[0].cluster) is not None
-    return HEAL_S + (RESTART_S * len(members) if restarts else 0)
+def identity_fields(fault_id: str, fault: Fault, target: str | None) -> dict[str, Any]:
+    """Returns the fields that identify a fault in each of its history events."""
+    return {"fault": fault_id, "fault_kind": fault.kind, "mode": fault.mode, "target": target}
 
 
-@dataclass(slots=True)
-class FaultPlayer:
-    """`fields` identify the fault in every one of its events: fault, fault_kind, mode, node, session."""
+class FaultRunner:
+    """Runs one fault on `members`, which has one Injection per target. Call `announce`, then `run`.
 
-    record: Record
-    fault: Injectable
-    on: Injection
-    fields: Mapping[str, Any]
-    until: Callable[[], Awaitable[object]] | None
-    """What ends the fault; None: it is healed when it has been observed."""
-    heal_s: float
-    """See healing_s."""
-    if_possible: bool = False
-    """It is skipped if it cannot be injected, or has missed what it lay in wait for (`may_miss`)."""
-    may_miss: bool = False
-    missed: str | None = field(default=None, init=False)
-    """Why it is skipped."""
+    `still_us` is None unless the node is paused at a crash point. `noop` omits the injection. With `if_possible`, a fault
+    that cannot be injected or misses its event (`Fault.may_miss`) is skipped instead of failed.
+    """
 
-    async def play(self) -> None:
+    def __init__(
+        self,
+        record: Record,
+        fault: Fault,
+        members: Sequence[Injection],
+        target: str | None,
+        *,
+        still_us: int | None = None,
+        noop: bool = False,
+        if_possible: bool = False,
+    ) -> None:
+        self._write, self._members, self._on = record, members, members[0]
+        self._fields = identity_fields(self._on.fault, fault, target) | target_fields(members)
+        self._parameters, self._if_possible, self._may_miss = fault.parameters, if_possible, fault.may_miss and not noop
+        self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
+        self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
+        restarts = fault.on_zookeeper or self.exit_statuses is not None
+        self._heal_s = HEAL_TIMEOUT_S + (RESTART_TIMEOUT_S * len(members) if restarts else 0)
+        wrapped: Injectable = fault if still_us is None else AtPoint(fault, still_us)
+        wrapped = wrapped if len(members) == 1 else Group(wrapped, members)
+        self._fault: Injectable = Noop(wrapped) if noop else wrapped
+        self._skip_reason: str | None = None
+
+    def announce(self) -> None:
+        """Records `fault.asked`."""
+        statuses, feed = self.exit_statuses, self._on.feed
+        self._write(asked_event(self._fields, self._members, feed, statuses=statuses, parameters=self._parameters))
+
+    async def run(self, until: Callable[[], Awaitable[object]] | None) -> None:
+        """Injects the fault, and heals it once it has been observed and `until` has returned."""
         applied = False
         try:
             applied = await self._inject()
-            if applied and await self._observe_and_wait():
-                await self._look_again()
+            if applied and await self._observe_and_wait(until):
+                await self._verify()
         finally:
-            await shielded(self._heal(applied), timeout_s=scaled(HEAL_S))
+            await shielded(self._heal(applied), timeout_s=scaled(HEAL_TIMEOUT_S))
 
     async def _inject(self) -> bool:
         try:
-            await _limited("inject", scaled(INJECT_S), lambda: self.fault.inject(self.on))
-        except _StepFailedError as failed:
-            self._fail(FaultNotApplied, failed.why, skip=failed.refused)
+            await _run_step("inject", scaled(INJECT_TIMEOUT_S), lambda: self._fault.inject(self._on))
+        except _StepFailedError as error:
+            self._fail(FaultNotApplied, error.why, skip=error.reported)
             return False
         self._record(FaultApplied)
         return True
 
-    async def _observe_and_wait(self) -> bool:
-        """Both at once; healed when both have ended, so that healing never destroys the evidence. Whether there was some."""
+    async def _observe_and_wait(self, until: Callable[[], Awaitable[object]] | None) -> bool:
+        """Returns whether the fault was observed. Waits for both, so that healing never destroys the evidence."""
         observed = False
         async with Nursery() as tasks:
-            observing = tasks.start(self._observe(), name=f"observe {self.on.fault}")
-            if self.until is not None:
-                await self.until()
+            observing = tasks.start(self._observe(), name=f"observe {self._on.fault}")
+            if until is not None:
+                await until()
             observed = await observing
-        return observed  # noqa: RET504 - for pyright a block may swallow what is raised in it
+        return observed  # noqa: RET504 - pyright assumes that the block may swallow exceptions
 
     async def _observe(self) -> bool:
         try:
-            evidence = await _limited("observe", self._within_s(), self._look)
-        except _StepFailedError as failed:
-            self._fail(FaultNotObserved, failed.why, skip=(failed.late or failed.refused) and self.may_miss)
+            evidence = await _run_step("observe", self._within_s(), self._evidence)
+        except _StepFailedError as error:
+            self._fail(FaultNotObserved, error.why, skip=(error.timed_out or error.reported) and self._may_miss)
             return False
         self._record(FaultObserved, evidence=evidence)
         return True
 
-    async def _look_again(self) -> None:
-        """Evidence is of a moment: nobody knows since when it is over, if it is."""
+    async def _verify(self) -> None:
         try:
-            await _limited("verify_active", scaled(LOOK_S), lambda: self.fault.verify_active(self.on))
-        except _StepFailedError as failed:
-            when = ", before it was healed; since when, nobody knows" if failed.refused else ""
-            self._record(FaultNotLasting, why=f"{failed.why}{when}")
+            await _run_step("verify_active", scaled(VERIFY_TIMEOUT_S), lambda: self._fault.verify_active(self._on))
+        except _StepFailedError as error:
+            when = "; the fault ended at an unknown time before it was healed" if error.reported else ""
+            self._record(FaultNotLasting, why=f"{error.why}{when}")
 
-    async def _look(self) -> Evidence:
-        """Raises TypeError or ValueError: what it gave is nothing that a history can have."""
-        given: Any = await self.fault.observe(self.on)
-        if not isinstance(given, dict):
-            raise TypeError(f"it gave {safe_repr(given)}, not a dict of what was seen")
-        read = json.loads(json.dumps(given, allow_nan=False))
-        return {str(name): value for name, value in read.items()}
+    async def _evidence(self) -> Evidence:
+        """Calls `observe`. Raises TypeError or ValueError if the result is not a JSON object."""
+        result: Any = await self._fault.observe(self._on)
+        if not isinstance(result, dict):
+            raise TypeError(f"returned {safe_repr(result)}, not a dict of evidence")
+        decoded = json.loads(json.dumps(result, allow_nan=False))
+        return {str(name): value for name, value in decoded.items()}
 
     def _within_s(self) -> float:
         try:
-            limit_s: Any = call_guarded(lambda: self.fault.within_s(self.on))
-        except (Exception, SystemExit, CallAborted) as failed:
-            raise _StepFailedError(_why("within_s", failed)) from failed
-        if isinstance(limit_s, bool) or not isinstance(limit_s, int | float) or not 0 < limit_s <= LONGEST_S:
+            timeout_s: Any = call_guarded(lambda: self._fault.within_s(self._on))
+        except (Exception, SystemExit, CallAborted) as error:
+            raise _StepFailedError(_describe("within_s", error)) from error
+        if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not 0 < timeout_s <= MAX_OBSERVE_S:
             raise _StepFailedError(
-                f"its within_s gave {safe_repr(limit_s)}, not a number of seconds up to {LONGEST_S:g}"
+                f"within_s() returned {safe_repr(timeout_s)}, not a number of seconds up to {MAX_OBSERVE_S:g}"
             )
-        return scaled(limit_s)
+        return scaled(timeout_s)
 
     async def _heal(self, applied: bool) -> None:
         try:
-            await _limited("heal", scaled(self.heal_s), lambda: self.fault.heal(self.on))
-        except _StepFailedError as failed:
-            self._record(FaultNotHealed, why=failed.why)
+            await _run_step("heal", scaled(self._heal_s), lambda: self._fault.heal(self._on))
+        except _StepFailedError as error:
+            self._record(FaultNotHealed, why=error.why)
         except asyncio.CancelledError:
-            self._record(FaultNotHealed, why=f"the run was ended, and {LATE['heal']} {scaled(HEAL_S):g} s")
+            self._record(
+                FaultNotHealed, why=f"the run was cancelled, and {TIMED_OUT['heal']} {scaled(HEAL_TIMEOUT_S):g} s"
+            )
             raise
         else:
-            # Only now is one that has missed skipped: until it was taken back it could still strike.
-            if self.missed is not None:
-                self._record(FaultSkipped, why=self.missed)
+            # Record the skip only now: until it was healed, an armed fault could still have fired.
+            if self._skip_reason is not None:
+                self._record(FaultSkipped, why=self._skip_reason)
             elif applied:
                 self._record(FaultHealed)
 
     def _fail(self, step: Callable[..., FaultEvent], why: str, *, skip: bool) -> None:
-        if skip and self.if_possible:
-            self.missed = why
+        if skip and self._if_possible:
+            self._skip_reason = why
         else:
             self._record(step, why=why)
 
     def _record(self, step: Callable[..., FaultEvent], **more: object) -> None:
-        self.record(step(**self.fields, **more))
+        self._write(step(**self._fields, **more))
 
 
 class _StepFailedError(Exception):
-    """`refused`: the fault says that it could not; `late`: its time was over; neither: it is broken."""
+    """`reported`: the fault raised a KControllerError. `timed_out`: the step took too long. Neither: the fault has a
+    bug.
+    """
 
-    def __init__(self, why: str, *, refused: bool = False, late: bool = False) -> None:
-        self.why, self.refused, self.late = why, refused, late
+    def __init__(self, why: str, *, reported: bool = False, timed_out: bool = False) -> None:
+        self.why, self.reported, self.timed_out = why, reported, timed_out
         super().__init__(why)
 
 
-async def _limited(step: str, limit_s: float, work: Callable[[], Awaitable[T]]) -> T:
-    """Whatever happens in it is its answer, a _StepFailedError, or a cancellation from outside."""
-    limit = within(limit_s)
+async def _run_step(step: str, timeout_s: float, work: Callable[[], Awaitable[T]]) -> T:
+    """Runs one step with a timeout. Raises only _StepFailedError, or CancelledError if cancelled from outside."""
+    limit = within(timeout_s)
     try:
         async with limit:
             return await await_guarded(work, grace_s=scaled(CANCEL_GRACE_S))
-    except CancellationIgnoredError as deaf:
-        task, late = asyncio.current_task(), limit.expired()
-        if not late and task is not None and task.cancelling():
-            raise asyncio.CancelledError from deaf
-        why = f"{LATE[step]} {limit_s:g} s; " if late else ""
-        raise _StepFailedError(f"{why}its {step} {deaf}", late=late) from None
-    except KControllerError as failed:
-        raise _StepFailedError(str(failed), refused=True) from failed
-    except (Exception, SystemExit, CallAborted) as failed:
+    except CancellationIgnoredError as ignored:
+        task, timed_out = asyncio.current_task(), limit.expired()
+        if not timed_out and task is not None and task.cancelling():
+            raise asyncio.CancelledError from ignored
+        why = f"{TIMED_OUT[step]} {timeout_s:g} s; " if timed_out else ""
+        raise _StepFailedError(f"{why}{step}() {ignored}", timed_out=timed_out) from None
+    except KControllerError as error:
+        raise _StepFailedError(str(error), reported=True) from error
+    except (Exception, SystemExit, CallAborted) as error:
         if not limit.expired():
-            raise _StepFailedError(_why(step, failed)) from failed
-        raise _StepFailedError(f"{LATE[step]} {limit_s:g} s", late=True) from None
+            raise _StepFailedError(_describe(step, error)) from error
+        raise _StepFailedError(f"{TIMED_OUT[step]} {timeout_s:g} s", timed_out=True) from None
 
 
-def _why(step: str, failed: BaseException) -> str:
-    """For whoever wrote the fault: what it raised, and where."""
-    failed = failed.__cause__ or failed if isinstance(failed, ContainedError) else failed
+def _describe(step: str, error: BaseException) -> str:
+    """Describes an exception from a fault's method, with file and line, for the fault's author."""
+    error = error.__cause__ or error if isinstance(error, ContainedError) else error
     try:
-        said = f"raised {type(failed).__name__}: {failed}" if str(failed) else f"raised {type(failed).__name__}"
-    except Exception:  # noqa: BLE001 - its __str__ is as foreign as the rest
-        said = f"raised {type(failed).__name__}"
-    if isinstance(failed, CallAborted):
-        said = "let nobody else go on, and was given up"
-    frames = extract_tb(failed.__traceback__)
+        summary = f"raised {type(error).__name__}: {error}" if str(error) else f"raised {type(error).__name__}"
+    except Exception:  # noqa: BLE001 - __str__ is plugin code too
+        summary = f"raised {type(error).__name__}"
+    if isinstance(error, CallAborted):
+        summary = "blocked the event loop and was aborted"
+    frames = extract_tb(error.__traceback__)
     where = f" ({Path(frames[-1].filename).name}:{frames[-1].lineno})" if frames else ""
-    return f"its {step} {said}{where}"
+    return f"{step}() {summary}{where}"

@@ -1,5 +1,7 @@
-"""What a file has one after the other stays so, and what it has during a fault does not come before it, although to see and
-to heal a fault takes longer than it says. All else keeps its time."""
+"""Preserves the order of a campaign file when faults take longer to observe and heal than planned.
+
+An action planned after a fault, or during it, never overtakes that fault. All other actions keep their times.
+"""
 
 from __future__ import annotations
 
@@ -15,35 +17,37 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import Clock
 
 LATE_US = 2 * JITTER_US
-"""Less than this is what the seed does to two actions anyway."""
+"""A smaller delay is within the seed's jitter, so it is not reported."""
 WORK_DUE_S = 4.0
-"""After so long a fault that awaits work gets an admin action that waits for another. Stock ones give up after 5 s."""
+"""After this long, a fault that needs workload gets an admin action that is waiting for another fault. Built-in faults
+stop waiting after 5 s.
+"""
 MORE_WORK_S = 0.5
-"""If it has not been seen so long after that, the action was nothing for it, and it gets the next one."""
+"""If the fault is still not observed this long afterwards, it gets the next admin action too."""
 POLL_US = 20_000
 
 
 class Order:
-    """How far the actions of a schedule, which begins now, have come, by id. Each waits only for earlier ones to begin."""
+    """Tracks the progress of a schedule's actions by id, from now on. An action only waits for earlier ones to start."""
 
     def __init__(self, schedule: Schedule, clock: Clock) -> None:
         self._follows, self._during = schedule.follows, schedule.during
-        self._played = {action.id: action for action in schedule.actions}  # one that is shrunk has fewer than its file
-        self._places = {name: at for at, name in enumerate(self._played)}
+        self._actions = {action.id: action for action in schedule.actions}  # a shrunk schedule lacks some of the file's
+        self._positions = {name: at for at, name in enumerate(self._actions)}
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
         self._applied: set[str] = set()
         self._work_due_us: dict[str, int] = {}
-        """Of those that are in place, and still await it."""
+        """For applied faults that still need workload: when they must get it."""
         self._late_us: dict[str, int] = {}
-        """Of those that have struck."""
-        self._over_us: dict[str, int] = {}
-        self._held_up: dict[str, None] = {}
-        self._in_the_way: set[str] = set()
-        """Those that have what a later one waits for."""
+        """For started faults: their delay."""
+        self._ended_us: dict[str, int] = {}
+        self._delayed: dict[str, None] = {}
+        self._blocking: set[str] = set()
+        """Faults that hold a claim which a later fault is waiting for."""
         self._clock, self._zero_us = clock, clock.now_us()
 
     def begin(self, fault: Action) -> int:
-        """By how many microseconds earlier ones have made it late; 0: not worth a word."""
+        """Marks the fault as started. Returns how long earlier faults delayed it in microseconds, or 0 if negligible."""
         may_wait = self._follows.get(fault.id) or self._during.get(fault.id)
         late_us = self._clock.now_us() - self._zero_us - (fault.at_us or 0) if may_wait else 0
         self._late_us[fault.id] = late_us if late_us > LATE_US else 0
@@ -52,109 +56,118 @@ class Order:
 
     def apply(self, fault: str) -> None:
         self._applied.add(fault)
-        if isinstance(does := self._played[fault].does, Fault) and does.needs_workload:
+        if isinstance(does := self._actions[fault].does, Fault) and does.needs_workload:
             self._work_due_us[fault] = self._clock.now_us() + round(scaled(WORK_DUE_S) * 1e6)
 
     def observe(self, fault: str) -> None:
         self._work_due_us.pop(fault, None)
 
     def end(self, action: str) -> None:
-        """Also of one that could not begin: nobody waits for it any more."""
+        """Marks the action as finished, even if it never started, so that nothing waits for it."""
         self._begun[action].set()
         self._applied.add(action)
         self._work_due_us.pop(action, None)
-        self._over_us[action] = self._clock.now_us()
+        self._ended_us[action] = self._clock.now_us()
 
     async def wait_until(self, at_us: int) -> None:
         await self._clock.sleep_us(max(0, self._zero_us + at_us - self._clock.now_us()))
 
     async def wait_for_turn(self, action: Action, at_us: int) -> None:
-        """Until its time, and until it overtakes nothing."""
+        """Waits until the action is due and would not overtake an earlier one."""
         await self.wait_until(at_us)
         if isinstance(action.does, Fault):
-            await self._turn_of_fault(action.id, at_us)
+            await self._wait_fault_turn(action.id, at_us)
         else:
-            await self._turn_of_admin(action.id)
+            await self._wait_admin_turn(action.id)
 
-    def _going_on(self, *actions: str) -> list[str]:
-        return [one for action in actions for one in self._during.get(action, ()) if one in self._played]
+    def _active_during(self, *actions: str) -> list[str]:
+        return [other for action in actions for other in self._during.get(action, ()) if other in self._actions]
 
-    async def _turn_of_admin(self, action: str) -> None:
-        held = [one for one in self._held_up if not isinstance(self._played[one].does, Fault)]
-        during = self._going_on(*held, action)  # an earlier one may have had to leave a fault without work
+    async def _wait_admin_turn(self, action: str) -> None:
+        held = [other for other in self._delayed if not isinstance(self._actions[other].does, Fault)]
+        during = self._active_during(*held, action)  # an earlier action's faults may still need workload
         while not (self._applied.issuperset(held) and (self._applied.issuperset(during) or self._serve_overdue())):
-            self._held_up[action] = None
+            self._delayed[action] = None
             await self._clock.sleep_us(POLL_US)
 
     def _serve_overdue(self) -> bool:
-        """Whether a fault cannot wait any longer for work, which is said to one action at a time: what that waits for may
-        wait for the fault. One that need not happen takes none from another, unless it holds somebody up."""
+        """Returns whether a fault needs workload now. True for one admin action at a time, which then stops waiting.
+
+        This breaks a deadlock: the action may be waiting for something that waits for the fault. An optional fault only
+        counts if it blocks another fault.
+        """
         now_us = self._clock.now_us()
         overdue = [
-            one
-            for one, due_us in self._work_due_us.items()
-            if due_us <= now_us and (one in self._in_the_way or not self._played[one].if_possible)
+            other
+            for other, due_us in self._work_due_us.items()
+            if due_us <= now_us and (other in self._blocking or not self._actions[other].if_possible)
         ]
-        for one in overdue:
-            self._work_due_us[one] = now_us + round(scaled(MORE_WORK_S) * 1e6)
+        for other in overdue:
+            self._work_due_us[other] = now_us + round(scaled(MORE_WORK_S) * 1e6)
         return bool(overdue)
 
-    async def _turn_of_fault(self, fault: str, at_us: int) -> None:
-        for one in self._going_on(fault):
-            if self._is_before(one, fault):  # which of two that overlap is the first, the seed may say
-                await self._wait_for(fault, [self._begun[one]])
-                if one not in self._over_us and (late_us := self._late_us.get(one)):
+    async def _wait_fault_turn(self, fault: str, at_us: int) -> None:
+        for other in self._active_during(fault):
+            if self._is_before(other, fault):  # the seed decides which of two overlapping faults is first
+                await self._wait_for(fault, [self._begun[other]])
+                if other not in self._ended_us and (late_us := self._late_us.get(other)):
                     await self.wait_until(at_us + late_us)
-        before = [self._played[one] for one in self._follows.get(fault, ()) if one in self._played]
-        await self._wait_for(fault, [self._begun[one.id] for one in before if not one.if_possible])
+        before = [self._actions[other] for other in self._follows.get(fault, ()) if other in self._actions]
+        await self._wait_for(fault, [self._begun[other.id] for other in before if not other.if_possible])
 
     async def _wait_for(self, action: str, steps: Sequence[asyncio.Event]) -> None:
         for step in steps:
             if not step.is_set():
-                self._held_up[action] = None
+                self._delayed[action] = None
                 await step.wait()
 
     def has_waited(self, fault: str) -> bool:
-        """Whether it did for its turn, after faults that its node may have to come back from."""
-        return fault in self._held_up and self.free_for_us(fault) is not None
+        """Returns whether the fault had to wait for predecessors, from which its node may still be recovering."""
+        return fault in self._delayed and self.since_predecessors_us(fault) is not None
 
     async def wait_for_named(self, fault: str, named: str) -> bool:
-        """Until the one has begun that its `when` or `until` names, if that cannot be waiting for it in turn: its patience
-        counts from then. False: it never will."""
-        has_its_time = named in self._follows and named in self._played
-        if has_its_time or (self._is_before(named, fault) and not self._begun[fault].is_set()):
+        """Waits until the fault named by `when` or `until` has started, so that the trigger's timeout counts from then.
+
+        Does not wait if that could deadlock. Returns False if the named fault will never start.
+        """
+        is_timed = named in self._follows and named in self._actions
+        if is_timed or (self._is_before(named, fault) and not self._begun[fault].is_set()):
             await self._begun[named].wait()
             return named in self._late_us
         return True
 
-    def stands_behind(self, fault: str, holders: Sequence[str]) -> bool:
-        """Whether it has to wait for one of those that have what it needs."""
-        before = [one for one in holders if one in self._follows.get(fault, ())]
-        self._in_the_way.update(before)
+    def must_wait_for(self, fault: str, holders: Sequence[str]) -> bool:
+        """Returns whether one of the conflicting `holders` is a predecessor of the fault."""
+        before = [other for other in holders if other in self._follows.get(fault, ())]
+        self._blocking.update(before)
         return bool(before)
 
-    def overtaken_by(self, action: Action, fault: Fault) -> str | None:
-        """An earlier one that must happen, has not begun, and could lose to this one what it needs."""
+    def would_overtake(self, action: Action, fault: Fault) -> str | None:
+        """Returns an earlier required fault that has not started and could be blocked by this optional one, or None."""
         if action.when is not None:
             return None
-        for one in self._follows:
-            if self._is_before(one, action.id) and not self._begun[one].is_set():
-                its = self._played[one].does
-                # What awaits work would miss it: that gives way only where it has to.
-                if not fault.needs_workload or (isinstance(its, Fault) and {*its.claims} & {*fault.claims, EVERYTHING}):
-                    return one
+        for other in self._follows:
+            if self._is_before(other, action.id) and not self._begun[other].is_set():
+                earlier = self._actions[other].does
+                # A fault that needs workload would miss it by waiting, so it only waits for a real conflict.
+                if not fault.needs_workload or (
+                    isinstance(earlier, Fault) and {*earlier.claims} & {*fault.claims, EVERYTHING}
+                ):
+                    return other
         return None
 
     def is_during(self, fault: str, other: str) -> bool:
-        """Not of one that is to be over with a third, which it follows."""
-        ends_with = (self._played[other].until or "").partition(":")[2]
+        """Returns whether `fault` is planned while `other` is active, unless `other` ends with a predecessor of
+        `fault`.
+        """
+        ends_with = (self._actions[other].until or "").partition(":")[2]
         return other in self._during.get(fault, ()) and ends_with not in self._follows.get(fault, ())
 
-    def free_for_us(self, fault: str) -> int | None:
-        """For how long all that it follows are over: 0, if one goes on. None: none has begun."""
-        begun = [one for one in self._follows.get(fault, ()) if one in self._late_us]
+    def since_predecessors_us(self, fault: str) -> int | None:
+        """Returns the time since the fault's last predecessor ended: 0 if one is active, None if none has started."""
+        begun = [other for other in self._follows.get(fault, ()) if other in self._late_us]
         now_us = self._clock.now_us()
-        return min((now_us - self._over_us.get(one, now_us) for one in begun), default=None)
+        return min((now_us - self._ended_us.get(other, now_us) for other in begun), default=None)
 
     def _is_before(self, one: str, other: str) -> bool:
-        return one in self._places and self._places[one] < self._places[other]
+        return one in self._positions and self._positions[one] < self._positions[other]

@@ -1,12 +1,12 @@
-"""Who a fault hits: a target's name becomes a node at the moment of injection.
+"""Resolves a fault's target to nodes at the moment of injection.
 
-controller             the node that /controller names
-new-controller         the same: what came after an election that the fault waited for
-owner-of:PATH          the node whose session owns that ephemeral, or in a recipe the child that comes first
+controller             the node named in /controller
+new-controller         the same; reads better for a fault that waits for an election
+owner-of:PATH          the node whose session owns that ephemeral znode or, in a lock recipe, its first child
 leader-of:TOPIC-N      the leader in that partition's state znode
-others                 all but the one that /controller names
-any                    with a crash point: whichever running node comes to it first
-random                 drawn from the schedule's seed
+others                 all running nodes except the controller
+any                    with a crash point: the first running node to reach it
+random                 a running node, chosen from the seed
 node:N                 that node
 """
 
@@ -20,11 +20,11 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.text import int_or_none
 
 TARGET_S = 5.0
-"""A target such as `controller` may be nobody for the time of an election."""
+"""How long to wait for a target to exist. There is no `controller` during an election, for example."""
 
 
 async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> tuple[int, ...]:
-    """The nodes that `target` means now; empty: there is none at this moment. Raises EnvironmentFailure for no target."""
+    """Returns the nodes that match `target` now, possibly none. Raises EnvironmentFailure for an unknown target."""
     name, _, argument = target.partition(":")
     running = cluster.running
     if name == "any":
@@ -33,34 +33,31 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
         controller = await cluster.controller()
         return () if controller is None else tuple(node for node in running if node != controller)
     if name == "node":
-        found = number if (number := int_or_none(argument)) in cluster.nodes else None
+        match = number if (number := int_or_none(argument)) in cluster.nodes else None
     elif name in ("controller", "new-controller"):
-        found = await cluster.controller()
+        match = await cluster.controller()
     elif name == "random":
-        found = _draw(list(running), draw)
+        match = running[draw(len(running))] if running else None
     elif name == "owner-of":
-        found = await owner_of(cluster, argument)
+        match = await owner_of(cluster, argument)
     elif name == "leader-of":
-        found = await _leader(cluster, argument)
+        match = await _leader(cluster, argument)
     else:
-        raise EnvironmentFailure(f"the target {target!r} means nothing to this backend")
-    return () if found is None else (found,)
-
-
-def _draw(nodes: list[int], draw: Callable[[int], int]) -> int | None:
-    return nodes[draw(len(nodes))] if nodes else None
+        raise EnvironmentFailure(f"the target {target!r} is not supported by this backend")
+    return () if match is None else (match,)
 
 
 async def owner_of(cluster: Cluster, path: str) -> int | None:
-    """The running node whose session owns `path` (Coordination.owner_of)."""
+    """Returns the running node whose session owns `path`, or None."""
     owner = await cluster.owner_of(path)
     owners = [node for node in cluster.running if owner in [each.session_id for each in cluster.sessions(node)]]
     return owners[0] if owners else None
 
 
-async def session_meant(cluster: Cluster, target: str, node: int) -> NodeSession | None:
-    """The session of the node that a fault is on: with `owner-of` the one that owns (a program may have several), else the
-    one that was granted last."""
+async def target_session(cluster: Cluster, target: str, node: int) -> NodeSession | None:
+    """Returns the session to target: the node's newest or, with `owner-of`, the owning one (a program may have
+    several).
+    """
     name, _, path = target.partition(":")
     newest = cluster.session(node)
     if name != "owner-of" or len(cluster.sessions(node)) < 2:
@@ -70,13 +67,13 @@ async def session_meant(cluster: Cluster, target: str, node: int) -> NodeSession
 
 
 async def explain_missing_target(cluster: Cluster, target: str) -> str:
-    """Why `target` is no node at this moment, where that can be seen; else empty. Begins with a colon."""
+    """Returns a message suffix (": ...") that explains why no node matches `target`, or "" if the cause is unknown."""
     name, _, path = target.partition(":")
     if name != "owner-of":
         return ""
     owner = await cluster.owner_of(path)
-    seen = f"the session {owner:#x}, of no running node, owns it" if owner else "no session owns it"
-    return f": {seen}; {await cluster.describe_znodes(path)}"
+    reason = f"its owner, session {owner:#x}, belongs to no running node" if owner else "no session owns it"
+    return f": {reason}; {await cluster.describe_znodes(path)}"
 
 
 async def _leader(cluster: Cluster, partition: str) -> int | None:

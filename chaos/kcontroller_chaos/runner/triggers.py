@@ -1,11 +1,11 @@
-"""What `when` and `until` of a campaign wait for, read from the feed.
+"""Waits in the feed for the triggers that a campaign's `when` and `until` can name.
 
 observed:ID    the fault has been observed
-healed:ID      it has been healed
-answered:ID    after the controller epoch has moved on, ZooKeeper's log has the answer to a state write in the session that
-               the hold ID holds: the write itself, or a multi that was refused because of its epoch (-103)
+healed:ID      the fault has been healed
+answered:ID    after a controller epoch change, ZooKeeper has processed the state write that the `hold` fault ID blocked:
+               its log has the write, or a multi that failed the epoch check (-103)
 epoch.changed  /controller_epoch has been written
-leader.elected a node says that a partition has a new leader
+leader.elected a node reports a new partition leader
 """
 
 from __future__ import annotations
@@ -27,15 +27,16 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, parse_state_pa
 
 WRITES = ("create", "create2", "set")
 STEPS = {"observed": (FaultObserved.kind, FaultNotObserved.kind), "healed": (FaultHealed.kind,)}
-"""Step -> the event of it, and any that says that just this has failed."""
-LAST_WORDS = (FaultNotApplied.kind, FaultSkipped.kind, FaultNotHealed.kind)
-"""After these a fault takes no step."""
+"""Maps a step to its event kind, followed by the kinds that report a failure of only that step."""
+FINAL_EVENTS = (FaultNotApplied.kind, FaultSkipped.kind, FaultNotHealed.kind)
+"""A fault has no further events after one of these."""
 
 
 async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
-    """True when it has happened at or after the feed's position `since`; False when it is a step of a fault that never will.
+    """Waits for the trigger and returns True, or returns False once it can no longer fire.
 
-    Raises ValueError for an unknown name."""
+    Cluster events count from the feed position `since`. Raises ValueError for an unknown trigger.
+    """
     name, _, fault = trigger.partition(":")
     if name in STEPS:
         return await _step(feed, fault, *STEPS[name]) is not None
@@ -46,23 +47,23 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
     elif name == LeaderElected.kind:
         await feed.wait(lambda e: e["kind"] == name, since=since)
     else:
-        raise ValueError(f"no trigger {trigger!r}")
+        raise ValueError(f"unknown trigger {trigger!r}")
     return True
 
 
 async def _step(feed: Feed, fault: str, done: str, *failed: str) -> Event | None:
-    """The event `done` of it, whenever that was; None: it never will be."""
-    event = await feed.wait(lambda e: e["kind"] in (done, *failed, *LAST_WORDS) and e["fault"] == fault)
+    """Waits for the fault's `done` event, past or future. Returns None if it can no longer occur."""
+    event = await feed.wait(lambda e: e["kind"] in (done, *failed, *FINAL_EVENTS) and e["fault"] == fault)
     return event if event["kind"] == done else None
 
 
 async def _answered(feed: Feed, fault: str) -> bool:
-    if (asked := await _step(feed, fault, FaultApplied.kind)) is None:
+    if (applied := await _step(feed, fault, FaultApplied.kind)) is None:
         return False
-    session = asked["session"]
-    after = feed.events.index(asked)
+    session = applied["session"]
+    after = feed.events.index(applied)
     changed = await feed.wait(lambda e: changes_epoch(e) and e["session"] != session, since=after)
-    await feed.wait(lambda e: _answers(e, session), since=feed.events.index(changed))
+    await feed.wait(lambda e: _is_write_result(e, session), since=feed.events.index(changed))
     return True
 
 
@@ -72,7 +73,7 @@ def changes_epoch(event: Event) -> bool:
     )
 
 
-def _answers(event: Event, session: str) -> bool:
+def _is_write_result(event: Event, session: str) -> bool:
     if event["kind"] != ZkTxn.kind or event["session"] != session:
         return False
     ops = event.get("ops") or [{"type": ""}]

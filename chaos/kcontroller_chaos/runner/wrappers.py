@@ -1,7 +1,4 @@
-"""What a fault is put into before it is played: on several nodes, at a crash point, or without its injection.
-
-Each is called with an Injection as the fault itself; that of a Group stands for the whole.
-"""
+"""Wrappers that run a fault on several nodes, at a crash point, or without injecting it."""
 
 from __future__ import annotations
 
@@ -17,7 +14,7 @@ from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, CallAborted,
 
 
 class Group:
-    """One fault on several nodes (`target = "others"`): injected and healed on each, observed when one of them shows it."""
+    """Injects and heals a fault on several nodes (`target = "others"`), ignoring `on`. One node's evidence is enough."""
 
     def __init__(self, fault: Injectable, members: Sequence[Injection]) -> None:
         self._fault, self._members = fault, members
@@ -30,7 +27,7 @@ class Group:
         first: asyncio.Future[Evidence] = asyncio.get_running_loop().create_future()
 
         async def watch(member: Injection) -> None:
-            # Half of the time that all have: the nursery waits for each.
+            # Half the grace period, because the nursery must wait for every member within the whole one.
             observe = partial(self._fault.observe, member)
             evidence = await await_guarded(observe, grace_s=scaled(CANCEL_GRACE_S) / 2)
             if not first.done():
@@ -43,20 +40,19 @@ class Group:
         return first.result()
 
     async def verify_active(self, on: Injection) -> None:
-        """At each: one that has not shown it yet has nothing that could have been taken back."""
         for member in self._members:
             await self._fault.verify_active(member)
 
     async def heal(self, on: Injection) -> None:
-        """Every member, whatever happens at another; the first failure is raised at the end."""
+        """Heals every member even if some fail, then raises the first error."""
         failures: list[BaseException] = []
         for member in self._members:
             try:
                 await await_guarded(partial(self._fault.heal, member), grace_s=scaled(CANCEL_GRACE_S))
-            except CancellationIgnoredError:  # all of their time is over
+            except CancellationIgnoredError:  # the timeout of the whole group has expired
                 raise
-            except (Exception, SystemExit, CallAborted) as failed:  # noqa: BLE001 - a plugin's fault may raise anything
-                failures.append(failed)
+            except (Exception, SystemExit, CallAborted) as error:  # noqa: BLE001 - a plugin's fault may raise anything
+                failures.append(error)
         if failures:
             raise failures[0]
 
@@ -65,8 +61,7 @@ class Group:
 
 
 class AtPoint:
-    """A fault on a node that stands at a crash point: once it is injected, and `still_us` later, the node goes on as far as
-    it still can."""
+    """Injects a fault into a node that is paused at a crash point, and resumes the node `still_us` later."""
 
     def __init__(self, fault: Injectable, still_us: int) -> None:
         self._fault, self._still_us = fault, still_us
@@ -82,16 +77,16 @@ class AtPoint:
 
 
 class Noop:
-    """Takes the place of a fault's inject (`--noop-fault`): the test of observation."""
+    """Skips a fault's injection (`--noop-fault`), to test that `observe` does not pass without it."""
 
     def __init__(self, fault: Injectable) -> None:
         self._fault = fault
         self.observe, self.within_s, self.verify_active = fault.observe, fault.within_s, fault.verify_active
 
     async def inject(self, on: Injection) -> None:
-        """Nothing happens, but whoever stands at a crash point goes on."""
+        """Only resumes a node that is paused at a crash point."""
         if isinstance(self._fault, AtPoint):
             await on.cluster.capability(CRASH_POINTS).thaw(on.node)
 
     async def heal(self, on: Injection) -> None:
-        """Nothing has happened."""
+        """There is nothing to revert."""

@@ -1,4 +1,4 @@
-"""A healing that may take long, as it starts something, does not hold up the end of a run."""
+"""A long heal timeout, as for a restart, does not delay the cancellation of a run."""
 
 from __future__ import annotations
 
@@ -15,37 +15,38 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import FaultNotHealed, HistoryEvent
 from pytest_kcontroller.runtime.nursery import wait_done
 
-FIELDS = {"fault": "f", "fault_kind": "slow", "mode": None, "target": "node:0", "node": 0, "session": None}
 
-
-@pytest.mark.parametrize("lasting", [True, False], ids=["while it lasts", "while it heals"])
-def test_once_it_is_cancelled_a_healing_has_its_plain_time(monkeypatch: pytest.MonkeyPatch, lasting: bool) -> None:
-    monkeypatch.setattr(fault_runner, "HEAL_S", 0.01)
+@pytest.mark.parametrize("lasting", [True, False], ids=["while active", "while healing"])
+def test_cancelled_run_heals_without_the_restart_allowance(monkeypatch: pytest.MonkeyPatch, lasting: bool) -> None:
+    monkeypatch.setattr(fault_runner, "HEAL_TIMEOUT_S", 0.01)
     events: list[HistoryEvent] = []
     waiting = asyncio.Event()
 
-    async def for_ever() -> None:
+    async def forever() -> None:
         waiting.set()
         await asyncio.Event().wait()
 
     class Slow(Fault):
+        kind = "slow"
+        ends_process = True
+
         async def inject(self, on: Injection) -> None: ...
 
         async def observe(self, on: Injection) -> Evidence:
             return {}
 
         async def heal(self, on: Injection) -> None:
-            await for_ever()
+            await forever()
 
     async def cancelled() -> bool:
-        on = cast(Injection, SimpleNamespace(fault="f"))
-        one = fault_runner.FaultPlayer(events.append, Slow(), on, FIELDS, for_ever if lasting else None, heal_s=5)
-        playing = asyncio.create_task(one.play())
+        on = cast(Injection, SimpleNamespace(fault="f", node=0, session=1, cluster=None))
+        runner = fault_runner.FaultRunner(events.append, Slow(), [on], "node:0")
+        task = asyncio.create_task(runner.run(forever if lasting else None))
         await waiting.wait()
-        playing.cancel()
-        await wait_done(playing)
-        return playing.cancelled()
+        task.cancel()
+        await wait_done(task)
+        return task.cancelled()
 
     assert asyncio.run(cancelled())
     assert isinstance(last := events[-1], FaultNotHealed)
-    assert last.why == f"the run was ended, and healing took longer than {scaled(0.01):g} s"
+    assert last.why == f"the run was cancelled, and healing took longer than {scaled(0.01):g} s"

@@ -22,7 +22,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._toxics import ToxicFault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.injection import Injection, Placement
-from kcontroller_chaos.runner.fault_runner import LONGEST_S
+from kcontroller_chaos.runner.fault_runner import MAX_OBSERVE_S
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster
 from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.link_faults import MAX_HANDSHAKE_DELAY_MS
@@ -226,4 +226,4 @@ def test_what_a_seed_draws_is_seen(one: type[Fault]) -> None:
 def test_no_fault_may_be_asked_for_whose_time_to_be_seen_is_more_than_it_can_have(one: type[Fault]) -> None:
     cluster = SimpleNamespace(session_timeout_ms=MAX_SESSION_MS, stop_s=60, checkpoint_s=60, has=bool)
     on = SimpleNamespace(cluster=cluster, outlives_session=True, node=0)
-    assert all(fault.within_s(cast("Injection", on)) <= LONGEST_S for fault in at_the_ends(one))
+    assert all(fault.within_s(cast("Injection", on)) <= MAX_OBSERVE_S for fault in at_the_ends(one))

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from kcontroller_chaos.runner.engine import apart
+from kcontroller_chaos.runner.admission import reports_disconnected
 
 
 @pytest.mark.parametrize(
@@ -21,4 +21,4 @@ from kcontroller_chaos.runner.engine import apart
 )
 def test_the_newest_word_of_the_nodes_own_client_counts(said: list[tuple[str, str, str]], is_apart: bool) -> None:
     events = [{"kind": "zk.state", "writer": writer, "state": state, "session": id_} for writer, state, id_ in said]
-    assert apart([*events, {"kind": "run.started", "writer": "engine"}], 1, 0xA) is is_apart
+    assert reports_disconnected([*events, {"kind": "run.started", "writer": "engine"}], 1, 0xA) is is_apart

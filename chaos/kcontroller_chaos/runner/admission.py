@@ -1,0 +1,175 @@
+"""Decides when a scheduled fault may start, and on which nodes.
+
+Observing and healing take longer than the schedule plans for, so a fault can find its target still affected by an earlier
+one. A required fault then waits for the faults that the campaign puts before it. An optional one waits for any conflicting
+fault, up to a timeout.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+
+from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.feed import Event, Feed, writer_is
+from kcontroller_chaos.injection import (
+    EVERYTHING,
+    NO_NODE,
+    PROCESS,
+    SESSION,
+    Injection,
+)
+from kcontroller_chaos.runner.claims import Claims
+from kcontroller_chaos.runner.order import POLL_US, Order
+from kcontroller_chaos.runner.targets import TARGET_S, explain_missing_target, resolve, target_session
+from pytest_kcontroller.cluster.contract import Cluster, NodeSession
+from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.history import (
+    ZkState,
+)
+from pytest_kcontroller.runtime.ports import Clock
+from pytest_kcontroller.runtime.timeouts import within
+
+OPTIONAL_TARGET_S = 0.2
+"""How long an optional fault waits for its target to exist before it is skipped."""
+CONFLICT_TIMEOUT_S = 10.0
+"""How long a fault waits for its node to recover from an earlier fault. For an optional fault this includes the conflict."""
+RECOVERY_POLL_S = 0.1
+
+
+@dataclass(slots=True)
+class Admission:
+    """Resolves the targets of a schedule's faults. Its methods raise KControllerError if a fault cannot be injected."""
+
+    cluster: Cluster
+    feed: Feed
+    clock: Clock
+    schedule: Schedule
+    order: Order
+    claims: Claims = field(default_factory=Claims)
+
+    async def admit(self, action: Action, fault: Fault) -> list[Injection]:
+        """Waits until the fault may start, and returns one Injection per target."""
+        if action.if_possible:
+            return await self._admit_optional(action, fault)
+        members = await self._try_required(action, fault, waited=self.order.has_waited(action.id))
+        while not members:  # every step of the earlier faults has a timeout
+            await self.clock.sleep_us(round(RECOVERY_POLL_S * 1e6))
+            members = await self._try_required(action, fault, waited=True)
+        return members
+
+    async def _try_required(self, action: Action, fault: Fault, *, waited: bool) -> list[Injection]:
+        """Returns [] to retry later. Raises only if no earlier fault can explain why the target is unavailable."""
+        nodes: tuple[int, ...] = ()
+        try:
+            nodes = () if fault.on_zookeeper else await self.resolve(action)
+            members = await self._members(action, fault, nodes)
+            if waited and not fault.on_zookeeper:
+                await self._check_reconnected(members)
+        except KControllerError:
+            free_us = self.order.since_predecessors_us(action.id)
+            if free_us is None or free_us > scaled(CONFLICT_TIMEOUT_S) * 1e6 or self._down_by_plan(action, nodes):
+                raise
+            return []
+        return [] if self.order.must_wait_for(action.id, self._holders(fault, members)) else members
+
+    def _down_by_plan(self, action: Action, nodes: Sequence[int]) -> bool:
+        """Returns whether the campaign itself has a target dead or paused now. Waiting would hide that mistake."""
+        down = [node for node in nodes if node not in self.cluster.running or self.cluster.process_state(node) == "T"]
+        holders = self.claims.holders([(PROCESS, node) for node in down])
+        return bool(down and holders) and all(self.order.is_during(action.id, holder) for holder in holders)
+
+    async def _check_reconnected(self, members: Sequence[Injection]) -> None:
+        """Healing returns before the node has reconnected. Nodes that an active fault disconnects are exempt."""
+        sessions = map(self.cluster.session, self.cluster.running)
+        if self.claims.is_taken((EVERYTHING, None)) and not any(each and each.connected for each in sessions):
+            return  # a fault has made ZooKeeper unavailable
+        for on in members:
+            if not self.claims.is_taken((SESSION, on.session)):
+                self._check_connected(on, await target_session(self.cluster, on.target, on.node))
+
+    async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
+        """Retries until the timeout. A fault with a trigger gets one attempt, because its moment would have passed."""
+        timeout_s = scaled(CONFLICT_TIMEOUT_S) if action.when is None else 0.0
+        deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
+        while True:
+            nodes = () if fault.on_zookeeper else await self.resolve(action)
+            wait_s = (deadline_us - self.clock.now_us()) / 1e6
+            try:
+                members = await self._members(action, fault, nodes)
+                if (why := self.conflict(fault, members)) is None:
+                    if (earlier := self.order.would_overtake(action, fault)) is None:
+                        return members
+                    why, wait_s = f"{earlier} is scheduled first and has not started", min(wait_s, RECOVERY_POLL_S)
+            except KControllerError as error:
+                why, wait_s = str(error), min(wait_s, RECOVERY_POLL_S)
+            if self.clock.now_us() >= deadline_us:
+                raise EnvironmentFailure(f"{why} (waited {timeout_s:g} s)" if timeout_s else why)
+            with suppress(TimeoutError):
+                async with within(wait_s):
+                    await self.claims.released.wait()
+
+    def conflict(self, fault: Fault, members: Sequence[Injection]) -> str | None:
+        """Returns a message naming an active fault that holds one of this fault's claims, or None."""
+        if not (holders := self._holders(fault, members)):
+            return None
+        target = "ZooKeeper" if members[0].node == NO_NODE else f"node {members[0].node}"
+        return f"the fault on {target} conflicts with the active fault {holders[0]}"
+
+    def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
+        return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
+
+    async def resolve(self, action: Action) -> tuple[int, ...]:
+        """Waits until the action's target names at least one node, and returns the nodes."""
+        timeout_s = scaled(OPTIONAL_TARGET_S if action.if_possible else TARGET_S)
+        deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
+        draw = self.schedule.rng(action).randrange
+        while not (nodes := await resolve(self.cluster, str(action.target), draw)):
+            if self.clock.now_us() > deadline_us:
+                why = await explain_missing_target(self.cluster, str(action.target))
+                raise EnvironmentFailure(f"no node matched the target {action.target!r} within {timeout_s:g} s{why}")
+            await self.clock.sleep_us(POLL_US)
+        return nodes
+
+    async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
+        """A required fault needs all its nodes. An optional fault takes those that are available, but at least one."""
+        if fault.on_zookeeper:
+            duration_s = action.duration_s
+            return [Injection.on_zookeeper(self.cluster, self.feed, self.clock, fault=action.id, duration_s=duration_s)]
+        members, errors = list[Injection](), list[KControllerError]()
+        for node in nodes:
+            try:
+                members.append(await self.injection(action, node))
+            except KControllerError as error:
+                errors.append(error)
+        if errors and not (members and action.if_possible):
+            raise errors[0]
+        return members
+
+    async def injection(self, action: Action, node: int) -> Injection:
+        """Creates the Injection for one node. An optional fault needs the node to be connected to ZooKeeper."""
+        target = str(action.target)
+        session = await target_session(self.cluster, target, node)
+        begin = partial(Injection.begin, self.cluster, self.feed, self.clock)
+        on = begin(fault=action.id, target=target, node=node, duration_s=action.duration_s, session=session)
+        if action.if_possible:
+            self._check_connected(on, session)
+        return on
+
+    def _check_connected(self, on: Injection, session: NodeSession | None) -> None:
+        if session is None or not session.connected or reports_disconnected(self.feed.events, on.node, on.session):
+            raise EnvironmentFailure(f"node {on.node} is not connected to ZooKeeper")
+
+
+def reports_disconnected(events: Sequence[Event], node: int, session: int) -> bool:
+    """Returns whether the node's latest report, if any, shows that it is not connected in this session.
+
+    The proxy's view is not enough: it misses a disconnect behind a cut link, and sees a new session before the node does.
+    """
+    reports = (e for e in reversed(events) if e["kind"] == ZkState.kind and writer_is(e["writer"], node))
+    return next(((event["state"], event["session"]) != ("connected", hex(session)) for event in reports), False)
