@@ -1,21 +1,21 @@
-"""What can be raised, and by whose fault; the exit status that says so; and what pytest warns of.
+"""The project's exceptions with their exit statuses, and its pytest warnings.
 
-    KControllerError            3  a fault of ours (internal)
-    ├── UsageError              2  a bad file, key, name or option; found before anything starts
-    │   ├── MissingExtraError   2  an optional part is not installed
-    │   └── NotOnThisBackend    2  this backend cannot have what was asked of it
-    └── EnvironmentFailure      6  something outside did not do what it should: a port, a server, a node, a fault
-        ├── StartError          6  a process did not become ready; carries its last log lines
-        ├── WaitTimeoutError    6  what was waited for did not come; also a TimeoutError
-        └── BypassError         6  a program reached ZooKeeper by another way than through zk_proxy
-    InvariantError                 an invariant does not hold; an AssertionError
+    KControllerError            3  internal error
+    ├── UsageError              2  invalid file, key, name or option; detected before anything starts
+    │   ├── MissingExtraError   2  an optional dependency is not installed
+    │   └── NotOnThisBackend    2  the backend does not support the operation
+    └── EnvironmentFailure      6  a port, server, node or fault did not work
+        ├── StartError          6  a process did not become ready; includes the tail of its log
+        ├── WaitTimeoutError    6  a condition was not met in time; also a TimeoutError
+        └── BypassError         6  a program connected to ZooKeeper without going through zk_proxy
+    InvariantError                 an invariant is violated; an AssertionError
 
-    NeverExercisedWarning          green, and proves less than it says
-    NoControllerWarning            a test began without its controller
-    LeakWarning                    a test has left something behind
-    UnknownVerdictWarning          a campaign could not be judged
+    NeverExercisedWarning          the test passed, but a requested invariant or fault had nothing to act on
+    NoControllerWarning            a test started without a ready controller
+    LeakWarning                    a test leaked a thread, process or session
+    UnknownVerdictWarning          a campaign could not be evaluated
 
-Each message says what happened, where, and what to do.
+Each message states what happened, where, and what to do.
 """
 
 from __future__ import annotations
@@ -44,19 +44,19 @@ class ExitCode(IntEnum):
 
 
 class KControllerError(Exception):
-    """Base class. `exit_status` is what the command line ends with."""
+    """Base class of the project's errors. `exit_status` is the exit status of the `kcontroller` command."""
 
-    exit_status = 3
+    exit_status: int = ExitCode.INTERNAL
 
 
 class UsageError(KControllerError):
-    """The person's input is wrong: `where` names file, line and key, `hint` what to do."""
+    """Invalid user input. `what` describes the problem, `where` names the file, line and key, and `hint` the fix."""
 
-    exit_status = 2
+    exit_status: int = ExitCode.USAGE
 
     def __init__(self, what: str, *, where: str = "", hint: str = "") -> None:
         self.what, self.where, self.hint = what, where, hint
-        super().__init__(_sentence(what, where, hint))
+        super().__init__(_format_message(what, where, hint))
 
 
 class MissingExtraError(UsageError):
@@ -67,27 +67,27 @@ class MissingExtraError(UsageError):
         super().__init__(f"{feature} needs the extra [{extra}]", hint=install_hint(extra))
 
 
-class NotOnThisBackend(UsageError):  # the promised name has no suffix
-    """What was asked for does not exist on this backend; `hint` is the way out."""
+class NotOnThisBackend(UsageError):  # the published name has no Error suffix
+    """The selected backend does not support the operation. `hint` names an alternative."""
 
 
 class EnvironmentFailure(KControllerError):
-    """The surroundings failed: neither our bug nor a violated invariant."""
+    """The test environment failed. This is neither an internal error nor an invariant violation."""
 
-    exit_status = 6
+    exit_status: int = ExitCode.ENVIRONMENT
 
     def __init__(self, what: str, *, where: str = "", hint: str = "") -> None:
         self.what, self.where, self.hint = what, where, hint
-        super().__init__(_sentence(what, where, hint))
+        super().__init__(_format_message(what, where, hint))
 
 
 @with_former_names
 class StartError(EnvironmentFailure):
     """A process did not become ready.
 
-    `phase` is what it was doing, `seconds` how long that took, `log` where its output is and `more_log` the rest of it,
-    `command` how to start it by hand (empty: it cannot be), `way_out` what to do, if that is known. All of it is in the
-    message, with the last 50 lines of the log and 10 of the rest. It begins with the reason: pytest's summary shows no more.
+    `phase` is the start-up step that failed, after `seconds`. `log` and `more_log` hold the output of the process; the
+    message quotes their last 50 and 10 lines. `command` starts the process by hand (empty if there is no such command),
+    and `remedy` is the fix, if known. The message starts with the reason, because pytest's summary shows only one line.
     """
 
     def __init__(
@@ -105,33 +105,32 @@ class StartError(EnvironmentFailure):
         self.remedy = hint
         by_hand = f"start it by hand: {command}" if command else ""
         advice = "; ".join(filter(None, (hint, by_hand)))
-        rest = [] if more_log is None else _last_lines(more_log, most=10)
+        rest = [] if more_log is None else _last_lines(more_log, max_lines=10)
         what = f"{name} did not start: {phase} (after {seconds:.1f} s)"
-        printed = f"last lines of {log}:\n{_indented(_last_lines(log))}"
-        printed += f"\nlast lines of {more_log}:\n{_indented(rest)}" if rest else ""
+        tail = f"last lines of {log}:\n{_indented(_last_lines(log))}"
+        tail += f"\nlast lines of {more_log}:\n{_indented(rest)}" if rest else ""
         if advice:
-            super().__init__(what, hint=f"{advice}\n{printed}")
-        else:  # what it printed is none
-            super().__init__(f"{what}\n{printed}")
+            super().__init__(what, hint=f"{advice}\n{tail}")
+        else:
+            super().__init__(f"{what}\n{tail}")
         self.where = str(log)
 
 
 class WaitTimeoutError(EnvironmentFailure, TimeoutError):
-    """What was waited for did not come in time; the first line says what was seen last."""
+    """A condition was not met in time. The first line of the message gives the last observed state."""
 
     def __init__(self, what: str, *, seen: str | None, timeout_s: float, look_at: Path | None = None) -> None:
-        """`what` was to be true, `seen` is why it was not at the last look; there is more in `look_at`, if anywhere."""
-        hint = "" if look_at is None else f"more is in {look_at}"
-        super().__init__(f"not within {timeout_s:g} s: {what}: {seen}", hint=hint)
+        """`what` is the condition, `seen` why it was false at the last poll, and `look_at` a path with more details."""
+        hint = "" if look_at is None else f"see {look_at} for details"
+        super().__init__(f"condition not met within {timeout_s:g} s: {what}: {seen}", hint=hint)
 
 
 class BypassError(EnvironmentFailure):
-    """Somebody reached ZooKeeper without passing the proxies."""
+    """A client connected to ZooKeeper without going through the proxies."""
 
 
 class InvariantError(AssertionError):
-    """An invariant does not hold, or could not be judged; the message says all that is known, `reason` the first of it in a
-    line."""
+    """An invariant is violated or could not be evaluated. The message has all details; `reason` is a one-line summary."""
 
     def __init__(self, text: str, reason: str = "") -> None:
         super().__init__(text)
@@ -139,40 +138,39 @@ class InvariantError(AssertionError):
 
 
 class NeverExercisedWarning(UserWarning):
-    """Nothing is violated, and an invariant that was asked for had nothing to check, or a fault nobody to hit: this is
-    green, and proves less than it says."""
+    """The test passed, but a requested invariant had nothing to check, or a fault had no target."""
 
 
 class NoControllerWarning(UserWarning):
-    """A test was given its cluster though no controller knew all nodes in time: it says why that took so long."""
+    """A test started although no controller knew all nodes in time. The message explains the delay."""
 
 
 class LeakWarning(UserWarning):
-    """A test has left something behind (--kc-leaks=warn)."""
+    """A test leaked a thread, process or ZooKeeper session (`--kc-leaks=warn`)."""
 
 
 class UnknownVerdictWarning(UserWarning):
-    """A campaign could not be judged (--kc-unknown=warn)."""
+    """A campaign could not be evaluated (`--kc-unknown=warn`)."""
 
 
 def install_hint(extra: str) -> str:
-    """How to install an extra. Never by the project's name: on a package index, that name is not ours."""
+    """Returns the command that installs an extra. It uses a path, because the project does not own its name on PyPI."""
     return f'pip install "PATH[{extra}]", where PATH is your checkout or wheel of pytest-kcontroller'
 
 
 def _indented(lines: list[str]) -> str:
-    return "\n".join(f"    {line}" for line in lines) or "    (it printed nothing)"
+    return "\n".join(f"    {line}" for line in lines) or "    (no output)"
 
 
-def _last_lines(log: Path, *, most: int = 50, longest: int = 500) -> list[str]:
-    """Of a log that another program writes: it may be of any size, and so may its lines."""
+def _last_lines(log: Path, *, max_lines: int = 50, max_width: int = 500) -> list[str]:
+    """Returns the tail of a log. Reads a bounded amount, since the file and its lines may be of any size."""
     if not log.exists():
         return []
     with log.open("rb") as file:
-        file.seek(max(0, file.seek(0, 2) - most * longest))
-        lines = file.read().decode(errors="replace").splitlines()[-most:]
-    return [line if len(line) <= longest else f"{line[:longest]}..." for line in lines]
+        file.seek(max(0, file.seek(0, 2) - max_lines * max_width))
+        lines = file.read().decode(errors="replace").splitlines()[-max_lines:]
+    return [line if len(line) <= max_width else f"{line[:max_width]}..." for line in lines]
 
 
-def _sentence(what: str, where: str, hint: str) -> str:
+def _format_message(what: str, where: str, hint: str) -> str:
     return "".join((f"{where}: " if where else "", what, f"\n  -> {hint}" if hint else ""))

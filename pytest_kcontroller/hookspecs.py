@@ -1,15 +1,16 @@
-"""What plugins implement. Hooks only *offer* things by name; a campaign or a setting *chooses* by name, so the order of
-plugins never matters.
+"""The hooks and protocols that plugins implement.
 
-A plugin is a module (or object) with functions marked by `hookimpl`. It is found by the entry point group `kcontroller`
-or named by import name in a setting; every node process imports it too, so it must be importable there.
+Hooks only *register* objects by name, and a campaign or a setting *selects* them by name, so plugin order never matters.
+
+A plugin is a module (or object) with functions marked by `hookimpl`. It is found through the entry point group
+`kcontroller`, or named in a setting. Every node process imports it too, so it must be importable there.
 
     from pytest_kcontroller.hookspecs import hookimpl
 
     class RackSticky:
         name = "rack-sticky"
 
-        def __init__(self, weight: float = 1.0) -> None:      # options of the campaign arrive here
+        def __init__(self, weight: float = 1.0) -> None:      # receives the campaign's options
             self.weight = weight
 
         def select(self, partition, reason):
@@ -37,45 +38,48 @@ hookimpl = pluggy.HookimplMarker(PROJECT)
 
 
 class LeaderSelector(Protocol):
-    """Decides who leads a partition. A function from frozen values to a frozen value: no I/O, no memory, no clock."""
+    """Chooses the leader of a partition. It must be a pure function: no I/O, no state and no clock."""
 
     name: str
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
-        """The new leader and ISR; None: nobody, the partition stays as it is (offline).
+        """Returns the new leader and ISR, or None to leave the partition as it is (offline).
 
-        The answer is checked before it is written: the leader is live and in the ISR, the ISR is within the assignment,
-        nobody is in it twice, nobody from outside the old ISR unless that is allowed. A bad answer, an exception, and none
-        within the limit of its batch (the setting plugin_limit_s) is recorded as `selector.bad-answer` with the plugin's
-        name, and the stock rule of the reason decides. Each node asks once for each reason when it starts, about a topic
-        `__trial`: one that hangs then is never asked again.
+        The controller validates the result before writing it. The leader must be live and in the ISR. The ISR must be a
+        subset of the assignment without duplicates, and may add brokers to the old ISR only if that is allowed.
+
+        An invalid result, an exception or a timeout (`plugin_limit_s`, per batch) is recorded as `selector.bad-answer`
+        with the plugin's name, and the built-in selector for the reason is used instead. At start-up each node calls
+        the selector once per reason, for a topic named `__trial`. A selector that hangs then is never called again.
         """
         ...
 
 
 class AssignmentStrategy(Protocol):
-    """Decides where the replicas of new partitions live. No I/O, no memory."""
+    """Places the replicas of new partitions. It must not do I/O or keep state."""
 
     name: str
 
     def assign(self, request: AssignmentRequest, draw: Callable[[int], int]) -> Mapping[int, tuple[int, ...]]:
-        """Partition -> replicas, preferred first. `draw(n)` gives a number in 0..n-1 from the run's seed.
+        """Returns the replicas of each partition, preferred leader first. `draw(n)` returns a seeded random integer in
+        0..n-1.
 
-        Raises AssignmentError if there is no answer: the topic is refused. The answer is checked before it is written: every
-        partition once, so many replicas on as many brokers that are there. A bad answer, another exception, and none
-        within the limit (the setting plugin_limit_s) is recorded as `strategy.bad-answer` with the strategy's name, and the
-        stock strategy `striped` decides.
+        Raise AssignmentError to reject the topic. The result is validated before it is written: it must list every
+        partition once, each with the requested number of replicas on distinct, registered brokers.
+
+        An invalid result, any other exception or a timeout (`plugin_limit_s`) is recorded as `strategy.bad-answer` with
+        the strategy's name, and the built-in strategy `striped` is used instead.
         """
         ...
 
 
 @hookspec
 def kcontroller_leader_selectors() -> Sequence[type[LeaderSelector] | LeaderSelector]:  # type: ignore[empty-body]
-    """Offers leader selectors.
+    """Registers leader selectors.
 
     Called once when plugins are loaded, in every node and in the process that starts a campaign. Takes no arguments.
-    Returns classes, each with a `name` and called with the options of the setting as keyword arguments, or ready values,
-    which take no options. An exception is a usage error (status 2) that names the plugin.
+    Returns classes or instances, each with a `name`. A class is instantiated with the options of the setting as keyword
+    arguments; an instance takes no options. An exception becomes a usage error (status 2) that names the plugin.
 
         @hookimpl
         def kcontroller_leader_selectors():
@@ -85,10 +89,10 @@ def kcontroller_leader_selectors() -> Sequence[type[LeaderSelector] | LeaderSele
 
 @hookspec
 def kcontroller_assignment_strategies() -> Sequence[type[AssignmentStrategy] | AssignmentStrategy]:  # type: ignore[empty-body]
-    """Offers replica assignment strategies.
+    """Registers replica assignment strategies.
 
-    Called once when plugins are loaded. Takes no arguments. Returns classes or ready values, as
-    kcontroller_leader_selectors does. An exception is a usage error (status 2) that names the plugin.
+    Called once when plugins are loaded. Takes no arguments. Returns classes or instances, like
+    `kcontroller_leader_selectors`. An exception becomes a usage error (status 2) that names the plugin.
 
         @hookimpl
         def kcontroller_assignment_strategies():
@@ -98,13 +102,15 @@ def kcontroller_assignment_strategies() -> Sequence[type[AssignmentStrategy] | A
 
 @hookspec
 def kcontroller_faults() -> Sequence[type]:  # type: ignore[empty-body]
-    """Offers faults: what a campaign, or the fixture `chaos`, can do to a cluster.
+    """Registers faults that a campaign or the `chaos` fixture can inject.
 
-    Called when campaigns and tests are prepared, not in nodes. Takes no arguments. Returns classes below
-    kcontroller_chaos.faults.Fault, frozen dataclasses whose fields are the parameters; of a kind with several modes a class
-    for each, that of the default mode first. One that cannot be used, and an exception, is a usage error (status 2) that
-    names the plugin. What an `inject`, `observe`, `verify_active` or `heal` raises later is a fault that was not
-    applied, observed, lasting or healed: the run's verdict is environment, and the other runs are played.
+    Called when campaigns and tests are prepared, not in nodes. Takes no arguments. Returns subclasses of
+    `kcontroller_chaos.faults.Fault`: frozen dataclasses whose fields are the fault's parameters. A fault with several
+    modes has one class per mode, the default mode first. An invalid class or an exception becomes a usage error (status
+    2) that names the plugin.
+
+    If `inject`, `observe`, `verify_active` or `heal` raises during a run, the fault is recorded as not applied, not
+    observed, not lasting or not healed. That run gets the verdict `environment`, and the other runs continue.
 
         @hookimpl
         def kcontroller_faults():
@@ -114,13 +120,14 @@ def kcontroller_faults() -> Sequence[type]:  # type: ignore[empty-body]
 
 @hookspec
 def kcontroller_invariants() -> Sequence[object]:  # type: ignore[empty-body]
-    """Offers invariants: what must hold in the history of every run, and of every test that calls `kcluster.check()`.
+    """Registers invariants, which are checked against the history of every run and by `kcluster.check()`.
 
-    Called when campaigns and tests are prepared, not in nodes. Takes no arguments. Returns classes below
-    kcontroller_chaos.invariants.Invariant, which are made without arguments, or what the functions of
-    kcontroller_chaos.znode_invariants give (`one_owner("/my/leader")`). One that cannot be used, and an exception, is a
-    usage error (status 2) that names the plugin. A `check` that raises, or gives something else than a Verdict, makes the
-    verdict unknown, with a sentence that names the class.
+    Called when campaigns and tests are prepared, not in nodes. Takes no arguments. Returns subclasses of
+    `kcontroller_chaos.invariants.Invariant`, which are instantiated without arguments, or the results of the functions
+    in `kcontroller_chaos.znode_invariants`, such as `one_owner("/my/leader")`. An invalid entry or an exception becomes
+    a usage error (status 2) that names the plugin.
+
+    If `check` raises or does not return a Verdict, the verdict is `unknown`, with a message that names the class.
 
         @hookimpl
         def kcontroller_invariants():
@@ -130,10 +137,10 @@ def kcontroller_invariants() -> Sequence[object]:  # type: ignore[empty-body]
 
 @hookspec
 def kcontroller_mutants() -> Sequence[Mutant]:  # type: ignore[empty-body]
-    """Offers mutants: lists of replacements of seams that put a known bug back.
+    """Registers mutants: lists of seam replacements that reintroduce a known bug.
 
-    Called once when plugins are loaded. Takes no arguments. Returns Mutant values; one is installed only when `--mutant`
-    or the setting `mutant` names it. An exception is a usage error (status 2) that names the plugin.
+    Called once when plugins are loaded. Takes no arguments. Returns Mutant values. A mutant is installed only if
+    `--mutant` or the setting `mutant` names it. An exception becomes a usage error (status 2) that names the plugin.
 
         @hookimpl
         def kcontroller_mutants():

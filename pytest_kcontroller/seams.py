@@ -1,8 +1,8 @@
 """Seams and mutants.
 
-`@seam("name")` marks a step that can be replaced. A mutant is a list of replacements that puts a known bug back; it is
-written outside the production packages and chosen by name. Each replacement counts how often it ran, so that a campaign
-can tell *found*, *survived* and *not reached* apart.
+`@seam("name")` marks a function as replaceable. A mutant is a named list of replacements that reintroduces a known bug;
+it lives outside the production packages. Calls of each replacement are counted, so that a campaign can distinguish
+*found*, *survived* and *not reached*.
 """
 
 from __future__ import annotations
@@ -22,15 +22,16 @@ _originals: dict[str, Callable[..., Any]] = {}
 _replaced: dict[str, Callable[..., Any]] = {}
 _counts: dict[str, int] = {}
 _mutants: dict[str, Callable[..., Any]] = {}
-"""The seams that the mutant replaces, since it was installed last."""
+"""The replacements of the most recently installed mutant, by seam."""
 
 
 @dataclass(frozen=True, slots=True)
 class Mutant:
-    """`replacements`: pairs of a seam's name and the function that takes its place, with the same parameters.
+    """A known bug, expressed as replacements of seams.
 
-    `breaks`: the invariants that are known to be violated by it. `kafkas`: Kafka 3.9 itself does as it does, so that a team
-    may want it although it is a bug (`kafka_compat`).
+    `replacements` pairs each seam name with a function that has the same parameters. `breaks` lists the invariants that
+    the bug is known to violate. `kafkas` is true if Kafka 3.9 itself has the bug, which makes it selectable in
+    `kafka_compat`.
     """
 
     name: str
@@ -42,11 +43,11 @@ class Mutant:
 
 
 class MutantDoesNotApplyError(Exception):
-    """A mutant names a seam that does not exist (the code has moved on): the run must fail, not survive."""
+    """A mutant names a seam that does not exist. The run must fail, or the mutant would appear to survive."""
 
     def __init__(self, mutant: str, seam: str) -> None:
         known = ", ".join(sorted(_originals)) or "none"
-        super().__init__(f"mutant {mutant} replaces the seam {seam!r}, which does not exist; there are: {known}")
+        super().__init__(f"mutant {mutant} replaces the seam {seam!r}, which does not exist; available: {known}")
 
 
 def seam(name: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
@@ -54,17 +55,17 @@ def seam(name: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
 
     def mark(original: Callable[P, R]) -> Callable[P, R]:
         known = _originals.get(name)
-        # The same again: its module was forgotten and is imported once more, as by two runs of pytest's `pytester`.
-        if known is not None and _place(known) != _place(original):
-            raise ValueError(f"two seams are called {name!r}")
+        # A module may be imported twice, for example by two `pytester` runs. That is not a duplicate.
+        if known is not None and _qualified_name(known) != _qualified_name(original):
+            raise ValueError(f"duplicate seam name {name!r}")
         _originals[name] = original
 
         @functools.wraps(original)
         def step(*args: P.args, **kwargs: P.kwargs) -> R:
-            if (other := _replaced.get(name)) is None:
+            if (replacement := _replaced.get(name)) is None:
                 return original(*args, **kwargs)
             _counts[name] = _counts.get(name, 0) + 1
-            result: R = other(*args, **kwargs)
+            result: R = replacement(*args, **kwargs)
             return result
 
         return step
@@ -72,22 +73,22 @@ def seam(name: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
     return mark
 
 
-def _place(step: Callable[..., Any]) -> tuple[str, str]:
+def _qualified_name(step: Callable[..., Any]) -> tuple[str, str]:
     return step.__module__, step.__qualname__
 
 
 def original(name: str) -> Callable[..., Any]:
-    """The step itself, for a replacement to compare with or to call. Raises KeyError."""
+    """Returns the unreplaced function of a seam, for a replacement to call or compare with. Raises KeyError."""
     return with_former_parameters(name, _originals[name])
 
 
 def unchanged(name: str) -> None:
-    """Said by a replacement that did just what the step itself does: this time it is not counted."""
+    """Excludes the current call from the counts. A replacement calls this when it behaved like the original."""
     _counts[name] -= 1
 
 
 def check_applies(mutant: Mutant | None) -> None:
-    """Raises MutantDoesNotApplyError. The modules with the seams have been imported by then."""
+    """Raises MutantDoesNotApplyError if a seam is missing. The modules that define the seams must be imported first."""
     if mutant is None:
         return
     for name, _ in mutant.replacements:
@@ -97,25 +98,26 @@ def check_applies(mutant: Mutant | None) -> None:
 
 @contextmanager
 def installed(mutant: Mutant | None, kafkas: Sequence[Mutant] = ()) -> Iterator[None]:
-    """Replaces the mutant's seams while the block runs, and those of `kafkas`, which are not counted.
+    """Installs the replacements of `mutant` and of the `kafka_compat` mutants `kafkas` for the duration of the block.
 
-    Where both replace a seam, the mutant does. Raises MutantDoesNotApplyError.
+    Only calls of the replacements of `mutant` are counted, and they win where both replace a seam. Raises
+    MutantDoesNotApplyError.
     """
     chosen = [*kafkas, *(() if mutant is None else (mutant,))]
-    for one in chosen:
-        check_applies(one)
+    for each in chosen:
+        check_applies(each)
     _counts.clear()
     _mutants.clear()
-    _replaced.update((name, with_current_parameters(name, step)) for one in chosen for name, step in one.replacements)
+    _replaced.update((name, with_current_parameters(name, step)) for each in chosen for name, step in each.replacements)
     _mutants.update(() if mutant is None else mutant.replacements)
     try:
         yield
     finally:
-        for one in chosen:
-            for name, _ in one.replacements:
+        for each in chosen:
+            for name, _ in each.replacements:
                 _replaced.pop(name, None)
 
 
 def counts() -> dict[str, int]:
-    """How often the replacement of each seam ran, and changed something, since the mutant was installed."""
+    """Returns, by seam, how often the installed mutant's replacement ran and changed the behaviour."""
     return {name: count for name, count in sorted(_counts.items()) if count and name in _mutants}

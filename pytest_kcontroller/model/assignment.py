@@ -1,4 +1,4 @@
-"""What a replica assignment strategy is asked: frozen values, and the errors that Kafka has for such a question."""
+"""The input of a replica assignment strategy, its validation, and Kafka's errors for an invalid assignment."""
 
 from __future__ import annotations
 
@@ -18,55 +18,59 @@ MAX_LISTED = 10
 
 @dataclass(frozen=True, slots=True)
 class AssignableBroker:
+    """A broker that may receive replicas. `rack` is None if it has no rack or racks are ignored."""
+
     id: int
     rack: str | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AssignmentRequest:
-    """Replicas are wanted for `partitions` partitions, numbered from `first_partition`."""
+    """A request to place the replicas of `partitions` partitions, numbered from `first_partition`."""
 
     brokers: tuple[AssignableBroker, ...]
     """Sorted by id."""
     partitions: int
     replication_factor: int
     start_index: int | None = None
-    """Index of the broker that gets the first replica; it is the first shift too. None: both are drawn."""
+    """Index of the broker that gets the first replica, and also the initial replica shift. None: both are random."""
     first_partition: int = 0
 
 
 def rejection_reason(answer: object, request: AssignmentRequest) -> str | None:
-    """Why this answer to the request cannot be used, whoever gave it; None: it can."""
+    """Returns why a strategy's result is invalid for `request`, or None if it is valid."""
     if not isinstance(answer, Mapping):
-        return f"it gave a {type(answer).__name__}, not partition -> replicas"
-    wanted = range(request.first_partition, request.first_partition + request.partitions)
-    if sorted(map(str, answer)) != sorted(map(str, wanted)) or not all(type(one) is int for one in answer):
-        return f"it placed the partitions {_listed(answer)}, not {_listed(wanted)}"
+        return f"the strategy returned a {type(answer).__name__}, not a mapping of partitions to replicas"
+    expected = range(request.first_partition, request.first_partition + request.partitions)
+    if sorted(map(str, answer)) != sorted(map(str, expected)) or not all(type(key) is int for key in answer):
+        return f"the strategy assigned the partitions {_listed(answer)}, not {_listed(expected)}"
     brokers = [broker.id for broker in request.brokers]
-    for partition in wanted:
+    for partition in expected:
         replicas = answer[partition]
         if not are_broker_ids(replicas):
             return f"the replicas of partition {partition} are {replicas!r}, not a tuple of broker ids"
         if len(replicas) != request.replication_factor:
             return f"partition {partition} has {len(replicas)} replicas, not {request.replication_factor}"
         if len(dict.fromkeys(replicas)) != len(replicas):
-            return f"partition {partition} is twice on one broker: {tuple(replicas)}"
+            return f"partition {partition} has duplicate replicas: {tuple(replicas)}"
         if unknown := [replica for replica in replicas if replica not in brokers]:
-            return f"partition {partition} is on broker {unknown[0]}, and there are {_listed(brokers)}"
+            return (
+                f"partition {partition} is assigned to unknown broker {unknown[0]}; the brokers are {_listed(brokers)}"
+            )
     return None
 
 
 def _listed(values: Iterable[object]) -> str:
-    shown = [str(value) for value in islice(values, MAX_LISTED + 1)]
-    return ", ".join([*shown[:MAX_LISTED], *(["..."] if len(shown) > MAX_LISTED else [])]) or "none"
+    texts = [str(value) for value in islice(values, MAX_LISTED + 1)]
+    return ", ".join([*texts[:MAX_LISTED], *(["..."] if len(texts) > MAX_LISTED else [])]) or "none"
 
 
 class AssignmentError(UsageError):
-    """The question has no answer. `code` is Kafka's name for it."""
+    """Replicas cannot be assigned as requested. `code` is Kafka's name for the error."""
 
     code = ""
     by = ""
-    """The strategy that refused it; empty: a rule of Kafka's, before one was asked."""
+    """The strategy that rejected the request; empty if Kafka's own checks rejected it first."""
 
 
 class InvalidPartitionsError(AssignmentError):
@@ -78,7 +82,7 @@ class InvalidReplicationFactorError(AssignmentError):
 
 
 class AdminOperationError(AssignmentError):
-    """What Kafka has no better name for."""
+    """An assignment error for which Kafka has no more specific code."""
 
     code = "AdminOperation"
 
@@ -96,12 +100,12 @@ class BrokerNotAvailableError(AssignmentError):
 
 
 class RackMode(StrEnum):
-    """What becomes of racks when replicas are placed (org.apache.kafka.admin.RackAwareMode)."""
+    """How replica placement treats racks (org.apache.kafka.admin.RackAwareMode)."""
 
     ENFORCED = "Enforced"
-    """Some brokers with a rack and some without are an error: Kafka's tools."""
+    """A mix of brokers with and without a rack is an error. Kafka's command-line tools use this mode."""
     SAFE = "Safe"
-    """Then racks are ignored: the request CreateTopics, and topics that are made by themselves."""
+    """Racks are ignored if only some brokers have one. CreateTopics and automatic topic creation use this mode."""
     DISABLED = "Disabled"
     """Racks are ignored."""
 
@@ -109,9 +113,10 @@ class RackMode(StrEnum):
 def assignable_brokers(
     racks: Mapping[int, str | None], mode: RackMode = RackMode.ENFORCED, *, only: Collection[int] | None = None
 ) -> tuple[AssignableBroker, ...]:
-    """The brokers that replicas may be placed on, by id; `racks` is what is registered, `only` some of them.
+    """Returns the brokers that may receive replicas, sorted by id.
 
-    Raises PartialRacksError. Source: kafka.zk.AdminZkClient.getBrokerMetadatas (3.9).
+    `racks` maps each registered broker to its rack, and `only` restricts the result to some of them. Raises
+    PartialRacksError. Source: kafka.zk.AdminZkClient.getBrokerMetadatas (3.9).
     """
     ids = sorted(racks if only is None else (broker for broker in racks if broker in only))
     without = [broker for broker in ids if racks[broker] is None]
@@ -125,16 +130,12 @@ def assignable_brokers(
 
 
 def check_request(request: AssignmentRequest) -> None:
-    """Kafka's checks, in Kafka's order (org.apache.kafka.admin.AdminUtils.assignReplicasToBrokers)."""
+    """Validates a request in Kafka's order (AdminUtils.assignReplicasToBrokers). Raises AssignmentError."""
     if request.partitions <= 0:
-        raise InvalidPartitionsError(f"{request.partitions} partitions are asked for", hint="ask for at least 1")
-    if request.replication_factor <= 0:
-        raise InvalidReplicationFactorError(
-            f"a replication factor of {request.replication_factor} is asked for", hint="ask for at least 1"
-        )
-    if request.replication_factor > len(request.brokers):
-        raise InvalidReplicationFactorError(
-            f"a replication factor of {request.replication_factor} needs as many brokers; there are "
-            f"{len(request.brokers)}",
-            hint="start more brokers or ask for fewer replicas",
-        )
+        raise InvalidPartitionsError(f"invalid number of partitions: {request.partitions}", hint="use at least 1")
+    factor, brokers = request.replication_factor, len(request.brokers)
+    if factor <= 0:
+        raise InvalidReplicationFactorError(f"invalid replication factor: {factor}", hint="use at least 1")
+    if factor > brokers:
+        message = f"replication factor {factor} is larger than the number of brokers ({brokers})"
+        raise InvalidReplicationFactorError(message, hint="start more brokers or use fewer replicas")

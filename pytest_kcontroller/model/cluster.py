@@ -1,7 +1,7 @@
-"""Brokers, partitions and who leads them.
+"""Brokers, partitions, replica assignments and partition states.
 
-Sentinels are Kafka's: no leader -1, leader of a topic that is being deleted -2 (only in UpdateMetadata), leader
-epoch in a StopReplica for such a topic -2, initial epochs 0, unknown epoch -1.
+The sentinels are Kafka's. The leader is -1 if there is none, and -2 in UpdateMetadata for a topic that is being
+deleted. The leader epoch in a StopReplica for such a topic is -2. Epochs start at 0, and an unknown epoch is -1.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ MAX_EPOCH = 2**31 - 1
 MAX_PORT = 65_535
 _ADDRESS = re.compile(r"(?:\[(?P<ipv6>[0-9A-Fa-f:.]*:[0-9A-Fa-f:.]*)\]|(?P<name>[\w.-]+)):(?P<port>[0-9]{1,5})")
 MAX_SESSION_MS = 2**31 - 1
-"""ZooKeeper has 31 bits for a session time-out; how much of it is granted is up to the server."""
+"""ZooKeeper stores a session timeout in 31 bits. The server may grant less than was requested."""
 MAX_LOG_DIRS = 16
-"""Of one broker: Kafka has no limit, and a test no use for more."""
+"""Log directories per broker. Kafka has no limit, but tests do not need more."""
 
 
 class TopicPartition(NamedTuple):
-    """One partition. Sorts by topic, then by number. A tuple, since everything is looked up and sorted by it."""
+    """Identifies a partition; sorts by topic, then by number. It is a tuple so that lookups and sorting are fast."""
 
     topic: str
     partition: int
@@ -43,7 +43,7 @@ class TopicPartition(NamedTuple):
 
 @dataclass(frozen=True, slots=True, order=True)
 class Address:
-    """Where a TCP server listens. Port 0 asks the system for a free one."""
+    """The address of a TCP server. Port 0 lets the operating system choose a free port."""
 
     host: str
     port: int
@@ -53,16 +53,16 @@ class Address:
 
     @classmethod
     def parse(cls, text: str) -> Address:
-        """`HOST:PORT`, with an IPv6 address in brackets: `[::1]:2181`. Raises ValueError if it is not that."""
-        found = _ADDRESS.fullmatch(text)
-        if found is None or int(found["port"]) > MAX_PORT:
+        """Parses `HOST:PORT`. An IPv6 address needs brackets, as in `[::1]:2181`. Raises ValueError."""
+        match = _ADDRESS.fullmatch(text)
+        if match is None or int(match["port"]) > MAX_PORT:
             raise ValueError(f"{text!r} is not HOST:PORT")
-        return cls(found["ipv6"] or found["name"], int(found["port"]))
+        return cls(match["ipv6"] or match["name"], int(match["port"]))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Broker:
-    """A registered broker: what /brokers/ids/<id> says. `epoch` is that znode's czxid (Kafka 2.2+, KAFKA-7235)."""
+    """A broker registration in `/brokers/ids/<id>`. `epoch` is the czxid of that znode (Kafka 2.2+, KAFKA-7235)."""
 
     id: int
     address: Address
@@ -72,10 +72,9 @@ class Broker:
 
 @dataclass(frozen=True, slots=True)
 class Assignment:
-    """Replicas of one partition, preferred first; `adding` and `removing` only while it is being reassigned.
+    """The replicas of a partition, preferred leader first. `adding` and `removing` are set during a reassignment."""
 
-    Selectors are shown it: so it is no `value`, though there is one for each partition.
-    """
+    # Selectors receive this class, so it is frozen at run time and not a `value`.
 
     replicas: tuple[int, ...]
     adding: tuple[int, ...] = ()
@@ -87,16 +86,19 @@ class Assignment:
 
     @property
     def target(self) -> tuple[int, ...]:
-        """The replicas after the reassignment: without the removing ones."""
+        """The replicas after the reassignment: all except `removing`."""
         return tuple(r for r in self.replicas if r not in self.removing)
 
     @property
     def origin(self) -> tuple[int, ...]:
-        """The replicas before it, in the order in which they stand now: without the adding ones."""
+        """The replicas before the reassignment, in their current order: all except `adding`."""
         return tuple(r for r in self.replicas if r not in self.adding)
 
     def reassigned_to(self, target: tuple[int, ...]) -> Assignment:
-        """On the way to `target` from where it began; to `origin`, it is cancelled (ReplicaAssignment.reassignTo)."""
+        """Returns the assignment while moving from `origin` to `target` (ReplicaAssignment.reassignTo).
+
+        Passing `origin` cancels the reassignment.
+        """
         origin = self.origin
         replicas = tuple(dict.fromkeys(target + origin))
         return Assignment(
@@ -106,13 +108,13 @@ class Assignment:
         )
 
     def without(self, replica: int) -> Assignment:
-        """A replica that is no more (ReplicaAssignment.removeReplica)."""
+        """Returns the assignment with `replica` removed (ReplicaAssignment.removeReplica)."""
         kept = ([r for r in replicas if r != replica] for replicas in (self.replicas, self.adding, self.removing))
         return Assignment(*map(tuple, kept))
 
 
 def why_unavailable(replicas: tuple[int, ...]) -> str:
-    """Why a partition cannot have a leader, given that none of `replicas` is a registered broker."""
+    """Explains why a partition has no leader, given that none of `replicas` is a registered broker."""
     if not replicas:
         return "it has no replicas"
     if len(replicas) == 1:
@@ -132,7 +134,7 @@ class LeaderAndIsr:
     recovering: bool = False
 
     def during_delete(self) -> LeaderAndIsr:
-        """What brokers are told of it once its topic is to be deleted (Kafka: LeaderAndIsr.duringDelete)."""
+        """Returns the state that brokers are sent while the topic is being deleted (Kafka: LeaderAndIsr.duringDelete)."""
         return make_state(
             leader=LEADER_DURING_DELETE,
             leader_epoch=INITIAL_LEADER_EPOCH,
@@ -143,7 +145,7 @@ class LeaderAndIsr:
         )
 
     def at(self, partition_epoch: int) -> LeaderAndIsr:
-        """The same, in another version of the znode. Spelled out: dataclasses.replace takes three times as long."""
+        """Returns a copy with another partition epoch. Avoids `dataclasses.replace`, which takes three times as long."""
         return make_state(
             leader=self.leader,
             leader_epoch=self.leader_epoch,
@@ -154,7 +156,7 @@ class LeaderAndIsr:
         )
 
     def by(self, controller_epoch: int) -> LeaderAndIsr:
-        """The same, for which another controller stands."""
+        """Returns this state with another controller epoch."""
         if self.controller_epoch == controller_epoch:
             return self
         return make_state(
@@ -168,26 +170,32 @@ class LeaderAndIsr:
 
 
 def are_broker_ids(ids: object) -> bool:
-    """Whether a plugin has named brokers by their ids, in an order, which a set has not, and so that it can be read twice.
+    """Returns whether a plugin's value is a list or tuple of integers.
 
-    True is no id: it equals 1 wherever something is looked up, and is written in another way.
+    Sets are rejected because they have no order, and iterators because they can be read only once. Booleans are
+    rejected because `True` equals 1 in lookups but is serialised differently.
     """
-    return isinstance(ids, list | tuple) and all(type(one) is int for one in ids)
+    return isinstance(ids, list | tuple) and all(type(broker) is int for broker in ids)
 
 
 def as_tuple(ids: Any) -> Any:
-    """A plugin's list or tuple, read once, as a plain tuple: what is checked is then what is used. All else as it is."""
+    """Copies a plugin's list or tuple into a plain tuple, so that it cannot change after validation.
+
+    Any other value is returned unchanged.
+    """
     return tuple(ids) if isinstance(ids, list | tuple) else ids
 
 
 def next_epoch(epoch: int) -> int:
-    """Of a leader or a controller. Kafka's epochs are Ints of Scala: the one after 2147483647 is -2147483648, which whoever
-    knows the one before takes for an old one."""
+    """Returns the next leader or controller epoch.
+
+    Like Kafka's 32-bit epochs, it wraps from 2147483647 to -2147483648, which brokers then treat as stale.
+    """
     return epoch + 1 if epoch < MAX_EPOCH else -MAX_EPOCH - 1
 
 
 make_state = fast_constructor(LeaderAndIsr)
-"""A LeaderAndIsr, where there are many to be made."""
+"""A faster constructor of LeaderAndIsr, for hot paths."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -1,6 +1,6 @@
-"""What a leader election is asked and what it answers: frozen values, shared by the controller and by plugins.
+"""The input and result of a leader election, shared by the controller and by plugins.
 
-The rules themselves are Kafka 3.9's (kafka.controller.PartitionLeaderElectionAlgorithms and Election).
+The election rules are those of Kafka 3.9 (kafka.controller.PartitionLeaderElectionAlgorithms and Election).
 """
 
 from __future__ import annotations
@@ -17,25 +17,25 @@ add_former_names(__name__)
 
 
 class ElectionReason(StrEnum):
-    """Why a partition needs a leader; the keys of `selectors` in settings and campaigns."""
+    """Why a partition needs a leader. The values are the keys of `selectors` in settings and campaigns."""
 
     OFFLINE = "offline"
-    """The leader is gone, or the partition was offline."""
+    """The leader has failed, or the partition was offline."""
     REASSIGNED = "reassigned"
-    """The replicas are being moved and the leader is not among the targets."""
+    """The partition is being reassigned, and its leader is not a target replica."""
     PREFERRED = "preferred"
-    """The first replica shall lead again."""
+    """Leadership should return to the first replica."""
     CONTROLLED_SHUTDOWN = "controlled_shutdown"
-    """A broker asked to be relieved before it stops."""
+    """The leader has requested a controlled shutdown."""
 
 
 class ElectionType(IntEnum):
-    """What an admin can ask for; the numbers are those of the wire (org.apache.kafka.common.ElectionType)."""
+    """The elections that an admin client can request, with their wire values (org.apache.kafka.common.ElectionType)."""
 
     PREFERRED = 0
-    """The first replica shall lead."""
+    """Elect the first replica."""
     UNCLEAN = 1
-    """Any live replica shall lead, where nobody does: records that only the in-sync ones have are lost."""
+    """Elect any live replica of a leaderless partition. Records that only the ISR has are lost."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -44,54 +44,56 @@ class BrokerView:
 
     id: int
     shutting_down: bool = False
-    """It asked for a controlled shutdown and is still registered."""
+    """True if the broker has requested a controlled shutdown and is still registered."""
     rack: str | None = None
 
     @property
     def live(self) -> bool:
-        """Registered and not shutting down: it may become a leader."""
+        """True unless the broker is shutting down. Only a live broker may become a leader."""
         return not self.shutting_down
 
 
 @dataclass(frozen=True, slots=True)
 class BrokerTable:
-    """All registered brokers, one table shared by the views of a batch.
+    """All registered brokers. The partition views of a batch share one table.
 
-    `leader_counts` says how many partitions each broker leads. It is a read-only window on the controller's own counts:
-    within a batch it includes the choices already made, in partition order.
+    `leader_counts` maps each broker to the number of partitions that it leads. It is a read-only view of the
+    controller's counts, so it includes the choices made earlier in the batch, in partition order.
     """
 
     brokers: Mapping[int, BrokerView]
     leader_counts: Mapping[int, int] = field(default_factory=lambda: MappingProxyType({}))
 
     def __iter__(self) -> Iterator[BrokerView]:
-        """By id, ascending."""
+        """Iterates over the brokers in ascending id order."""
         return (self.brokers[broker] for broker in sorted(self.brokers))
 
     def live(self, broker: int) -> bool:
-        """Registered and not shutting down (Kafka: a replica is online)."""
+        """Returns whether the broker is registered and not shutting down (Kafka: the replica is online)."""
         view = self.brokers.get(broker)
         return view is not None and view.live
 
     def registered(self, broker: int) -> bool:
-        """In /brokers/ids, shutting down or not."""
+        """Returns whether the broker is in `/brokers/ids`, even if it is shutting down."""
         return broker in self.brokers
 
     def shutting_down(self, broker: int) -> bool:
+        """Returns whether the broker is registered and in controlled shutdown."""
         view = self.brokers.get(broker)
         return view is not None and view.shutting_down
 
     def rack(self, broker: int) -> str | None:
+        """Returns the broker's rack, or None if it has none or is not registered."""
         view = self.brokers.get(broker)
         return None if view is None else view.rack
 
     def copy(self) -> BrokerTable:
-        """With views of its own, and the same window on the counts."""
+        """Returns a table with copies of the broker views and the same `leader_counts`."""
         views = {broker: replace(view) for broker, view in self.brokers.items()}
         return BrokerTable(MappingProxyType(views), self.leader_counts)
 
     def leaders(self, broker: int) -> int:
-        """How many partitions `broker` leads now."""
+        """Returns the number of partitions that `broker` currently leads."""
         return self.leader_counts.get(broker, 0)
 
 
@@ -103,17 +105,17 @@ class PartitionView:
     partition: int
     assignment: Assignment
     leader: int
-    """As in its state znode now; -1: nobody."""
+    """The current leader according to the state znode; -1 if there is none."""
     isr: tuple[int, ...]
     leader_epoch: int
     partition_epoch: int
     """The version of the state znode."""
     controller_epoch: int
-    """Of the controller that asks."""
+    """The epoch of the controller that runs the election."""
     unclean_allowed: bool
-    """Whether a leader may come from outside the ISR if no member of it is live."""
+    """Whether the leader may come from outside the ISR when no ISR member is live."""
     brokers: BrokerTable
-    """Those whose log directory with this partition has failed are not among them."""
+    """The registered brokers, except those on which this partition's log directory has failed."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"
@@ -121,9 +123,9 @@ class PartitionView:
 
 @dataclass(frozen=True, slots=True)
 class LeaderChoice:
-    """A selector's answer. `recipients` are the brokers to be told; None: the rule of the reason (`default_recipients`).
+    """The result of a selector: the new leader and ISR. Lists are accepted in place of tuples.
 
-    Lists are taken for tuples.
+    `recipients` are the brokers that get a LeaderAndIsr request. None selects `default_recipients`.
     """
 
     leader: int
@@ -132,17 +134,17 @@ class LeaderChoice:
 
     @property
     def names_brokers(self) -> bool:
-        """By their ids: a plugin may give anything."""
+        """True if all fields hold broker ids. A plugin may put values of any type in them."""
         if type(self.leader) is not int or not are_broker_ids(self.isr):
             return False
         return self.recipients is None or are_broker_ids(self.recipients)
 
 
 def default_recipients(assignment: Assignment, brokers: BrokerTable, reason: ElectionReason) -> tuple[int, ...]:
-    """The rule of the reason (kafka.controller.Election): who gets a LeaderAndIsr of the new leader, in the replicas' order.
+    """Returns the brokers that get a LeaderAndIsr request after an election, in replica order
+    (kafka.controller.Election).
 
-    Targets of a reassignment, and the replicas of a preferred election, are named whether they are registered or not: who is
-    not gets no request.
+    For a reassignment or a preferred election the result may include unregistered brokers. These are sent no request.
     """
     match reason:
         case ElectionReason.OFFLINE:

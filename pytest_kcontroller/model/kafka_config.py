@@ -1,8 +1,8 @@
-"""The settings of Kafka's brokers that nodes know, by Kafka's names: each is declared here and nowhere else.
+"""The Kafka broker settings that built-in nodes support, each declared once under its Kafka name.
 
-Who needs one imports it and asks it: `UNCLEAN_LEADER_ELECTION.of(config)`. A new setting is one declaration here, the place
-that reads it, and the test of its effect (tests/integration/node/test_kafka_settings.py). What is not here would have no
-effect: it is refused before anything starts.
+Read a setting with `UNCLEAN_LEADER_ELECTION.of(config)`. A new setting needs a declaration here, the code that reads
+it, and a test of its effect (tests/integration/node/test_kafka_settings.py). Other settings would have no effect, so
+they are rejected before anything starts.
 """
 
 from __future__ import annotations
@@ -10,19 +10,19 @@ from __future__ import annotations
 import difflib
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
 
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.model.text import printable, safe_repr
 
 add_former_names(__name__)
 
 Value = TypeVar("Value", bool, int)
 
 MAX_INT = 2**31 - 1
-"""The largest number that Kafka's type INT takes."""
+"""The maximum of Kafka's config type INT."""
 MAX_LONG = 2**63 - 1
 
 _BOOLEANS = {"true": True, "false": False}
@@ -31,30 +31,30 @@ _INTEGER = re.compile(r"[+-]?[0-9]{1,19}")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KafkaSetting(Generic[Value]):
-    """`default` has the type of the value: a boolean, or an integer from `least` to `most`."""
+    """A boolean setting, or an integer setting from `least` to `most`. The type of `default` decides which."""
 
     name: str
     default: Value
     help: str
     readers: tuple[str, ...]
-    """The modules of pytest_kcontroller that ask for it."""
+    """The modules of pytest_kcontroller that read the setting."""
     dynamic: bool = False
-    """It can be changed while nodes run: /config/topics and /config/brokers (KIP-226)."""
+    """True if the setting can be changed at run time, through /config/topics and /config/brokers (KIP-226)."""
     kafka_default: Value | None = None
-    """Kafka's own (kafka.server.KafkaConfig, 3.9), where ours is another one."""
+    """Kafka's default (kafka.server.KafkaConfig, 3.9), if it differs from `default`."""
     least: int = 1
     most: int = MAX_INT
 
     @property
     def takes(self) -> str:
-        """What it takes, in words."""
+        """A description of the valid values, for messages and docs."""
         if isinstance(self.default, bool):
             return "true or false"
-        unit = " of milliseconds" if self.name.endswith(".ms") else ""
-        return f"a whole number{unit}{' above 0' if self.least else ', 0 or more'}"
+        unit = " (milliseconds)" if self.name.endswith(".ms") else ""
+        return f"a {'positive' if self.least else 'non-negative'} integer{unit}"
 
     def parse(self, value: object) -> Value | None:
-        """The value, which may be a string as in server.properties; None if it is invalid."""
+        """Returns the typed value, or None if it is invalid. Accepts strings, as in server.properties."""
         if isinstance(value, str):
             text = value.strip().lower()
             value = int(text) if _INTEGER.fullmatch(text) else _BOOLEANS.get(text)
@@ -66,7 +66,7 @@ class KafkaSetting(Generic[Value]):
         return self.parse(value) is not None
 
     def of(self, config: Mapping[str, Any]) -> Value:
-        """The value in `config`, which has been checked (`find_invalid`), or the default."""
+        """Returns the value in `config`, or the default. `config` must have passed `find_invalid`."""
         value = self.parse(config.get(self.name))
         return self.default if value is None else value
 
@@ -75,65 +75,65 @@ UNCLEAN_LEADER_ELECTION = KafkaSetting(
     name="unclean.leader.election.enable",
     default=False,
     dynamic=True,
-    help="a replica that is not in sync may lead if no other one is alive",
+    help="allow a replica outside the ISR to become leader when no ISR member is live",
     readers=("controller.term",),
 )
 DELETE_TOPIC = KafkaSetting(
     name="delete.topic.enable",
     default=True,
-    help="topics are deleted when somebody asks for it; `false`: the request is removed, and the topic stays",
+    help="allow topic deletion; with `false` the controller removes the request and keeps the topic",
     readers=(
         "broker.clients.delete_topics",
         "controller.topic_deletion",
         "controller.events.topic_deletion",
-        "fixtures.cluster.admin_api",
+        "fixtures.cluster.kcluster",
     ),
 )
 AUTO_LEADER_REBALANCE = KafkaSetting(
     name="auto.leader.rebalance.enable",
     default=False,
     kafka_default=True,
-    help="leaders go back to the first replicas of their partitions by themselves, for the first time 5 s after a "
-    "controller was elected. Off here: a leader changes only when a test or a campaign makes it change",
+    help="periodically move leadership back to preferred replicas, starting 5 s after a controller election. "
+    "Off by default, so that leaders change only when a test or campaign causes it",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
 LEADER_IMBALANCE_PER_BROKER_PERCENTAGE = KafkaSetting(
     name="leader.imbalance.per.broker.percentage",
     default=10,
     least=0,
-    help="that happens if others lead more than so many percent of the partitions that prefer a broker",
+    help="rebalance when other brokers lead more than this percentage of a broker's preferred partitions",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
 LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS = KafkaSetting(
     name="leader.imbalance.check.interval.seconds",
     default=300,
     most=MAX_LONG,
-    help="how long the controller waits before it looks again",
+    help="interval between the controller's checks for leader imbalance",
     readers=("controller.events.auto_preferred_replica_leader_election",),
 )
 NUM_PARTITIONS = KafkaSetting(
     name="num.partitions",
     default=1,
-    help="how many partitions a topic gets that a client creates without saying so",
+    help="number of partitions of a topic that a client creates without specifying one",
     readers=("broker.clients.create_topics",),
 )
 DEFAULT_REPLICATION_FACTOR = KafkaSetting(
     name="default.replication.factor",
     default=1,
-    help="how many replicas those get",
+    help="replication factor of a topic that a client creates without specifying one",
     readers=("broker.clients.create_topics",),
 )
 CONTROLLED_SHUTDOWN = KafkaSetting(
     name="controlled.shutdown.enable",
     default=True,
-    help="a node that is stopped hands its leaders over first; `false`: its session is closed at once",
+    help="move leadership away before a node stops; with `false` the node closes its session at once",
     readers=("broker.shutdown",),
 )
 CONTROLLED_SHUTDOWN_TRIES = KafkaSetting(
     name="controlled.shutdown.max.retries",
     default=3,
     least=0,
-    help="how often it asks for that, the first time too; a try takes a second at most; `0`: no controlled shutdown",
+    help="maximum number of controlled shutdown attempts, each of at most 1 s; `0` disables controlled shutdown",
     readers=("broker.shutdown",),
 )
 CONTROLLED_SHUTDOWN_BACKOFF_MS = KafkaSetting(
@@ -142,27 +142,26 @@ CONTROLLED_SHUTDOWN_BACKOFF_MS = KafkaSetting(
     kafka_default=5000,
     least=0,
     most=MAX_LONG,
-    help="how long it waits in between",
+    help="delay between controlled shutdown attempts",
     readers=("broker.shutdown",),
 )
 REPLICA_CHECKPOINT_INTERVAL_MS = KafkaSetting(
     name="replica.high.watermark.checkpoint.interval.ms",
     default=5000,
     most=MAX_LONG,
-    help="how often a node writes down what it hosts, and so how soon it finds out that its disk is full or has failed",
+    help="interval between a node's replica checkpoints; it determines how soon a full or failed disk is detected",
     readers=("cluster.base", "node.main"),
 )
 CONTROLLER_SOCKET_TIMEOUT_MS = KafkaSetting(
     name="controller.socket.timeout.ms",
     default=30_000,
-    help="how long the controller waits for the answer of a broker, and a broker for the controller's, before the "
-    "connection is closed and the request sent again",
+    help="timeout of requests between the controller and brokers; the sender then reconnects and retries",
     readers=("controller.controller", "node.main"),
 )
 ZOOKEEPER_CONNECTION_TIMEOUT_MS = KafkaSetting(
     name="zookeeper.connection.timeout.ms",
     default=18_000,
-    help="how long a node that starts waits for its first session, before it gives up with status 6",
+    help="how long a starting node waits for its first ZooKeeper session before it exits with status 6",
     readers=("node.main",),
 )
 
@@ -181,13 +180,13 @@ KAFKA_CONFIG: tuple[KafkaSetting[Any], ...] = (
     CONTROLLER_SOCKET_TIMEOUT_MS,
     ZOOKEEPER_CONNECTION_TIMEOUT_MS,
 )
-"""All of them, in the order of the docs."""
+"""All supported settings, in the order of the docs."""
 DYNAMIC = tuple(setting for setting in KAFKA_CONFIG if setting.dynamic)
 
 
 @dataclass(frozen=True, slots=True)
 class InvalidSetting:
-    """`what` is wrong with the setting `name`, and a `hint`: what it is for, or the name that is most like it."""
+    """An invalid setting. `what` describes the problem, and `hint` gives the setting's purpose or a likely spelling."""
 
     name: str
     what: str
@@ -195,7 +194,7 @@ class InvalidSetting:
 
 
 def _dotted(name: str, value: object) -> str:
-    """The first dotted key that TOML turned into these nested tables."""
+    """Returns the first dotted key that TOML turned into these nested tables."""
     while isinstance(value, Mapping) and value:
         part, value = next(iter(value.items()))
         name = f"{name}.{part}"
@@ -203,23 +202,25 @@ def _dotted(name: str, value: object) -> str:
 
 
 def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
-    """The first setting that nodes do not know or whose value is of the wrong kind; None: all is well."""
+    """Returns the first unsupported or invalid setting, or None. The message also names all other unsupported settings."""
     known = {setting.name: setting for setting in KAFKA_CONFIG}
     for name, value in config.items():
         if (setting := known.get(name)) is None:
-            wrong = unknown_setting(str(name), KAFKA_CONFIG)
+            invalid = unknown_setting(str(name), KAFKA_CONFIG)
             if isinstance(value, Mapping):
                 dotted = _dotted(str(name), value)
                 what = f"TOML reads {dotted} as nested tables: a name with dots needs quotes"
-                return InvalidSetting(wrong.name, what, f'write "{dotted}" = VALUE')
-            return wrong
+                return InvalidSetting(invalid.name, what, f'write "{dotted}" = VALUE')
+            if others := [safe_repr(other) for other in config if other != name and other not in known]:
+                return replace(invalid, what=f"{invalid.what} (also unsupported: {', '.join(others)})")
+            return invalid
         if not setting.accepts(value):
             limit = f" (at most {setting.most})" if isinstance(value, int) and value > setting.most else ""
             return InvalidSetting(name, f"{name} = {value!r} is not {setting.takes}{limit}", setting.help)
     return None
 
 
-_COUNTERPARTS = {
+_ALTERNATIVES = {
     "zookeeper.session.timeout.ms": "set `session_timeout_ms` of the cluster instead",
     "log.dir": "set `log_dirs` of the cluster, the number of log directories, instead",
     "log.dirs": "set `log_dirs` of the cluster, the number of log directories, instead",
@@ -230,28 +231,28 @@ _COUNTERPARTS = {
 
 
 def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> InvalidSetting:
-    """The error for a name that is not in `supported`. Only a misspelt name gets a spelling suggestion."""
+    """Returns the error for a name that is not in `supported`. Only a misspelt name gets a spelling suggestion."""
     names = sorted(setting.name for setting in supported)
     listed = f"the supported settings are {', '.join(names)}"
     if name in KAFKA_NAMES:
-        what = f"{name!r} is a Kafka setting that nodes do not have"
-        return InvalidSetting(name, what, _COUNTERPARTS.get(name, f"remove it; {listed}"))
+        what = f"built-in nodes do not support the Kafka setting {name!r}"
+        return InvalidSetting(name, what, _ALTERNATIVES.get(name, f"remove it; {listed}"))
     hint = listed
     for close in difflib.get_close_matches(name, KAFKA_NAMES, n=1, cutoff=0.8):
         if close in names:
             hint = f"did you mean `{close}`?"
-        elif close in _COUNTERPARTS:
-            hint = f"if you mean `{close}`, {_COUNTERPARTS[close]}"
-    return InvalidSetting(name, f"nodes do not know Kafka's setting {name!r}", hint)
+        elif close in _ALTERNATIVES:
+            hint = f"if you mean `{close}`, {_ALTERNATIVES[close]}"
+    return InvalidSetting(name, f"unknown Kafka setting {name!r}", hint)
 
 
 def docs_table() -> str:
-    """The table of docs/kafka-settings.md, in Markdown."""
-    lines = ["| setting | value | default | what |", "|---|---|---|---|"]
+    """Returns the Markdown table of docs/kafka-settings.md."""
+    lines = ["| Setting | Value | Default | Description |", "|---|---|---|---|"]
     for setting in KAFKA_CONFIG:
         default = f"`{str(setting.default).lower()}`"
         if setting.kafka_default is not None:
-            default += f" (Kafka: {setting.kafka_default})"
-        what = setting.help + ("; can be changed while nodes run" if setting.dynamic else "")
+            default += f" (Kafka: `{str(setting.kafka_default).lower()}`)"
+        what = setting.help + ("; can be changed at run time" if setting.dynamic else "")
         lines.append(f"| `{setting.name}` | {setting.takes} | {default} | {what} |")
     return "\n".join(lines) + "\n"

@@ -1,4 +1,4 @@
-"""What is checked before a topic or more partitions of one are made, in Kafka's order and under Kafka's names of the errors.
+"""Validation of new topics and added partitions, in Kafka's order and with Kafka's error codes.
 
 Source: kafka.zk.AdminZkClient.validateTopicCreate, createNewPartitionsAssignment, validateReplicaAssignment (3.9).
 """
@@ -34,36 +34,40 @@ class InvalidTopicError(AssignmentError):
 
 
 def check_new_topic(name: str, topics: Iterable[str], marked_for_deletion: Collection[str] = ()) -> None:
-    """`topics` are there already, some of them marked for deletion. Raises AssignmentError."""
-    if (why := topic_name_error(name)) is not None:
-        raise InvalidTopicError(why, hint=RULE)
+    """Checks that `name` is valid and does not clash with the existing `topics`. Raises AssignmentError."""
+    if (error := topic_name_error(name)) is not None:
+        raise InvalidTopicError(error, hint=RULE)
     if name in marked_for_deletion:
-        raise TopicExistsError(f"the topic {name!r} is marked for deletion", hint="wait until it is gone")
+        raise TopicExistsError(f"the topic {name!r} is marked for deletion", hint="wait until the deletion completes")
     for topic in topics:
         if topic == name:
-            raise TopicExistsError(f"the topic {name!r} exists already", hint="choose another name")
+            raise TopicExistsError(f"the topic {name!r} already exists", hint="choose another name")
         if collide(name, topic):
             raise InvalidTopicError(
-                f"the topic {name!r} collides with {topic!r}: in Kafka's metrics `.` and `_` are one",
+                f"the topic {name!r} collides with {topic!r}: Kafka's metric names do not distinguish `.` from `_`",
                 hint="choose another name",
             )
 
 
 def check_replicas(assignment: Replicas) -> None:
-    """Of a new topic, as somebody chose them. Raises InvalidReplicaAssignmentError."""
+    """Checks the explicit replica assignment of a new topic. Raises InvalidReplicaAssignmentError."""
     if len({len(replicas) for replicas in assignment.values()}) != 1:
-        raise InvalidReplicaAssignmentError("the partitions have differently many replicas, or there is no partition")
+        raise InvalidReplicaAssignmentError("the assignment is empty, or its partitions have different replica counts")
     for partition, replicas in assignment.items():
         _check_partition(partition, replicas)
     if sorted(assignment) != list(range(len(assignment))):
         raise InvalidReplicaAssignmentError(
-            f"the partitions are {', '.join(map(str, sorted(assignment)))}", hint="number them from 0, without a gap"
+            f"invalid partition numbers {', '.join(map(str, sorted(assignment)))}",
+            hint="number them consecutively from 0",
         )
 
 
 def add_partitions_request(existing: Replicas, total: int, brokers: Sequence[AssignableBroker]) -> AssignmentRequest:
-    """For a strategy: so many partitions more that there are `total`, with as many replicas as partition 0 has, and
-    placed on from where its first replica is. `brokers` by id. Raises AssignmentError."""
+    """Returns the assignment request that grows a topic to `total` partitions. Raises AssignmentError.
+
+    New partitions get the replication factor of partition 0, and placement continues from that partition's first
+    replica. `brokers` must be sorted by id.
+    """
     first = _check_added(existing, total)
     start = next((index for index, broker in enumerate(brokers) if broker.id >= first[0]), 0)
     return AssignmentRequest(
@@ -76,26 +80,28 @@ def add_partitions_request(existing: Replicas, total: int, brokers: Sequence[Ass
 
 
 def check_added_replicas(existing: Replicas, added: Replicas, total: int, brokers: Collection[int]) -> None:
-    """Of partitions that are added, as somebody chose them; `brokers` are registered. Raises AssignmentError."""
+    """Checks the explicit assignment of added partitions against the registered `brokers`. Raises AssignmentError."""
     first = _check_added(existing, total)
     for partition, replicas in added.items():
         _check_partition(partition, replicas)
         if missing := [replica for replica in replicas if replica not in brokers]:
-            raise BrokerNotAvailableError(f"partition {partition} shall be on {missing}, which are not registered")
-    if odd := [partition for partition, replicas in added.items() if len(replicas) != len(first)]:
+            raise BrokerNotAvailableError(f"partition {partition} is assigned to unregistered brokers {missing}")
+    if mismatched := [partition for partition, replicas in added.items() if len(replicas) != len(first)]:
         raise InvalidReplicaAssignmentError(
-            f"partitions {odd} have another number of replicas than partition 0, which has {len(first)}"
+            f"partitions {mismatched} must have {len(first)} replicas, like partition 0"
         )
 
 
 def _check_added(existing: Replicas, total: int) -> Sequence[int]:
-    """The replicas of partition 0."""
+    """Checks that the topic can grow to `total` partitions, and returns the replicas of partition 0."""
     first = existing.get(0)
     if not first:
-        raise AdminOperationError("partition 0 of the topic is missing, whose replicas the new ones are modelled on")
+        raise AdminOperationError(
+            "the topic has no partition 0, from which new partitions take their replication factor"
+        )
     if total <= len(existing):
         raise InvalidPartitionsError(
-            f"{total} partitions are asked for, and there are {len(existing)}", hint="their number can only grow"
+            f"cannot grow the topic from {len(existing)} to {total} partitions", hint="request a larger number"
         )
     return first
 
@@ -104,4 +110,4 @@ def _check_partition(partition: int, replicas: Sequence[int]) -> None:
     if not replicas:
         raise InvalidReplicaAssignmentError(f"partition {partition} has no replicas")
     if len(dict.fromkeys(replicas)) != len(replicas):
-        raise InvalidReplicaAssignmentError(f"partition {partition} is twice on one broker: {list(replicas)}")
+        raise InvalidReplicaAssignmentError(f"partition {partition} has duplicate replicas: {list(replicas)}")

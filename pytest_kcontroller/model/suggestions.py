@@ -1,4 +1,4 @@
-"""What is said to somebody who wrote a name that does not exist."""
+"""Spelling suggestions for unknown names."""
 
 from __future__ import annotations
 
@@ -7,11 +7,14 @@ from collections.abc import Iterable
 
 
 def nearest(name: str, known: Iterable[str], *, before: str = "") -> str:
-    """A hint: the known name that is most like `name`, else all of them. `before`: a name ends where this stands."""
+    """Returns a hint with the known name closest to `name`, or with all known names if none is close.
 
-    def named(text: str) -> str:
+    If `before` is given, only the part of each name before that separator is compared.
+    """
+
+    def stem(text: str) -> str:
         return text.partition(before)[0] if before else text
 
-    names = {named(text): text for text in sorted(known)}
-    close = difflib.get_close_matches(named(name), names, n=1)
-    return f"did you mean `{names[close[0]]}`?" if close else f"there are: {', '.join(names.values()) or 'none'}"
+    names = {stem(text): text for text in sorted(known)}
+    close = difflib.get_close_matches(stem(name), names, n=1)
+    return f"did you mean `{names[close[0]]}`?" if close else f"available: {', '.join(names.values()) or 'none'}"

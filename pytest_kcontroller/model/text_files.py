@@ -1,7 +1,7 @@
-"""The one reader of files that users write or paste.
+"""Reads files that users write or paste.
 
-It accepts what editors and shells save: UTF-8, UTF-16 and UTF-32, a byte order mark, and any kind of line ending.
-Every error is a UsageError that names the file, and the line, column and character where there is one.
+Accepts what editors and shells save: UTF-8, UTF-16 and UTF-32, a byte order mark, and any kind of line ending. Every
+error is a UsageError that names the file and, where possible, the line, column and character.
 """
 
 from __future__ import annotations
@@ -37,14 +37,14 @@ def read_text(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> str:
 
 
 def peek_text(path: Path) -> str:
-    """As much of the text as the size limit allows, undecodable bytes replaced: to tell a file's kind. Raises OSError."""
+    """Returns the start of a file, with undecodable bytes replaced, to detect its format. Raises OSError."""
     with path.open("rb") as file:
         data = file.read(MAX_BYTES)
     return _normalized(data.decode(_encoding(data), errors="replace"))
 
 
 def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> bytes:
-    """Stops reading at the limit, so that a huge file or an endless pipe is rejected at once."""
+    """Reads a file. Stops at `max_bytes`, so that a huge file or an endless pipe is rejected at once."""
     try:
         with path.open("rb") as file:
             data = file.read(max_bytes + 1)
@@ -57,7 +57,7 @@ def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> byt
 
 
 def decode(data: bytes, path: Path, *, hint: str = "") -> str:
-    """Legacy encodings such as Windows-1252 are rejected: the bytes do not tell which one was used."""
+    """Decodes a file's content. Legacy encodings such as Windows-1252 are rejected, because they cannot be detected."""
     encoding = _encoding(data)
     try:
         return _normalized(data.decode(encoding))
@@ -68,14 +68,14 @@ def decode(data: bytes, path: Path, *, hint: str = "") -> str:
 
 
 def parse_json(text: str, path: Path, *, first_line: int = 1) -> Any:
-    """`first_line` is the line of the file on which `text` starts, for JSON Lines."""
+    """Parses JSON. For JSON Lines, `first_line` is the line of the file on which `text` starts."""
     try:
         return json.loads(text)
     except json.JSONDecodeError as error:
         where = f"{path}:{first_line + error.lineno - 1}"
         raise _syntax_error("JSON", error.msg.removesuffix(" at"), text, error.lineno, error.colno, where) from None
     except (RecursionError, ValueError) as error:
-        raise _beyond_the_parser(error, path) from None
+        raise _parser_limit_error(error, path) from None
 
 
 def parse_toml(text: str, path: Path) -> dict[str, Any]:
@@ -86,7 +86,7 @@ def parse_toml(text: str, path: Path) -> dict[str, Any]:
         line, column = (int(found[1]), int(found[2])) if found and found[1] else _end_of(text.rstrip("\n"))
         raise _syntax_error("TOML", _TOML_POSITION.sub("", str(error)), text, line, column, f"{path}:{line}") from None
     except (RecursionError, ValueError) as error:
-        raise _beyond_the_parser(error, path) from None
+        raise _parser_limit_error(error, path) from None
 
 
 def _encoding(data: bytes) -> str:
@@ -104,7 +104,7 @@ def _normalized(text: str) -> str:
 
 
 def _end_of(text: str) -> tuple[int, int]:
-    """Line and column, both from 1, of the position after `text`."""
+    """Returns the 1-based line and column of the position after `text`."""
     return text.count("\n") + 1, len(text) - text.rfind("\n")
 
 
@@ -146,6 +146,6 @@ def _correction(char: str) -> str:
     return "outside of strings, use ASCII characters only" if char.isprintable() else "delete this invisible character"
 
 
-def _beyond_the_parser(error: Exception, path: Path) -> UsageError:
+def _parser_limit_error(error: Exception, path: Path) -> UsageError:
     what = "is nested too deeply" if isinstance(error, RecursionError) else "has a number with too many digits"
     return UsageError(what, where=str(path))

@@ -1,4 +1,4 @@
-"""Which names topics may have: Kafka's rule (org.apache.kafka.common.internals.Topic)."""
+"""Kafka's rules for topic names (org.apache.kafka.common.internals.Topic)."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ add_former_names(__name__)
 
 MAX_LENGTH = 249
 _LEGAL = re.compile(r"[A-Za-z0-9._-]+")
-RULE = f"1 to {MAX_LENGTH} of a-z, A-Z, 0-9, `.`, `_` and `-`, but not `.` or `..`"
+RULE = f"1 to {MAX_LENGTH} characters from a-z, A-Z, 0-9, `.`, `_` and `-`, but not `.` or `..`"
 
 
 def is_topic_name(name: object) -> bool:
@@ -21,10 +21,10 @@ def is_topic_name(name: object) -> bool:
 
 
 def topic_name_error(name: object) -> str | None:
-    """None: it is one."""
-    return None if is_topic_name(name) else f"{safe_repr(name)} is no name of a topic"
+    """Returns an error message if `name` is not a valid topic name, else None."""
+    return None if is_topic_name(name) else f"{safe_repr(name)} is not a valid topic name"
 
 
 def collide(one: str, other: str) -> bool:
-    """Two names that differ only in `.` and `_` would be one name in Kafka's metrics, so it refuses the second."""
+    """Returns whether two names differ only in `.` and `_`. Kafka rejects the second, since metric names would clash."""
     return one != other and one.replace(".", "_") == other.replace(".", "_")

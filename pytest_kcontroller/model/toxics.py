@@ -1,14 +1,14 @@
-"""What is done to the bytes on a link, in toxiproxy's words: real links have its toxics, simulated ones behave as these do.
+"""Network faults as toxiproxy toxics. Real links use toxiproxy, and simulated links imitate it.
 
-| type | attributes | what |
+| Type | Attributes | Effect |
 |---|---|---|
-| `latency` | `latency` ms, `jitter` ms | each chunk is late by `latency` +- `jitter`, drawn evenly; the order stays |
-| `bandwidth` | `rate` kB/s | no more than so many thousand bytes a second |
-| `slow_close` | `delay` ms | the end of what is said is passed on so much later |
-| `timeout` | `timeout` ms | nothing passes; after `timeout` of silence the connection is closed (0: never) |
-| `reset_peer` | `timeout` ms | `timeout` after something is said the connection breaks |
-| `slicer` | `average_size` B, `size_variation` B, `delay` us | chunks are cut into pieces, `delay` after each other |
-| `limit_data` | `bytes` | after so many bytes the connection is closed |
+| `latency` | `latency` ms, `jitter` ms | Delays each chunk by `latency` +- a uniform `jitter`, preserving order |
+| `bandwidth` | `rate` kB/s | Limits throughput to `rate` thousand bytes per second |
+| `slow_close` | `delay` ms | Delays the close of the connection |
+| `timeout` | `timeout` ms | Drops all data, and closes the connection after `timeout` of silence (0: never) |
+| `reset_peer` | `timeout` ms | Resets the connection `timeout` after data is sent |
+| `slicer` | `average_size` B, `size_variation` B, `delay` us | Splits chunks into slices, sent `delay` apart |
+| `limit_data` | `bytes` | Closes the connection after this many bytes |
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ add_former_names(__name__)
 
 Stream = Literal["upstream", "downstream"]
 Direction = Literal["both", "upstream", "downstream"]
-"""`upstream`: what the source of a link, who connects, says to its target; `downstream`: what it hears from it."""
+"""`upstream` runs from the source of a link (the side that connects) to its target; `downstream` is the reverse."""
 STREAMS: Final[tuple[Stream, ...]] = ("upstream", "downstream")
 
 LATENCY, BANDWIDTH, SLOW_CLOSE, TIMEOUT = "latency", "bandwidth", "slow_close", "timeout"
@@ -32,7 +32,7 @@ RESET_PEER, SLICER, LIMIT_DATA = "reset_peer", "slicer", "limit_data"
 
 @dataclass(frozen=True, slots=True)
 class Toxic:
-    """One on one direction of a link; a link has at most one of a type in a direction."""
+    """A toxic on one direction of a link. A direction has at most one toxic of each type."""
 
     type: str
     stream: Stream
@@ -40,24 +40,24 @@ class Toxic:
 
     @property
     def name(self) -> str:
-        """As on a proxy server."""
+        """The name of the toxic on the proxy server."""
         return f"{self.type}_{self.stream}"
 
     @property
     def is_cut(self) -> bool:
-        """Whether nothing passes, and nobody is told."""
+        """True if the toxic silently drops all data and leaves connections open."""
         return self.type == TIMEOUT and not self.attributes.get("timeout", 0)
 
     def __str__(self) -> str:
-        """What is said of a link that has it: "which was ..."."""
+        """Describes a link that has this toxic, to complete "the link was ..."."""
         if self.is_cut:
             return f"cut {self.stream}"
         if self.type == LATENCY:
             jitter = self.attributes.get("jitter", 0)
             spread = f" +- {jitter}" if jitter else ""
-            return f"late by {self.attributes['latency']}{spread} ms {self.stream}"
-        said = ", ".join(f"{name} {value}" for name, value in self.attributes.items())
-        return f"under {self.type} ({said}) {self.stream}"
+            return f"delayed by {self.attributes['latency']}{spread} ms {self.stream}"
+        attributes = ", ".join(f"{name} {value}" for name, value in self.attributes.items())
+        return f"affected by {self.type} ({attributes}) {self.stream}"
 
 
 def streams_of(direction: Direction) -> tuple[Stream, ...]:
@@ -65,17 +65,14 @@ def streams_of(direction: Direction) -> tuple[Stream, ...]:
 
 
 def cut_toxics(direction: Direction = "both") -> tuple[Toxic, ...]:
-    """Nothing passes, connections stay open: how a network looks when packets vanish."""
+    """Returns toxics that drop all data and leave connections open, like total packet loss."""
     return tuple(Toxic(TIMEOUT, stream, {"timeout": 0}) for stream in streams_of(direction))
 
 
 def slow_toxics(delay_ms: int, jitter_ms: int = 0, direction: Direction = "both") -> tuple[Toxic, ...]:
-    return tuple(Toxic(LATENCY, one, {"latency": delay_ms, "jitter": jitter_ms}) for one in streams_of(direction))
+    return tuple(Toxic(LATENCY, stream, {"latency": delay_ms, "jitter": jitter_ms}) for stream in streams_of(direction))
 
 
 def contains_toxic(there: Iterable[Toxic], wanted: Toxic) -> bool:
-    """Whether `wanted` is among those that are there, whatever attributes they have besides."""
-    return any(
-        one.name == wanted.name and wanted.attributes.items() <= one.attributes.items()  # as a server has defaults
-        for one in there
-    )
+    """Returns whether `there` contains the toxic `wanted`. Extra attributes, such as server defaults, are ignored."""
+    return any(toxic.name == wanted.name and wanted.attributes.items() <= toxic.attributes.items() for toxic in there)

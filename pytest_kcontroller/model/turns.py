@@ -1,9 +1,7 @@
-"""Long work in many turns of the event loop, so that nothing else waits for all of it: pings, timers, answers.
+"""Helpers that yield to the event loop during long work, so that pings, timers and responses are not delayed.
 
-How much is done in a turn is a number of items, never a time: one seed stays one history. Few items are one turn, so a small
-cluster runs as if nothing of this were here.
-
-Whoever uses it says why nobody may be surprised by what is done by half (in the controller: one event at a time).
+They yield after a number of items, never after a time, so a seed always gives the same history. Small batches never
+yield. The caller must ensure that no other task sees half-finished work; the controller handles one event at a time.
 """
 
 from __future__ import annotations
@@ -20,14 +18,14 @@ add_former_names(__name__)
 T = TypeVar("T")
 
 CHUNK_SIZE = 1000
-"""Items in one turn: partitions, mostly. One costs up to some 20 us of a busy core, so a turn is 20 ms then."""
+"""Items (usually partitions) between yields. An item costs up to about 20 us on a busy core, so a chunk takes 20 ms."""
 
 MAX_REQUEST_PARTITIONS = 1000
-"""Partitions in one request of a controller of ours; what does not fit is in the next one to the same broker."""
+"""Partitions per request of the built-in controller. The rest go in the next request to the same broker."""
 
 
 class Yielder:
-    """`await breather.after(n)` when n items are done: after each `every` of them everything else has its turn."""
+    """Yields to the event loop once per `every` items. Call `await yielder.after(n)` after processing n items."""
 
     __slots__ = ("_done", "_every")
 
@@ -42,22 +40,24 @@ class Yielder:
 
 
 class Chunks(Generic[T]):
-    """`async for piece in Pieces(items)`: lists of at most `size`, in order; between two of them everything else has its
-    turn. `items` must not change meanwhile."""
+    """Iterates asynchronously over lists of at most `size` items, yielding to the event loop between lists.
 
-    __slots__ = ("_begun", "_items", "_size")
+    `items` must not change during the iteration.
+    """
+
+    __slots__ = ("_items", "_size", "_started")
 
     def __init__(self, items: Iterable[T], size: int = CHUNK_SIZE) -> None:
-        self._items, self._size, self._begun = iter(items), size, False
+        self._items, self._size, self._started = iter(items), size, False
 
     def __aiter__(self) -> Self:
         return self
 
     async def __anext__(self) -> list[T]:
-        piece = list(islice(self._items, self._size))
-        if not piece:
+        chunk = list(islice(self._items, self._size))
+        if not chunk:
             raise StopAsyncIteration
-        if self._begun:
+        if self._started:
             await asyncio.sleep(0)
-        self._begun = True
-        return piece
+        self._started = True
+        return chunk

@@ -1,1 +1,1 @@
-"""How plugins are found, and how what they offer is chosen by name."""
+"""Plugin discovery, loading and selection by name."""

@@ -1,4 +1,4 @@
-"""How an assignment strategy is asked, whoever it is from, and what happens when its answer cannot be used."""
+"""Calls an assignment strategy, validates its result, and falls back to the built-in strategy."""
 
 from __future__ import annotations
 
@@ -12,56 +12,62 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
 DEFAULT_STRATEGY = "striped"
-"""What decides where the chosen strategy gave an answer that cannot be used."""
+"""The fallback when the chosen strategy fails."""
 
 
 @dataclass(frozen=True, slots=True)
 class Assigned:
-    """Partition -> replicas. `bad_answer` says why that of the chosen strategy could not be used: the stock one decided."""
+    """The replicas of each partition. If the fallback placed them, `bad_answer` says why the chosen strategy failed."""
 
     replicas: dict[int, tuple[int, ...]]
     by: str
-    """The chosen strategy."""
+    """The name of the chosen strategy."""
     bad_answer: str | None = None
 
 
 class Assigner:
-    """A strategy may come from a plugin: an AssignmentError refuses the request; after every other exception, an answer
-    that cannot be used, and `limit_s` of real time without any, `stock` decides, and in the last case ever after."""
+    """Runs an assignment strategy, which may come from a plugin.
+
+    An AssignmentError rejects the request. After any other exception or an invalid result, `fallback` is used. After a
+    timeout (`limit_s`, wall-clock time), `fallback` is also used for all later requests.
+    """
 
     def __init__(
-        self, strategy: AssignmentStrategy, stock: AssignmentStrategy, draw: Callable[[int], int], *, limit_s: float
+        self, strategy: AssignmentStrategy, fallback: AssignmentStrategy, draw: Callable[[int], int], *, limit_s: float
     ) -> None:
-        self._strategy, self._stock, self._draw, self._limit_s = strategy, stock, draw, limit_s
+        self._strategy, self._fallback, self._draw, self._limit_s = strategy, fallback, draw, limit_s
 
     def assign(self, request: AssignmentRequest) -> Assigned:
-        """Raises AssignmentError, of Kafka's checks before a strategy is asked."""
+        """Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
-        strategy, replicas, why = self._strategy, dict[int, tuple[int, ...]](), None
+        strategy, replicas, problem = self._strategy, dict[int, tuple[int, ...]](), None
         try:
-            if type(strategy) is type(self._stock):
-                replicas, why = self._checked(self._stock, request)
+            if type(strategy) is type(self._fallback):
+                replicas, problem = self._assign_and_validate(self._fallback, request)
             else:
-                replicas, why = call_with_timeout(self._limit_s, lambda: self._checked(strategy, request))
-        except AssignmentError as refused:
-            refused.by = strategy.name
+                replicas, problem = call_with_timeout(
+                    self._limit_s, lambda: self._assign_and_validate(strategy, request)
+                )
+        except AssignmentError as rejection:
+            rejection.by = strategy.name
             raise
-        except CallTimeoutError as passed:
-            why, self._strategy = f"{passed}; it is not asked again", self._stock
-        except (Exception, SystemExit) as failed:  # noqa: BLE001 - see above
-            why = f"it raised {type(failed).__name__}: {safe_repr(failed, str)}"
-        if why is not None:
-            replicas, _ = self._checked(self._stock, request)
-        return Assigned(replicas, strategy.name, why)
+        except CallTimeoutError as timeout:
+            problem, self._strategy = f"{timeout}; the strategy is disabled", self._fallback
+        except (Exception, SystemExit) as error:  # noqa: BLE001  # plugin code may raise anything
+            problem = f"the strategy raised {type(error).__name__}: {safe_repr(error, str)}"
+        if problem is not None:
+            replicas, _ = self._assign_and_validate(self._fallback, request)
+        return Assigned(replicas, strategy.name, problem)
 
-    def _checked(
+    def _assign_and_validate(
         self, strategy: AssignmentStrategy, request: AssignmentRequest
     ) -> tuple[dict[int, tuple[int, ...]], str | None]:
-        """The answer, or why it cannot be used. The strategy gets a copy and a copy is taken of its answer, so that it can
-        change neither what is checked nor what that is checked against."""
-        answer = strategy.assign(replace(request, brokers=tuple(map(replace, request.brokers))), self._draw)
-        if isinstance(answer, Mapping):
-            answer = {partition: as_tuple(replicas) for partition, replicas in answer.items()}
-        if (why := rejection_reason(answer, request)) is not None:
-            return {}, why
-        return dict(sorted(answer.items())), None
+        """Returns (replicas, None) or ({}, error). Copies the request and the result, so the strategy cannot alter
+        them.
+        """
+        result = strategy.assign(replace(request, brokers=tuple(map(replace, request.brokers))), self._draw)
+        if isinstance(result, Mapping):
+            result = {partition: as_tuple(replicas) for partition, replicas in result.items()}
+        if (problem := rejection_reason(result, request)) is not None:
+            return {}, problem
+        return dict(sorted(result.items())), None

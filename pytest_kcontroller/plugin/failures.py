@@ -1,4 +1,4 @@
-"""A plugin that raises where it is imported or asked what it offers: what is its own, where it was, what to do."""
+"""Describes an exception from a plugin's import or hooks: its message, its location and a hint."""
 
 from __future__ import annotations
 
@@ -10,37 +10,37 @@ from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutErro
 from pytest_kcontroller.runtime.scale import VARIABLE
 
 INTERRUPTS = (KeyboardInterrupt, CallAborted)
-"""Comes while a plugin's code runs, and passes: Ctrl-C, a time limit. All else that is raised there is the plugin's, also
-what is no Exception: `pytest.importorskip` must not make a skipped test of a plugin that is not there."""
+"""Ctrl-C and timeouts propagate through plugin code. Every other BaseException counts as the plugin's failure, so that
+a `pytest.importorskip` in a plugin does not turn a missing plugin into a skipped test."""
 
 
-def format_exception(raised: BaseException) -> str:
-    """What it raised, in a line. A SyntaxError's place is told by `error_location`."""
-    if isinstance(raised, CallTimeoutError):
-        return str(raised)
-    text = raised.msg if isinstance(raised, SyntaxError) else safe_repr(raised, str)
-    return f"{type(raised).__name__}: {text}" if text else type(raised).__name__
+def format_exception(error: BaseException) -> str:
+    """Formats an exception as one line. `error_location` gives the location of a SyntaxError."""
+    if isinstance(error, CallTimeoutError):
+        return str(error)
+    text = error.msg if isinstance(error, SyntaxError) else safe_repr(error, str)
+    return f"{type(error).__name__}: {text}" if text else type(error).__name__
 
 
-def error_location(module: str, raised: BaseException) -> str:
-    """FILE:LINE, the innermost in the module or its package; empty: it was not even begun."""
-    if isinstance(raised, SyntaxError) and raised.filename and not raised.filename.startswith("<"):
-        return f"{raised.filename}:{raised.lineno}"
-    package, place = module.partition(".")[0], ""
-    for frame, line in traceback.walk_tb(raised.__traceback__):
+def error_location(module: str, error: BaseException) -> str:
+    """Returns the innermost FILE:LINE in the module's package; empty if none of its code ran."""
+    if isinstance(error, SyntaxError) and error.filename and not error.filename.startswith("<"):
+        return f"{error.filename}:{error.lineno}"
+    package, location = module.partition(".")[0], ""
+    for frame, line in traceback.walk_tb(error.__traceback__):
         if str(frame.f_globals.get("__name__")).partition(".")[0] == package:
-            place = f"{frame.f_code.co_filename}:{line}"
-    return place
+            location = f"{frame.f_code.co_filename}:{line}"
+    return location
 
 
-def import_hint(module: str, raised: BaseException) -> str:
-    """What to do about one that cannot be imported."""
-    if isinstance(raised, CallTimeoutError):
-        return f"mend it; if it is only slow, {VARIABLE}=2 gives it twice the time"
-    if error_location(module, raised):
-        return "mend it"
+def import_hint(module: str, error: BaseException) -> str:
+    """Returns a hint for a plugin that cannot be imported."""
+    if isinstance(error, CallTimeoutError):
+        return f"fix the plugin; if it is only slow, {VARIABLE}=2 doubles the timeout"
+    if error_location(module, error):
+        return "fix the plugin"
     if "/" in module or module.endswith(".py"):
-        return f"name the module, as in `import {Path(module).stem}`, not its file, and put its folder on PYTHONPATH"
-    if isinstance(raised, ModuleNotFoundError) and raised.name and f"{module}.".startswith(f"{raised.name}."):
-        return "it is imported by this name: install it, or put its folder on PYTHONPATH"
-    return "name it as in `import my_plugin`"
+        return f"give the module name (`{Path(module).stem}`) instead of the file name, and put its directory on PYTHONPATH"
+    if isinstance(error, ModuleNotFoundError) and error.name and f"{module}.".startswith(f"{error.name}."):
+        return "install the plugin, or put its directory on PYTHONPATH"
+    return "give the module name, as in `import my_plugin`"

@@ -1,5 +1,8 @@
-"""The entry points of installed plugins. To read those of all distributions is a third of what a node's start costs, so they
-are read again only when a file that declares them has changed."""
+"""The entry points of installed plugins.
+
+Reading all distributions is a third of a node's start-up time, so the result is cached until an entry point file
+changes.
+"""
 
 from __future__ import annotations
 
@@ -14,27 +17,27 @@ GROUP = "kcontroller"
 
 
 def entry_points() -> tuple[importlib.metadata.EntryPoint, ...]:
-    """Those of GROUP, sorted by name and value. None of them is imported."""
+    """Returns the entry points of GROUP, sorted by name and value, without importing them."""
     return _read((*_stamps(), *map(id, sys.meta_path)))
 
 
 @lru_cache(maxsize=1)
-def _read(_as_of: Hashable) -> tuple[importlib.metadata.EntryPoint, ...]:
-    return tuple(sorted(importlib.metadata.entry_points(group=GROUP), key=lambda one: (one.name, one.value)))
+def _read(_cache_key: Hashable) -> tuple[importlib.metadata.EntryPoint, ...]:
+    return tuple(sorted(importlib.metadata.entry_points(group=GROUP), key=lambda point: (point.name, point.value)))
 
 
 def _stamps() -> Iterator[Hashable]:
     for entry in sys.path:
         for file in _declarations(entry or "."):
-            yield file  # also one that is not there: its distribution hides a later one of that name
+            yield file  # even if missing: its distribution shadows a later one of the same name
             with suppress(OSError):
-                found = os.stat(file)  # noqa: PTH116 - pathlib would be most of the cost
-                yield found.st_ino, found.st_size, found.st_ctime_ns
+                stat = os.stat(file)  # noqa: PTH116 - pathlib would be most of the cost
+                yield stat.st_ino, stat.st_size, stat.st_ctime_ns
 
 
 def _declarations(entry: str) -> list[str]:
     try:
         names = os.listdir(entry)  # noqa: PTH208 - likewise
-    except OSError:  # an archive, or nothing
+    except OSError:  # an archive or a missing directory
         return [entry]
     return [f"{entry}/{name}/entry_points.txt" for name in names if name.lower().endswith(("dist-info", "egg-info"))]

@@ -1,4 +1,4 @@
-"""Every plugin there is, one by one: a broken one is described instead of stopping the others from being seen."""
+"""Inspects each plugin in isolation, so that a broken plugin is reported without hiding the others."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from pytest_kcontroller.plugin.failures import INTERRUPTS, format_exception
 from pytest_kcontroller.plugin.manager import Plugins, Source, new_manager, register, sources
 
 Offered = Callable[[Plugins], Sequence[tuple[str, str]]]
-"""What else plugins offer, (kind, name); raises UsageError for what cannot be used."""
+"""Returns further (kind, name) pairs that the plugins register. Raises UsageError for an invalid entry."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FoundPlugin:
-    """`offers` are (kind, name); `problem` is empty if it can be used."""
+    """An inspected plugin. `offers` are (kind, name) pairs, and `problem` is empty if the plugin is usable."""
 
     name: str
     origin: str
@@ -25,13 +25,12 @@ class FoundPlugin:
 
 
 def survey(modules: Sequence[str], *, builtin: Sequence[str], more: Offered) -> list[FoundPlugin]:
-    """The stock plugins, those of other packages (`stock`), the installed ones, and `modules`. Raises nothing, whatever a
-    plugin does."""
-    return _without_doubles([_survey(source, more) for source in sources(modules, builtin=builtin)])
+    """Inspects the built-in plugins, the extra `builtin` modules, the installed plugins and `modules`. Never raises."""
+    return _mark_duplicates([_survey(source, more) for source in sources(modules, builtin=builtin)])
 
 
 def _survey(source: Source, more: Offered) -> FoundPlugin:
-    """What the plugin offers when it is alone."""
+    """Loads one plugin into a fresh manager and lists what it registers."""
     manager = new_manager()
     hooks: tuple[str, ...] = ()
     try:
@@ -41,29 +40,25 @@ def _survey(source: Source, more: Offered) -> FoundPlugin:
         offers = tuple((kind.kind, offer) for kind in kinds for offer in kind.names) + tuple(more(plugins))
     except INTERRUPTS:
         raise
-    except BaseException as broken:  # noqa: BLE001 - so that the others are seen
-        what = format_exception(broken)
-        if isinstance(broken, UsageError):
-            what = f"{broken.what} ({broken.where})" if broken.where else broken.what
-        return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, problem=_one_line(what))
+    except BaseException as error:  # noqa: BLE001  # reported as this plugin's problem
+        what = format_exception(error)
+        if isinstance(error, UsageError):
+            what = f"{error.what} ({error.where})" if error.where else error.what
+        return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, problem=" ".join(what.split()))
     return FoundPlugin(name=source.name, origin=source.origin, hooks=hooks, offers=offers)
 
 
-def _without_doubles(found: list[FoundPlugin]) -> list[FoundPlugin]:
-    """Two plugins that offer one name cannot be loaded together: the later one is the problem."""
+def _mark_duplicates(found: list[FoundPlugin]) -> list[FoundPlugin]:
+    """Marks a plugin as broken if it registers a name that an earlier plugin has registered."""
     owner: dict[tuple[str, str], str] = {}
-    shown: list[FoundPlugin] = []
+    result: list[FoundPlugin] = []
     for plugin in found:
-        doubles = [offer for offer in plugin.offers if offer in owner and owner[offer] != plugin.name]
-        if doubles and not plugin.problem:
-            kind, name = doubles[0]
-            problem = f"it offers the {kind} {name!r}, which {owner[doubles[0]]} offers too"
-            shown.append(replace(plugin, problem=problem))
+        duplicates = [offer for offer in plugin.offers if offer in owner and owner[offer] != plugin.name]
+        if duplicates and not plugin.problem:
+            kind, name = duplicates[0]
+            problem = f"it offers the {kind} {name!r}, which {owner[duplicates[0]]} offers too"
+            result.append(replace(plugin, problem=problem))
         else:
-            shown.append(plugin)
+            result.append(plugin)
         owner.update((offer, plugin.name) for offer in plugin.offers if offer not in owner)
-    return shown
-
-
-def _one_line(text: str) -> str:
-    return " ".join(text.split())
+    return result

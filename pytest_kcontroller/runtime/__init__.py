@@ -1,9 +1,9 @@
-"""What makes one code base run for real and in simulation: a node is `async def main(runtime)` and touches nothing else.
+"""The runtime abstraction. A node is `async def main(runtime)`, so the same code runs for real and in simulation.
 
-ports       what a runtime gives: clock, rng, ZooKeeper, transport, disk, holds, recorder
-nursery     ordered tasks (asyncio's own sets are ordered by address)
-holds       named places where a task can be made to wait
-real        the real runtime: asyncio, kazoo, sockets, files
-platforms   what needs Linux, and the error elsewhere
-scheduler   one event loop per simulated process on one clock
+ports         the interfaces of a runtime: clock, rng, ZooKeeper, transport, disk, holds, recorder
+real          the real runtime: asyncio, kazoo, sockets, files
+scheduler     the simulated runtime: one event loop per process, on a shared virtual clock
+nursery       task groups with a deterministic order
+holds         named points at which a test can suspend a task
+plugin_guard  timeouts and exception containment for plugin code
 """

@@ -1,8 +1,8 @@
-"""Hold points: named places in a node where its task can be made to wait while the rest of the node goes on.
+"""Hold points: named places at which one task of a node can be suspended while the rest of the node keeps running.
 
-A node calls `await holds.reach("controller.before-state-write")` at the place. Unarmed, that is one dictionary look-up.
-Armed from outside (the control socket, the simulator), the task waits there until it is released. Both are recorded, so
-that a harness can tell that the fault really happened.
+The node calls `await holds.reach("controller.before-state-write")`, which costs one dictionary lookup if the point is
+not armed. Once the control socket or the simulator has armed it, the task waits there until it is released. Both events
+are recorded, as evidence that the fault took effect.
 """
 
 from __future__ import annotations
@@ -12,49 +12,49 @@ import asyncio
 from pytest_kcontroller.model.history import AnswerLost, HoldReached, HoldReleased, Record
 
 BEFORE_STATE_WRITE = "controller.before-state-write"
-"""The controller has decided on partition states and has not sent them to ZooKeeper yet."""
+"""The controller has computed new partition states but has not written them to ZooKeeper."""
 
 BEFORE_TOPIC_WRITE = "controller.before-topic-write"
-"""The controller has decided on ids of topics (those of tools before Kafka 2.8 have none), or on replicas that are being
-reassigned, and has not sent the topics to ZooKeeper yet."""
+"""The controller has computed missing topic ids (tools before Kafka 2.8 write none) or reassigned replicas, but has not
+written the topic znodes.
+"""
 
 BEFORE_TOPIC_DELETE = "controller.before-topic-delete"
-"""Nothing is left of a topic on any broker, and the controller has not deleted its znodes yet."""
+"""All replicas of a topic are deleted, but the controller has not deleted the topic's znodes."""
 
 BEFORE_MARKER_DELETE = "controller.before-marker-delete"
-"""The znodes of a topic are gone, or nobody deletes it, and the controller has not removed the marker yet."""
+"""The topic's znodes are deleted, or its deletion was skipped, but the controller has not removed the marker."""
 
 POINTS = (BEFORE_STATE_WRITE, BEFORE_TOPIC_WRITE, BEFORE_TOPIC_DELETE, BEFORE_MARKER_DELETE)
-"""The steps of a controller at which one task can be made to wait."""
+"""The hold points before the controller's ZooKeeper writes."""
 
 CONTROLLER_EVENTS = "controller.events"
-"""The controller has taken an event from its queue, and does not handle it yet: none is handled."""
+"""The controller has dequeued an event but has not handled it. Holding here blocks all events."""
 
 SENDER = "controller.sender"
-"""The controller has taken a request to a broker from that one's queue, and does not send it yet. `controller.sender:2`: to
-broker 2 alone."""
+"""The controller has dequeued a request to a broker but has not sent it. `controller.sender:2` holds only broker 2."""
 
 REQUEST = "node.request"
-"""A request has come, and is not handled yet. With its API: `node.request:LeaderAndIsr`."""
+"""A request has arrived but has not been handled. Takes the API as a suffix: `node.request:LeaderAndIsr`."""
 
 REPLY = "node.reply"
-"""A request has been handled, and is not answered yet. With its API. Not a place to wait: here answers are lost."""
+"""A request has been handled but not answered. Takes the API as a suffix. Responses are dropped here, not held."""
 
 REQUESTS = ("LeaderAndIsr", "UpdateMetadata", "StopReplica", "AlterPartition", "ControlledShutdown")
-"""Whose requests and answers that can happen to: what controller and brokers say to each other."""
+"""The APIs that REQUEST and REPLY accept: those between the controller and brokers."""
 
 _WITH_SUFFIX = (SENDER, REQUEST, REPLY)
 
 
 def sender(broker: int) -> str:
-    """The point of that broker's queue."""
+    """Returns the hold point of the controller's request queue for `broker`."""
     return f"{SENDER}:{broker}"
 
 
 class UnknownHoldPointError(ValueError):
     def __init__(self, point: str) -> None:
         known = (*POINTS, CONTROLLER_EVENTS, SENDER, *(f"{name}:..." for name in _WITH_SUFFIX))
-        super().__init__(f"there is no hold point {point!r}; there are: {', '.join(known)}")
+        super().__init__(f"unknown hold point {point!r}; available: {', '.join(known)}")
 
 
 class Holds:
@@ -64,41 +64,41 @@ class Holds:
         self._record = record
         self._armed: dict[str, asyncio.Event] = {}
         self._waiting: dict[str, int] = {}
-        self._losing: dict[str, int] = {}
+        self._drops: dict[str, int] = {}
 
     @property
     def waiting(self) -> tuple[str, ...]:
-        """Points at which a task waits now, sorted."""
+        """The points at which a task is waiting, sorted."""
         return tuple(sorted(point for point, tasks in self._waiting.items() if tasks))
 
     @property
     def armed(self) -> tuple[str, ...]:
-        """Points that would make a task wait, or lose an answer, sorted."""
-        return tuple(sorted((*self._armed, *self._losing)))
+        """The points that would hold a task or drop a response, sorted."""
+        return tuple(sorted((*self._armed, *self._drops)))
 
     def lose(self, point: str, count: int) -> None:
-        """The next `count` answers at `point` are lost. Raises UnknownHoldPointError."""
+        """Drops the next `count` responses at `point`. Raises UnknownHoldPointError."""
         _check(point)
-        self._losing[point] = count
+        self._drops[point] = count
 
     def loses(self, point: str) -> bool:
-        """Whether this answer is; each time counts."""
-        if not (left := self._losing.get(point, 0)):
+        """Returns whether to drop the current response, and counts it if so."""
+        if not (remaining := self._drops.get(point, 0)):
             return False
-        self._losing[point] = left - 1
-        if left == 1:
-            del self._losing[point]
+        self._drops[point] = remaining - 1
+        if remaining == 1:
+            del self._drops[point]
         self._record(AnswerLost(point=point))
         return True
 
     def arm(self, point: str) -> None:
-        """The next task to reach `point` waits. Raises UnknownHoldPointError."""
+        """Makes tasks that reach `point` wait until it is released. Raises UnknownHoldPointError."""
         _check(point)
         self._armed.setdefault(point, asyncio.Event())
 
     def release(self, point: str) -> None:
-        """Disarms `point` and lets the waiting tasks go on; no more answers are lost there."""
-        self._losing.pop(point, None)
+        """Disarms `point`: waiting tasks resume, and no more responses are dropped there."""
+        self._drops.pop(point, None)
         if (event := self._armed.pop(point, None)) is not None:
             event.set()
 
@@ -116,6 +116,8 @@ class Holds:
 
 def _check(point: str) -> None:
     known = point in (*POINTS, CONTROLLER_EVENTS, SENDER)
-    name, colon, of = point.partition(":")
-    if not known and not (colon and name in _WITH_SUFFIX and (of.isdecimal() if name == SENDER else of in REQUESTS)):
+    name, colon, suffix = point.partition(":")
+    if not known and not (
+        colon and name in _WITH_SUFFIX and (suffix.isdecimal() if name == SENDER else suffix in REQUESTS)
+    ):
         raise UnknownHoldPointError(point)

@@ -1,7 +1,7 @@
-"""A time limit for what a plugin does before it is asked anything: its import, its hooks, the making of what it offers.
+"""A timeout for loading a plugin: its import, its hooks and the constructors of its classes.
 
-Unlike its answers (foreign.py) that stays in the caller's thread: an import may set handlers of signals, or need a module
-that this very thread is importing, and Ctrl-C is to end it as it ends anything.
+Unlike later calls (plugin_guard.py), loading stays in the caller's thread. An import may install signal handlers or
+need a module that this thread is importing, and Ctrl-C must interrupt it as usual.
 """
 
 from __future__ import annotations
@@ -27,50 +27,53 @@ from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
 T = TypeVar("T")
 
 LOAD_S = 30.0
-"""For each such step, unscaled: large libraries take seconds to import."""
-STOCK = ("kcontroller_plugins.", "kcontroller_chaos.")
+"""The unscaled timeout of each loading step. Large libraries take seconds to import."""
+BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
 WAKE = signal.SIGURG
-"""Does nothing to a process that has no handler for it."""
+"""Interrupts a blocking call. A process without a handler ignores this signal."""
 
 
 def load_with_timeout(module: str, call: Callable[[], T]) -> T:
-    """What `call`, code of this module, returns or raises. Raises NoAnswerError after LOAD_S: it says where that stood.
+    """Runs `call`, which is code of `module`. After LOAD_S, raises CallTimeoutError with the line where it was stuck.
 
-    A wait in C (a sleep, a lock, a socket) is ended only in the main thread."""
-    if module.startswith(STOCK):
+    A blocking C call (sleep, lock, socket) can be interrupted only in the main thread.
+    """
+    if module.startswith(BUILTIN_PREFIXES):
         return call()
     limit_s = try_scale_timeout(LOAD_S)
-    thread, over, places = threading.get_ident(), threading.Event(), list[str]()
-    kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
+    thread, finished, locations = threading.get_ident(), threading.Event(), list[str]()
+    proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:
-        """Again and again: on its way out it may wait once more, as the end of `with ThreadPoolExecutor()` does."""
-        while not any(map(over.wait, wait_slices(limit_s, lambda: starved_s(kernels), lambda: cpu_time_s(kernels)))):
-            places.append(thread_location(thread))
+        """Aborts repeatedly, because the call may block again while unwinding, as `with ThreadPoolExecutor()` does."""
+        while not any(
+            map(finished.wait, wait_slices(limit_s, lambda: starved_s(proc_dir), lambda: cpu_time_s(proc_dir)))
+        ):
+            locations.append(thread_location(thread))
             abort_thread(thread)
             signal.pthread_kill(thread, WAKE)
 
-    watcher = threading.Thread(target=watch, name="watch over a plugin", daemon=True)
+    watcher = threading.Thread(target=watch, name="plugin load watchdog", daemon=True)
     try:
         with _wakeable():
             try:
                 watcher.start()
                 return call()
             finally:
-                over.set()
+                finished.set()
                 if watcher.is_alive():
-                    watcher.join()  # what it raises at the last moment is raised here, and not in the caller
+                    watcher.join()  # a last-moment abort is raised here, not in the caller
     except CallAborted:
-        if not places:
+        if not locations:
             raise
-        raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s, and stood at {places[0]}") from None
+        raise CallTimeoutError(f"{TIMED_OUT} {limit_s:g} s; it was stuck at {locations[0]}") from None
     finally:
-        over.set()  # it may have been given up just before it did that above
+        finished.set()  # the abort may have arrived just before the inner `finally` ran
 
 
 @contextmanager
 def _wakeable() -> Iterator[None]:
-    """A handler is Python, and that is all that it takes: an exception which waits for the thread is raised in it."""
+    """Installs a no-op signal handler. Running any Python code in the thread delivers its pending abort."""
     if threading.current_thread() is not threading.main_thread() or signal.getsignal(WAKE) != signal.SIG_DFL:
         yield
         return

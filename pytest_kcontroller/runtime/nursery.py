@@ -1,7 +1,7 @@
-"""Nursery: tasks that end with their block, in a fixed order.
+"""A task group with a deterministic cancellation order, and helpers for cancellation.
 
-asyncio.TaskGroup keeps its tasks in a set ordered by address, so the order in which they are cancelled differs from run
-to run. A nursery keeps a list: tasks are cancelled newest first and awaited one by one.
+asyncio.TaskGroup keeps its tasks in a set ordered by address, so they are cancelled in a different order in each run. A
+nursery keeps a list: tasks are cancelled newest first and awaited one by one.
 """
 
 from __future__ import annotations
@@ -16,11 +16,11 @@ T = TypeVar("T")
 
 
 class Nursery:
-    """`async with Nursery() as tasks: tasks.start(work(), name="work")`.
+    """A group of tasks that end with their block: `async with Nursery() as tasks: tasks.start(work(), name="work")`.
 
-    Leaving the block cancels what still runs and waits for it. The first task that fails cancels the block (and so the
-    others), and its exception is raised from the block. A cancellation from outside is never lost: if it comes while a
-    failure is being raised, it strikes at the next await.
+    Leaving the block cancels the running tasks and waits for them. The first task that fails cancels the block, and so
+    the other tasks, and the block raises its exception. An outside cancellation is never lost: if it arrives while a
+    failure is being raised, it is delivered at the next await.
     """
 
     def __init__(self) -> None:
@@ -31,13 +31,10 @@ class Nursery:
         self._closing = self._closed = False
 
     def start(self, coroutine: Coroutine[Any, Any, Any], *, name: str) -> asyncio.Task[Any]:
-        """Runs `coroutine` until it ends or the nursery does; while the block is being left, it is cancelled at once.
-
-        Raises RuntimeError after the block: nothing may outlive it.
-        """
+        """Starts a task. While the block is exiting, the task is cancelled at once; after that, raises RuntimeError."""
         if self._closed:
             coroutine.close()
-            raise RuntimeError(f"the nursery that should run {name!r} has ended")
+            raise RuntimeError(f"cannot start the task {name!r}: the nursery is closed")
         task = asyncio.get_running_loop().create_task(coroutine, name=name)
         self._tasks.append(task)
         task.add_done_callback(self._done)
@@ -53,22 +50,24 @@ class Nursery:
         self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> bool:
         self._closing = True
-        blame_block = raised is not None and self._failure is None and not isinstance(raised, asyncio.CancelledError)
-        cancelled = await self._end_tasks()
+        block_failed_first = (
+            raised is not None and self._failure is None and not isinstance(raised, asyncio.CancelledError)
+        )
+        cancelled = await self._cancel_tasks()
         self._closed = True
-        self._give_back_cancellation()
-        await self._take_what_is_pending()
+        self._revert_cancellation()
+        await self._consume_stale_cancellation()
         if self._failure is None:
             if cancelled is not None:
                 raise cancelled
             return False
-        if blame_block and raised is not None:
-            raised.add_note(f"while the block was being left, a task failed too: {self._failure!r}")
+        if block_failed_first and raised is not None:
+            raised.add_note(f"a task also failed while the nursery was exiting: {self._failure!r}")
             return False
         raise self._failure
 
-    async def _end_tasks(self) -> asyncio.CancelledError | None:
-        """Cancels all tasks and waits for each. Returns a cancellation of the owner that came meanwhile."""
+    async def _cancel_tasks(self) -> asyncio.CancelledError | None:
+        """Cancels all tasks and waits for each. Returns any cancellation of the owner that arrived meanwhile."""
         cancelled: asyncio.CancelledError | None = None
         for task in reversed(self._tasks):
             task.cancel()
@@ -76,15 +75,15 @@ class Nursery:
             task = self._tasks[-1]
             try:
                 await wait_done(task)
-            except asyncio.CancelledError as again:
-                cancelled = again
+            except asyncio.CancelledError as cancellation:
+                cancelled = cancellation
                 continue
             self._tasks.remove(task)
-            self._note(task)  # its done-callback may still be waiting for its turn
+            self._record_failure(task)  # its done-callback may not have run yet
         return cancelled
 
-    def _give_back_cancellation(self) -> None:
-        """Takes back the cancellation that a failing task caused; one of somebody else is delivered again."""
+    def _revert_cancellation(self) -> None:
+        """Reverts the cancellation that a failing task caused, and redelivers any outside cancellation."""
         owner = self._owner
         if owner is None or not self._cancelled_owner:
             return
@@ -92,9 +91,11 @@ class Nursery:
             owner.uncancel()
             owner.cancel()
 
-    async def _take_what_is_pending(self) -> None:
-        """A nursery inside, whose task failed at the same time, has delivered our own cancellation again. Nobody is
-        cancelled any more then, but before Python 3.13 the owner's next step would raise it, in place of the failure."""
+    async def _consume_stale_cancellation(self) -> None:
+        """Consumes this nursery's cancellation if a nested nursery, whose task failed at the same time, redelivered it.
+
+        Before Python 3.13, the owner's next step would raise that withdrawn cancellation instead of the failure.
+        """
         owner = self._owner
         if owner is None or not self._cancelled_owner or owner.cancelling() > 0:
             return
@@ -103,15 +104,15 @@ class Nursery:
                 await asyncio.sleep(0)
 
     def _done(self, task: asyncio.Task[Any]) -> None:
-        if self._closing:  # __aexit__ notes it, in its order
+        if self._closing:  # __aexit__ records failures in its own order
             return
         self._tasks.remove(task)
-        self._note(task)
+        self._record_failure(task)
         if self._failure is not None and not self._cancelled_owner and self._owner is not None:
             self._cancelled_owner = True
             self._owner.cancel()
 
-    def _note(self, task: asyncio.Task[Any]) -> None:
+    def _record_failure(self, task: asyncio.Task[Any]) -> None:
         if task.cancelled() or (failure := task.exception()) is None:
             return
         if self._failure is None:
@@ -119,26 +120,27 @@ class Nursery:
 
 
 async def shielded(work: Coroutine[Any, Any, T], *, timeout_s: float | None = None) -> T:
-    """Runs `work` to its end even if this task is cancelled meanwhile; the cancellation is raised afterwards.
+    """Runs `work` to completion even if the calling task is cancelled, then raises the cancellation.
 
-    `timeout_s`: only for so long from now. After that the work is cancelled with this task, also if that was before."""
-    task, loop, waiting = asyncio.ensure_future(work), asyncio.get_running_loop(), asyncio.current_task()
-    last = None if timeout_s is None else loop.time() + timeout_s
+    The protection ends `timeout_s` from now. From then on, an earlier or later cancellation also cancels the work.
+    """
+    task, loop, caller = asyncio.ensure_future(work), asyncio.get_running_loop(), asyncio.current_task()
+    deadline = None if timeout_s is None else loop.time() + timeout_s
     cancelled: asyncio.CancelledError | None = None
     while not task.done():
-        if last is not None and waiting is not None and waiting.cancelling():
-            _cancel_at(last, task)
-            last = None
+        if deadline is not None and caller is not None and caller.cancelling():
+            _cancel_at(deadline, task)
+            deadline = None
         try:
             await asyncio.shield(task)
-        except asyncio.CancelledError as again:
+        except asyncio.CancelledError as cancellation:
             if task.cancelled():
                 raise
-            cancelled = again
-    answer = task.result()
+            cancelled = cancellation
+    result = task.result()
     if cancelled is not None:
         raise cancelled
-    return answer
+    return result
 
 
 def _cancel_at(when: float, task: asyncio.Task[Any]) -> None:
@@ -147,17 +149,17 @@ def _cancel_at(when: float, task: asyncio.Task[Any]) -> None:
 
 
 async def wait_done(task: asyncio.Task[Any]) -> None:
-    """Waits for the end of `task` without raising what it raised. Cancelling the waiting leaves the task alone."""
+    """Waits until `task` is done, without raising its exception. Cancelling the wait does not cancel the task."""
     if task.done():
         return
-    ended = asyncio.get_running_loop().create_future()
+    done = asyncio.get_running_loop().create_future()
 
     def wake(_: asyncio.Task[Any]) -> None:
-        if not ended.done():
-            ended.set_result(None)
+        if not done.done():
+            done.set_result(None)
 
     task.add_done_callback(wake)
     try:
-        await ended
+        await done
     finally:
         task.remove_done_callback(wake)

@@ -11,7 +11,7 @@ _NAMES = {"darwin": "macOS", "win32": "Windows"}
 
 
 def require_linux(feature: str, *, instead: str) -> None:
-    """Raises UsageError on any other system. `instead` is what works there."""
+    """Raises UsageError unless this is Linux. `instead` suggests an alternative that works on other systems."""
     require_posix()
     if not sys.platform.startswith("linux"):
         what = f"{feature} needs Linux, and this is {_NAMES.get(sys.platform, sys.platform)}"
@@ -27,5 +27,5 @@ def require_posix() -> None:
 
 
 def usable_cpus() -> int:
-    """The CPUs that this process may use; all of the machine's where the system has no affinity masks."""
+    """Returns the number of CPUs that this process may use, or of all CPUs if the system has no affinity masks."""
     return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1

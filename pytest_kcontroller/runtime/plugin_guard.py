@@ -1,9 +1,9 @@
-"""Calls of somebody else's code, which may never return: in a thread of their own, which is waited for with a limit.
+"""Guards for plugin code, which may hang, ignore cancellation or raise anything.
 
-Nobody but the thread and whoever waits for it is at work meanwhile, so that a call that returns in time is as repeatable as
-any. One that does not is given up: an exception is raised in it, which ends a loop of Python. A call of C that does not come
-back (a sleep, a lock) cannot be ended: its thread goes on, and dies with the process. What holds Python's own lock all the
-time (one endless `sum`) lets nobody else run: only SIGTERM and SIGKILL help then.
+A call runs in a dedicated thread while the caller blocks, so a call that returns in time is still deterministic. On
+timeout an exception is raised in the thread, which stops Python code. A blocking C call (sleep, lock) cannot be
+stopped: its thread lives until the process exits. A call that never releases the GIL (an endless `sum`) blocks all
+threads, and only SIGTERM or SIGKILL ends it.
 """
 
 from __future__ import annotations
@@ -26,127 +26,125 @@ from pytest_kcontroller.runtime.timeouts import within
 T = TypeVar("T")
 
 LIMIT_S = 1.0
-"""What a batch of calls gets if nobody says otherwise: real time, in simulated time too."""
+"""The default timeout of a batch of calls. It is wall-clock time, even in simulation."""
 SLICES = 20
-"""A limit is waited for in so many parts, so that a process that is stopped meanwhile (SIGSTOP) loses one of them."""
-STEP_S, TRIES = 0.2, 3
-"""So long something is waited for that is asked to end by itself, and so often it is given up."""
+"""A timeout is split into this many waits, so that a SIGSTOP of the process consumes only one of them."""
+STOP_WAIT_S, STOP_ATTEMPTS = 0.2, 3
+"""How long `ThreadedCall.stop` waits for a voluntary exit before each abort, and how often it aborts."""
 CANCEL_GRACE_S = 5.0
-"""So long may foreign code that is cancelled take to end, unscaled."""
-ENDING_S = 0.2
-"""How long a call that was given up is waited for, to tell whether it has ended."""
+"""How long cancelled plugin code may take to finish, unscaled."""
+ABORT_WAIT_S = 0.2
+"""How long to wait for an aborted call, to report whether it has stopped."""
 
-OURS = f"{Path(__file__).parents[1]}{os.sep}"
-PYTHONS = f"{Path(os.__file__).parent}{os.sep}"
+_PACKAGE_DIR = f"{Path(__file__).parents[1]}{os.sep}"
+_STDLIB_DIR = f"{Path(os.__file__).parent}{os.sep}"
 
 
-TIMED_OUT = "it gave no answer within"
-"""What is said of a call that was too late: such a run need not come out the same again."""
+TIMED_OUT = "the call did not return within"
+"""Starts the message of a call that timed out. A run with this message may not be reproducible."""
 
 
 class CallTimeoutError(Exception):
-    """A call did not return in time: `str` says so, and where it stood."""
+    """A call did not return in time. The message names the line where it was stuck."""
 
 
 class CallAborted(BaseException):
-    """Ends the call."""
+    """Raised inside a thread to stop its call."""
 
 
 class ThreadedCall(Generic[T]):
-    """One call in a daemon thread, once it is begun. `on_done` is called there when it has ended."""
+    """Runs one call in a daemon thread. `on_done` is called in that thread when the call has finished."""
 
     def __init__(self, call: Callable[[], T], on_done: Callable[[], object] | None = None) -> None:
         self._call, self._at_end = call, on_done
         self._done = threading.Event()
-        self._answers: list[T] = []
+        self._results: list[T] = []
         self._raised: BaseException | None = None
-        self._called = self._told = False
-        self._thread = threading.Thread(target=copy_context().run, args=(self._run,), name="foreign code", daemon=True)
+        self._called = self._notified = False
+        self._thread = threading.Thread(target=copy_context().run, args=(self._run,), name="guarded call", daemon=True)
 
     def start(self) -> None:
         self._thread.start()
 
     def wait(self, limit_s: float | None = None) -> bool:
-        """Whether it has ended, within the limit."""
+        """Waits for the call to finish, and returns whether it has."""
         return self._done.wait(limit_s)
 
     def result(self) -> T:
-        """What the call returned, or raised, once it has ended."""
-        if self._answers:
-            return self._answers[0]
+        """Returns the result of the finished call, or raises its exception."""
+        if self._results:
+            return self._results[0]
         raise self._raised or CallAborted
 
     @property
     def location(self) -> str:
-        """Where it is now: `file.py:12`, in the innermost code that is neither ours nor Python's own; empty once it has
-        ended."""
+        """The line that the call is executing (see `thread_location`); empty once it has finished."""
         return thread_location(self._thread.ident)
 
     def starved_s(self) -> float:
-        """See starvation."""
-        return starved_s(self._kernels)
+        return starved_s(self._proc_dir)
 
     def cpu_time_s(self) -> float:
-        """See starvation."""
-        return cpu_time_s(self._kernels)
+        return cpu_time_s(self._proc_dir)
 
     @property
-    def _kernels(self) -> Path:
+    def _proc_dir(self) -> Path:
         return Path(f"/proc/self/task/{self._thread.native_id}")
 
     def abort(self) -> None:
-        """Ends what the thread does as soon as it is in Python's hands."""
+        """Raises CallAborted in the thread as soon as it executes Python code."""
         if not self._done.is_set() and self._thread.ident is not None:
             abort_thread(self._thread.ident)
 
-    def stop(self, ask: Callable[[], None]) -> bool:
-        """Ends it: it is asked to end by itself, and if it is in the midst of something that does not end, that is given up.
-
-        False: it cannot be ended.
+    def stop(self, request_stop: Callable[[], None]) -> bool:
+        """Calls `request_stop` repeatedly, and aborts the call if that has no effect. Returns whether the call has
+        stopped.
         """
-        for _ in range(TRIES):
+        for _ in range(STOP_ATTEMPTS):
             for _ in range(SLICES):
-                ask()
-                if self.wait(STEP_S / SLICES):
+                request_stop()
+                if self.wait(STOP_WAIT_S / SLICES):
                     return True
             self.abort()
-        return self.wait(STEP_S)
+        return self.wait(STOP_WAIT_S)
 
     def _run(self) -> None:
-        """Whoever waits is told, also if it is given up when it has just ended."""
-        while not self._told:
+        """Notifies waiters even if an abort arrives just after the call has finished."""
+        while not self._notified:
             with contextlib.suppress(CallAborted):
                 self._call_once()
                 self._done.set()
                 if self._at_end is not None:
                     self._at_end()
-                self._told = True
+                self._notified = True
 
     def _call_once(self) -> None:
         if self._called:
             return
         self._called = True
         try:
-            self._answers.append(self._call())
-        except BaseException as raised:  # noqa: BLE001 - whoever waits gets it
+            self._results.append(self._call())
+        except BaseException as raised:  # noqa: BLE001  # re-raised by result()
             self._raised = raised
 
 
 def threadsafe_setter(event: asyncio.Event) -> Callable[[], None]:
-    """Sets it from another thread, for those who wait for it in the loop that goes on here."""
+    """Returns a function that sets `event`, which belongs to the running loop, from another thread."""
     loop = asyncio.get_running_loop()
 
-    def set_it() -> None:
-        with contextlib.suppress(RuntimeError):  # the loop is closed: nobody waits any more
+    def set_event() -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed, so nothing is waiting
             loop.call_soon_threadsafe(event.set)
 
-    return set_it
+    return set_event
 
 
 async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) -> T:
-    """What `call`, which is done to its end in a thread of its own, returns or raises. Meanwhile the loop hears signals, and
-    a cancellation comes at the next wait of the caller: what is done is not lost. Only what is not done `grace_s` after
-    a cancellation is given up."""
+    """Runs `call` to completion in a thread while the loop keeps handling signals, and returns its result.
+
+    A cancellation is deferred to the caller's next await, so the result is not lost. The call is aborted only if it is
+    still running `grace_s` after a cancellation.
+    """
     loop, ended = asyncio.get_running_loop(), asyncio.Event()
     cancelled, limit = False, within(None)
     running = ThreadedCall(call, on_done=threadsafe_setter(ended))
@@ -171,85 +169,87 @@ async def run_in_thread(call: Callable[[], T], *, grace_s: float | None = None) 
 
 
 def run_uninterrupted(call: Callable[[], T]) -> T:
-    """As `run_in_thread`, for whoever has no loop: what a handler of signals raises meanwhile (Ctrl-C, a time limit) is raised
-    when it is done."""
+    """The synchronous form of `run_in_thread`. Defers exceptions from signal handlers (Ctrl-C, timeouts) to the end."""
     running, raised = ThreadedCall(call), list[BaseException]()
     running.start()
     while True:
         try:
             running.wait()
             break
-        except BaseException as meanwhile:  # noqa: BLE001 - see above
-            raised.append(meanwhile)
+        except BaseException as interrupt:  # noqa: BLE001  # re-raised below
+            raised.append(interrupt)
     if raised:
         raise raised[0]
     return running.result()
 
 
 def abort_thread(thread: int) -> None:
-    """Ends what goes on in the thread with this ident, as soon as it is in Python's hands, by an exception that nobody
-    catches who catches exceptions."""
+    """Raises CallAborted in the thread with this ident once it executes Python code. `except Exception` misses it."""
     ctypes.pythonapi.PyThreadState_SetAsyncExc(ctypes.c_ulong(thread), ctypes.py_object(CallAborted))
 
 
 @contextlib.contextmanager
 def loop_watchdog(limit_s: float) -> Iterator[None]:
-    """While the block goes on, the loop of this thread is watched: what lets nobody else take a turn for so long is given up
-    (GivenUp)."""
-    loop, thread, over = asyncio.get_running_loop(), threading.get_ident(), threading.Event()
-    kernels = Path(f"/proc/self/task/{threading.get_native_id()}")
+    """Watches this thread's event loop, and raises CallAborted in code that blocks it for longer than `limit_s`."""
+    loop, thread, finished = asyncio.get_running_loop(), threading.get_ident(), threading.Event()
+    proc_dir = Path(f"/proc/self/task/{threading.get_native_id()}")
 
     def watch() -> None:
-        while not over.wait(limit_s / SLICES):
-            heard = threading.Event()
-            with contextlib.suppress(RuntimeError):  # the loop is closed: it is over at this moment
-                loop.call_soon_threadsafe(heard.set)
-            waits = wait_slices(limit_s, lambda: starved_s(kernels), lambda: cpu_time_s(kernels))
-            if not any(heard.wait(part_s) or over.is_set() for part_s in waits):
+        while not finished.wait(limit_s / SLICES):
+            responded = threading.Event()
+            with contextlib.suppress(RuntimeError):  # the loop has just closed
+                loop.call_soon_threadsafe(responded.set)
+            waits = wait_slices(limit_s, lambda: starved_s(proc_dir), lambda: cpu_time_s(proc_dir))
+            if not any(responded.wait(slice_s) or finished.is_set() for slice_s in waits):
                 abort_thread(thread)
 
-    threading.Thread(target=watch, name="watch over the loop", daemon=True).start()
+    threading.Thread(target=watch, name="event loop watchdog", daemon=True).start()
     try:
         yield
     finally:
-        over.set()
+        finished.set()
 
 
-def wait_slices(limit_s: float, starved: Callable[[], float], on_core: Callable[[], float]) -> Iterator[float]:
-    """The limit in parts, each to be waited: time in which a thread had no core (`starved`, in seconds since some moment)
-    is waited for in addition, up to a limit too, and no longer than until it had one for the whole limit (`on_core`): on a
-    busy machine each part takes longer than it should."""
-    before_s, had_s, waited_s, granted_s = starved(), on_core(), 0.0, limit_s
+def wait_slices(limit_s: float, starved: Callable[[], float], cpu_time: Callable[[], float]) -> Iterator[float]:
+    """Yields the durations of successive waits that add up to `limit_s`, extended for CPU starvation.
+
+    `starved` and `cpu_time` return the thread's cumulative run-queue time and CPU time in seconds. Starved time extends
+    the timeout, up to MAX_STARVATION_FACTOR times. The extension ends once the thread has had `limit_s` of CPU time,
+    because on a busy machine each wait overshoots.
+    """
+    starved_before_s, cpu_before_s, waited_s, granted_s = starved(), cpu_time(), 0.0, limit_s
     while waited_s < granted_s:
         yield limit_s / SLICES
         waited_s += limit_s / SLICES
-        if waited_s >= limit_s and on_core() - had_s >= limit_s:
+        if waited_s >= limit_s and cpu_time() - cpu_before_s >= limit_s:
             return
         if waited_s >= granted_s:
-            granted_s = min(limit_s + starved() - before_s, MAX_STARVATION_FACTOR * limit_s)
+            granted_s = min(limit_s + starved() - starved_before_s, MAX_STARVATION_FACTOR * limit_s)
 
 
 def thread_location(thread: int | None) -> str:
-    """See OwnThread.place; of any thread, by its ident."""
+    """Returns `file.py:12` of a thread's innermost frame outside this package and the standard library."""
     inner = frame = sys._current_frames().get(thread or 0)
-    while frame is not None and _is_known(frame.f_code.co_filename):
+    while frame is not None and _is_framework_file(frame.f_code.co_filename):
         frame = frame.f_back
     found = frame or inner
     return "" if found is None else f"{Path(found.f_code.co_filename).name}:{found.f_lineno}"
 
 
-def _is_known(file: str) -> bool:
-    return file.startswith((OURS, "<")) or (file.startswith(PYTHONS) and "site-packages" not in file)
+def _is_framework_file(file: str) -> bool:
+    return file.startswith((_PACKAGE_DIR, "<")) or (file.startswith(_STDLIB_DIR) and "site-packages" not in file)
 
 
 class ContainedError(RuntimeError):
-    """Foreign code raised what would end the caller's task or process (asyncio.CancelledError, KeyboardInterrupt,
-    GeneratorExit, pytest.fail), and that is an exception like any other there: Ctrl-C comes by a handler of ours. The
-    cause is what it raised."""
+    """Wraps a BaseException from plugin code that would otherwise end the caller's task or process.
+
+    Examples are asyncio.CancelledError, KeyboardInterrupt, GeneratorExit and `pytest.fail`; a real Ctrl-C arrives
+    through a signal handler instead. `__cause__` is the original exception.
+    """
 
 
 def call_guarded(call: Callable[[], T]) -> T:
-    """What `call` returns. Raises RaisedError, and what it raises besides."""
+    """Returns `call()`. Wraps a BaseException other than SystemExit and CallAborted in ContainedError."""
     try:
         return call()
     except (Exception, SystemExit, CallAborted):
@@ -259,12 +259,14 @@ def call_guarded(call: Callable[[], T]) -> T:
 
 
 class CancellationIgnoredError(Exception):
-    """Foreign code was cancelled, and went on. It does not any more: it stands where it waited, for ever."""
+    """Plugin code kept running after it was cancelled, and was abandoned at its current await."""
 
 
 async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CANCEL_GRACE_S) -> T:
-    """As `call_guarded`. What is thrown into the caller's task from outside is no doing of the work, and passes. Work that
-    is cancelled may take `grace_s` for what it has to do then. Raises DeafError: it still goes on after that."""
+    """The async form of `call_guarded`. Exceptions thrown into the caller's task from outside pass unwrapped.
+
+    Raises CancellationIgnoredError if the work is still running `grace_s` after it was cancelled.
+    """
     steps = _Steps(work, grace_s)
     try:
         return await steps
@@ -279,15 +281,15 @@ async def await_guarded(work: Callable[[], Awaitable[T]], *, grace_s: float = CA
 
 
 class _Steps(Generic[T]):
-    """An awaitable, step by step: `raised` is what it raised, and not that it was closed (GeneratorExit)."""
+    """Drives an awaitable step by step. `raised` is its own exception, never the GeneratorExit from closing it."""
 
     def __init__(self, work: Callable[[], Awaitable[T]], grace_s: float) -> None:
-        self._work, self._deaf_s = work, grace_s
+        self._work, self._grace_s = work, grace_s
         self._cancelled = 0
-        """How often its task was before it began."""
-        self._deaf: asyncio.TimerHandle | None = None
-        """While it is cancelled, and goes on: its time runs."""
-        self._given_up = False
+        """The task's cancellation count before the work started."""
+        self._grace_timer: asyncio.TimerHandle | None = None
+        """Set while the work keeps running after a cancellation."""
+        self._abandoned = False
         self.raised: BaseException | None = None
 
     def __await__(self) -> Generator[Any, None, T]:
@@ -295,57 +297,57 @@ class _Steps(Generic[T]):
         try:
             return (yield from self._stepwise())
         finally:
-            self._stop_counting()
+            self._stop_grace_timer()
 
     def _stepwise(self) -> Generator[Any, None, T]:
-        steps, thrown = self._whole().__await__(), None
+        steps, thrown = self._run_work().__await__(), None
         while True:
             try:
                 waits_for = next(steps) if thrown is None else steps.throw(thrown)
             except StopIteration as ended:
-                answer: T = ended.value
-                return answer
+                result: T = ended.value
+                return result
             except BaseException as raised:
                 self.raised = raised
                 raise
             if _task().cancelling() <= self._cancelled:
-                self._stop_counting()  # it was a time limit of its own that cancelled it
+                self._stop_grace_timer()  # the work's own timeout caused the cancellation
             try:
                 thrown = None
                 yield waits_for
             except GeneratorExit:
                 steps.close()
                 raise
-            except BaseException as given:  # noqa: BLE001 - it is the work's to answer
-                thrown = given
-            if self._given_up:
-                self._leave(steps)
-            if isinstance(thrown, asyncio.CancelledError) and self._deaf is None:
-                self._begin_to_end()
+            except BaseException as error:  # noqa: BLE001  # forwarded to the work
+                thrown = error
+            if self._abandoned:
+                self._abandon(steps)
+            if isinstance(thrown, asyncio.CancelledError) and self._grace_timer is None:
+                self._start_grace_timer()
 
-    def _begin_to_end(self) -> None:
-        self._deaf = asyncio.get_running_loop().call_later(self._deaf_s, self._give_up, _task())
+    def _start_grace_timer(self) -> None:
+        self._grace_timer = asyncio.get_running_loop().call_later(self._grace_s, self._expire_grace, _task())
 
-    def _stop_counting(self) -> None:
-        if self._deaf is not None:
-            self._deaf.cancel()
-            self._deaf = None
+    def _stop_grace_timer(self) -> None:
+        if self._grace_timer is not None:
+            self._grace_timer.cancel()
+            self._grace_timer = None
 
-    def _give_up(self, task: asyncio.Task[Any]) -> None:
-        """Wakes it, wherever it waits."""
-        self._given_up = True
+    def _expire_grace(self, task: asyncio.Task[Any]) -> None:
+        """Marks the work as abandoned and wakes its task."""
+        self._abandoned = True
         task.cancel()
 
-    def _leave(self, steps: Generator[Any, None, T]) -> NoReturn:
-        """It is no further step's, whatever it says to that. Raises DeafError."""
-        _task().uncancel()  # that was ours
-        with contextlib.suppress(BaseException):  # RuntimeError: it swallows that too
+    def _abandon(self, steps: Generator[Any, None, T]) -> NoReturn:
+        """Closes the work, even if it resists, and raises CancellationIgnoredError."""
+        _task().uncancel()  # reverts the cancellation by _expire_grace
+        with contextlib.suppress(BaseException):  # RuntimeError if the work ignores GeneratorExit
             steps.close()
         raise CancellationIgnoredError(
-            f"went on for {self._deaf_s:g} s after it was cancelled, and was left where it stood"
+            f"kept running for {self._grace_s:g} s after it was cancelled, and was abandoned"
         )
 
-    async def _whole(self) -> T:
+    async def _run_work(self) -> T:
         return await self._work()
 
 
@@ -356,20 +358,20 @@ def _task() -> asyncio.Task[Any]:
 
 
 def call_with_timeout(limit_s: float, call: Callable[[], T]) -> T:
-    """What `call` returns or raises. Raises NoAnswerError once it had a core for `limit_s`, and gives it up."""
+    """Returns `call()`. Aborts the call and raises CallTimeoutError after `limit_s`, not counting CPU starvation."""
     running = ThreadedCall(partial(call_guarded, call))
     try:
         running.start()
-        for part_s in wait_slices(limit_s, running.starved_s, running.cpu_time_s):
-            if running.wait(part_s):
+        for slice_s in wait_slices(limit_s, running.starved_s, running.cpu_time_s):
+            if running.wait(slice_s):
                 return running.result()
     except BaseException:
         running.abort()
         raise
-    place = running.location
+    location = running.location
     running.abort()
-    ended = any(running.wait(part_s) for part_s in wait_slices(ENDING_S, running.starved_s, running.cpu_time_s))
+    ended = any(running.wait(slice_s) for slice_s in wait_slices(ABORT_WAIT_S, running.starved_s, running.cpu_time_s))
     raise CallTimeoutError(
-        f"{TIMED_OUT} {limit_s:g} s, and stood at {place or 'no line of Python'}"
-        + ("" if ended else "; it cannot be ended, and goes on in a thread of its own")
+        f"{TIMED_OUT} {limit_s:g} s; it was stuck at {location or 'no Python line'}"
+        + ("" if ended else "; it cannot be interrupted and keeps running in a background thread")
     )

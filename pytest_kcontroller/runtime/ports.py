@@ -1,4 +1,4 @@
-"""What a runtime gives to `async def main(runtime)`. Times are integers in microseconds unless the name says otherwise."""
+"""The interfaces that a runtime provides to a node. Times are integer microseconds unless the name says otherwise."""
 
 from __future__ import annotations
 
@@ -13,33 +13,33 @@ from pytest_kcontroller.zookeeper.session import ZkConnector
 
 
 class Clock(Protocol):
-    """Time of a run. `asyncio.timeout` and `loop.call_later` agree with it."""
+    """The clock of a run. `timeouts.within` and `loop.call_later` use the same time."""
 
     def now_us(self) -> int:
-        """Microseconds since the run began; never goes back; the same clock in all processes of a run."""
+        """Returns monotonic microseconds since the start of the run. All processes of a run share this clock."""
         ...
 
     def wall_ms(self) -> int:
-        """Milliseconds since 1970, for what is written into znodes."""
+        """Returns milliseconds since the Unix epoch, for timestamps in znodes."""
         ...
 
     def jump(self, by_ms: int) -> None:
-        """The wall clock, as this process sees it, is so much later from now on, or earlier; all else goes on as it did."""
+        """Shifts this process's wall clock by `by_ms`, which may be negative. Monotonic time is unaffected."""
         ...
 
     async def sleep_us(self, duration_us: int) -> None: ...
 
 
 class Rng(Protocol):
-    """Child streams by stable names (`net/1-2/control`): adding one does not shift the others."""
+    """Random streams with stable names such as `net/1-2/control`. Adding a stream does not affect the others."""
 
     def stream(self, name: str) -> random.Random:
-        """Always the same sequence for one seed and name; each call starts it anew."""
+        """Returns a new generator whose sequence depends only on the seed and `name`."""
         ...
 
 
 class ConnectionClosedError(Exception):
-    """The peer, the network or we closed this stream."""
+    """The stream was closed by the peer, the network or this process."""
 
 
 class Stream(Protocol):
@@ -47,7 +47,7 @@ class Stream(Protocol):
 
     @property
     def peer(self) -> str:
-        """The other end, for messages."""
+        """The name of the remote end, for messages."""
         ...
 
     async def read_exactly(self, count: int) -> bytes:
@@ -55,11 +55,11 @@ class Stream(Protocol):
         ...
 
     def write(self, data: bytes) -> None:
-        """Queues; never blocks. After the end it does nothing: the reader learns of it."""
+        """Queues data without blocking. Does nothing on a closed stream; the next read reports the close."""
         ...
 
     async def drain(self) -> None:
-        """Waits until what was written has left. Raises ConnectionClosedError."""
+        """Waits until the queued data is sent. Raises ConnectionClosedError."""
         ...
 
     def close(self) -> None: ...
@@ -70,7 +70,7 @@ class Listening(Protocol):
 
     @property
     def address(self) -> Address:
-        """The real address, also when port 0 was asked for."""
+        """The bound address, with the actual port if port 0 was requested."""
         ...
 
     async def close(self) -> None:
@@ -80,7 +80,7 @@ class Listening(Protocol):
 
 class Transport(Protocol):
     async def connect(self, address: Address) -> Stream:
-        """Raises ConnectionClosedError if nobody listens there."""
+        """Raises ConnectionClosedError if nothing listens at `address`."""
         ...
 
     async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
@@ -89,10 +89,10 @@ class Transport(Protocol):
 
 
 class Disk(Protocol):
-    """A node's own directory; names are relative, with `/`. What fails raises OSError."""
+    """A node's private directory. Names are relative paths with `/`. Failures raise OSError."""
 
     def read(self, name: str) -> bytes | None:
-        """None if there is no such file."""
+        """Returns the file's content, or None if it does not exist."""
         ...
 
     def write(self, name: str, data: bytes) -> None:
@@ -101,7 +101,7 @@ class Disk(Protocol):
 
 
 class Runtime(Protocol):
-    """Everything that a node may touch. Tasks are started with `nursery.Nursery`, which needs no runtime."""
+    """All I/O that a node may use. Tasks are started with `nursery.Nursery`, which needs no runtime."""
 
     @property
     def clock(self) -> Clock: ...

@@ -16,20 +16,20 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError, Listening, S
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.zookeeper.session import ZkConnector
 
-LOOKS, NEAR_NS, TOO_FAR_NS = 10, 20_000, 1_000_000
-"""So often both clocks are read, until the readings lie so near to each other; so far apart they say nothing."""
+MAX_SAMPLES, GOOD_SPREAD_NS, MAX_SPREAD_NS = 10, 20_000, 1_000_000
+"""The clocks are sampled until one sample takes at most GOOD_SPREAD_NS. A sample over MAX_SPREAD_NS is unusable."""
 
 
 @dataclass(frozen=True, slots=True)
 class RunStart:
-    """The instant that a run's times count from, by both clocks; handed to every process of the run."""
+    """The start of a run on the wall clock and the monotonic clock. Every process of the run receives it."""
 
     wall_ns: int
     monotonic_ns: int
 
     @classmethod
     def now(cls) -> RunStart:
-        _, wall_ns, monotonic_ns = _side_by_side()
+        _, wall_ns, monotonic_ns = _sample_clocks()
         return cls(wall_ns, monotonic_ns)
 
     def encode(self) -> str:
@@ -41,16 +41,18 @@ class RunStart:
         return cls(int(wall), int(monotonic))
 
 
-def _side_by_side() -> tuple[int, int, int]:
-    """How far apart the readings are, then the wall clock and the monotonic one at one instant, all in ns: the closest of
-    several looks, since a thread may lose its turn between two readings."""
-    looks: list[tuple[int, int, int]] = []
-    while len(looks) < LOOKS and (not looks or min(looks)[0] > NEAR_NS):
+def _sample_clocks() -> tuple[int, int, int]:
+    """Reads both clocks at nearly the same instant. Returns (spread, wall time, monotonic time) in nanoseconds.
+
+    Takes the best of several samples, because the thread may be preempted between two readings.
+    """
+    samples: list[tuple[int, int, int]] = []
+    while len(samples) < MAX_SAMPLES and (not samples or min(samples)[0] > GOOD_SPREAD_NS):
         before = time.monotonic_ns()
         wall = time.time_ns()
         after = time.monotonic_ns()
-        looks.append((after - before, wall, (before + after) // 2))
-    return min(looks)
+        samples.append((after - before, wall, (before + after) // 2))
+    return min(samples)
 
 
 class RealClock:
@@ -67,13 +69,12 @@ class RealClock:
         self._ahead_ms += by_ms
 
     def wall_ahead_us(self) -> int | None:
-        """How far the wall clock has moved ahead of this one since the run began; None: they could not be read together.
+        """Returns how far the wall clock has gained on the monotonic clock during the run; None if sampling failed.
 
-        NTP slews both alike. What moves them against each other is a step: somebody sets the clock, or the machine was
-        suspended, which only the wall clock counts.
+        NTP slews both clocks alike. They diverge only if the wall clock is set or the machine is suspended.
         """
-        apart_ns, wall_ns, monotonic_ns = _side_by_side()
-        if apart_ns > TOO_FAR_NS:
+        spread_ns, wall_ns, monotonic_ns = _sample_clocks()
+        if spread_ns > MAX_SPREAD_NS:
             return None
         return ((wall_ns - self._start.wall_ns) - (monotonic_ns - self._start.monotonic_ns)) // 1000
 
@@ -82,7 +83,7 @@ class RealClock:
 
 
 class Recorder:
-    """One writer's part of a history: JSON lines, each written at once, so that a killed writer loses at most a line."""
+    """Writes one process's history as unbuffered JSON lines, so that a killed process loses at most one line."""
 
     def __init__(self, path: Path, writer: str, clock: RealClock) -> None:
         self._file = path.open("ab", buffering=0)
@@ -91,7 +92,7 @@ class Recorder:
     def __call__(self, event: HistoryEvent, /) -> None:
         line = line_of(event, self._writer, self._seq, self._clock.now_us())
         rest = memoryview(encoded(line).encode())
-        while rest:  # a file that is not buffered may take a part
+        while rest:  # an unbuffered write may be partial
             rest = rest[self._file.write(rest) :]
         self._seq += 1
 
@@ -114,8 +115,8 @@ class SocketStream:
     async def read_exactly(self, count: int) -> bytes:
         try:
             return await self._reader.readexactly(count)
-        except (asyncio.IncompleteReadError, OSError) as ended:
-            raise ConnectionClosedError(f"connection with {self._peer} ended: {ended}") from None
+        except (asyncio.IncompleteReadError, OSError) as error:
+            raise ConnectionClosedError(f"connection with {self._peer} ended: {error}") from None
 
     def write(self, data: bytes) -> None:
         if not self._writer.is_closing():
@@ -124,8 +125,8 @@ class SocketStream:
     async def drain(self) -> None:
         try:
             await self._writer.drain()
-        except OSError as ended:
-            raise ConnectionClosedError(f"connection with {self._peer} ended: {ended}") from None
+        except OSError as error:
+            raise ConnectionClosedError(f"connection with {self._peer} ended: {error}") from None
 
     def close(self) -> None:
         self._writer.close()
@@ -168,8 +169,8 @@ class SocketTransport:
     async def connect(self, address: Address) -> Stream:
         try:
             return SocketStream(*await asyncio.open_connection(address.host, address.port))
-        except OSError as refused:
-            raise ConnectionClosedError(f"no connection to {address}: {refused}") from None
+        except OSError as error:
+            raise ConnectionClosedError(f"no connection to {address}: {error}") from None
 
     async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
         listening = SocketListening(serve)
@@ -192,7 +193,7 @@ class DirectoryDisk:
         part = path.with_name(path.name + ".part")
         try:
             file = part.open("wb")
-        except FileNotFoundError:  # it is the first one there
+        except FileNotFoundError:  # the directory does not exist yet
             path.parent.mkdir(parents=True, exist_ok=True)
             file = part.open("wb")
         with file:
@@ -204,7 +205,7 @@ class DirectoryDisk:
 
 @dataclass(slots=True)
 class RealRuntime:
-    """See ports.Runtime. `record` is a Recorder, or what takes its place."""
+    """Implements ports.Runtime with real I/O."""
 
     clock: RealClock
     rng: NamedRng
@@ -213,13 +214,3 @@ class RealRuntime:
     disk: DirectoryDisk
     record: Record
     holds: Holds
-
-
-__all__ = [
-    "DirectoryDisk",
-    "RealClock",
-    "RealRuntime",
-    "Recorder",
-    "RunStart",
-    "SocketTransport",
-]

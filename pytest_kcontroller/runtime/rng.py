@@ -1,4 +1,4 @@
-"""Random streams by name, drawn from one seed."""
+"""Named random streams derived from one seed."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import hashlib
 import random
 
 MAX_SEED = 2**63 - 1
-"""0 to this, wherever a seed is named."""
+"""Seeds range from 0 to this value."""
 
 
 class NamedRng:
@@ -20,5 +20,5 @@ class NamedRng:
         return random.Random(int.from_bytes(digest[:16], "big"))
 
     def child(self, name: str) -> NamedRng:
-        """The streams of one process: `child("node-1").stream("x")` is `stream("node-1/x")`."""
+        """Returns the streams under a prefix: `child("node-1").stream("x")` is `stream("node-1/x")`."""
         return NamedRng(self._seed, f"{self._prefix}{name}/")

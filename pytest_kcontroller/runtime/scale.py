@@ -1,4 +1,4 @@
-"""The one factor by which time limits are stretched on a slow machine."""
+"""Scales timeouts by `$KC_TIMEOUT_SCALE`, for slow machines."""
 
 from __future__ import annotations
 
@@ -10,19 +10,22 @@ VARIABLE = "KC_TIMEOUT_SCALE"
 
 
 def scale_timeout(seconds: float) -> float:
-    """A limit of real time times $KC_TIMEOUT_SCALE (default 1), also where time is simulated. Raises UsageError."""
+    """Scales a wall-clock timeout, even in simulation. The default factor is 1. Raises UsageError if it is invalid."""
     text = os.environ.get(VARIABLE) or "1"
     try:
         factor = float(text)
     except ValueError:
         factor = 0.0
     if not 0 < factor < 1000:
-        raise UsageError(f"{text!r} is not a number above 0", where=f"${VARIABLE}")
+        raise UsageError(f"{text!r} is not a number above 0 and below 1000", where=f"${VARIABLE}")
     return seconds * factor
 
 
 def try_scale_timeout(seconds: float) -> float:
-    """The same where an error would pass for a plugin's, or reach nobody: a wrong factor is told when a run starts."""
+    """Like `scale_timeout`, but ignores an invalid factor, which is reported when a run starts.
+
+    Use it where the error would be blamed on a plugin or could not be reported.
+    """
     try:
         return scale_timeout(seconds)
     except UsageError:

@@ -1,7 +1,7 @@
-"""A limit of time for a block that may also be entered while its task is being cancelled.
+"""A timeout that also works in a task that is already being cancelled.
 
-`asyncio.timeout` of Python before 3.11.3, as Debian 12 has it, raises TimeoutError only where nobody else has cancelled the
-task: what ends a process within a limit, and kills it then, would be ended itself after a Ctrl-C.
+Before Python 3.11.3 (Debian 12 has 3.11.2), `asyncio.timeout` raises TimeoutError only if nothing else has cancelled
+the task. After Ctrl-C, cleanup that waits for a process and then kills it would be cancelled before the kill.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from typing import Self
 
 
 class Timeout:
-    """As asyncio's."""
+    """Wraps asyncio.Timeout and has the same interface."""
 
     def __init__(self, timeout: asyncio.Timeout) -> None:
         self._timeout, self._cancelled = timeout, 0
 
     def reschedule(self, when: float | None) -> None:
-        """`when`: a time of the event loop."""
+        """Moves the deadline to the event loop time `when`."""
         self._timeout.reschedule(when)
 
     def expired(self) -> bool:
@@ -38,11 +38,11 @@ class Timeout:
 
 
 def within(seconds: float | None) -> Timeout:
-    """Raises TimeoutError after so long, from `async with within(seconds):`; None: never, unless it is rescheduled."""
+    """`async with within(seconds):` raises TimeoutError after `seconds`. None sets no deadline until `reschedule`."""
     return Timeout(asyncio.timeout(seconds))
 
 
 def _cancelling() -> int:
-    """How often the task has been cancelled that runs."""
+    """Returns the number of pending cancellations of the current task."""
     task = asyncio.current_task()
     return 0 if task is None else task.cancelling()

@@ -1,7 +1,8 @@
-"""What can be raised: by whose fault, with which exit status, and under which names."""
+"""The exit statuses and messages of the project's errors."""
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -21,19 +22,20 @@ from pytest_kcontroller import errors
         (errors.StartError, 6),
     ],
 )
-def test_an_error_has_the_exit_status_of_whose_fault_it_is(kind: type[errors.KControllerError], status: int) -> None:
+def test_exit_status_prints_and_serialises_as_an_integer(kind: type[errors.KControllerError], status: int) -> None:
     assert kind.exit_status == status
+    assert f"{kind.exit_status}" == json.dumps(kind.exit_status) == str(status)
 
 
-def test_what_a_process_has_printed_is_no_advice(tmp_path: Path) -> None:
+def test_start_error_does_not_show_the_log_as_a_hint(tmp_path: Path) -> None:
     log = tmp_path / "log"
     log.write_text("no licence\n")
-    told: dict[str, Any] = {"phase": "it ended", "seconds": 1, "log": log}
-    said = str(errors.StartError("node 1", command="", **told))
-    assert said == f"node 1 did not start: it ended (after 1.0 s)\nlast lines of {log}:\n    no licence"
-    assert "\n  -> start it by hand: ./it\nlast lines" in str(errors.StartError("node 1", command="./it", **told))
+    fields: dict[str, Any] = {"phase": "it ended", "seconds": 1, "log": log}
+    message = str(errors.StartError("node 1", command="", **fields))
+    assert message == f"node 1 did not start: it ended (after 1.0 s)\nlast lines of {log}:\n    no licence"
+    assert "\n  -> start it by hand: ./it\nlast lines" in str(errors.StartError("node 1", command="./it", **fields))
 
 
-def test_a_failure_says_where_it_is_and_what_to_do() -> None:
+def test_failure_has_location_and_hint() -> None:
     failure = errors.EnvironmentFailure("it did not end", where="node 1", hint="look at its log")
     assert str(failure) == "node 1: it did not end\n  -> look at its log"

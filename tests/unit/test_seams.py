@@ -41,7 +41,7 @@ def test_without_a_mutant_the_original_runs() -> None:
     assert double.__doc__ == "Twice the number."
 
 
-def test_a_mutant_replaces_its_seams_counts_them_and_goes_away() -> None:
+def test_mutant_replaces_and_counts_seams_until_uninstalled() -> None:
     counter = Counter()
     with installed(mutant("test-seams.double", "test-seams.add")):
         assert double(2) == 2
@@ -54,13 +54,13 @@ def test_a_mutant_replaces_its_seams_counts_them_and_goes_away() -> None:
     assert counter.total == 5
 
 
-def test_it_goes_away_after_a_failure_too() -> None:
+def test_mutant_is_uninstalled_after_an_exception() -> None:
     with pytest.raises(ZeroDivisionError), installed(mutant("test-seams.double")):
         raise ZeroDivisionError
     assert double(2) == 4
 
 
-def test_what_is_kafkas_is_not_counted_and_a_mutant_goes_before_it() -> None:
+def test_kafka_compat_is_not_counted_and_yields_to_the_mutant() -> None:
     kafkas = Mutant("k", "d", "s", (("test-seams.double", lambda number: -number),), kafkas=True)
     with installed(None, [kafkas]):
         assert double(2) == -2
@@ -74,7 +74,7 @@ def test_what_is_kafkas_is_not_counted_and_a_mutant_goes_before_it() -> None:
     assert double(2) == 4
 
 
-def test_a_mutant_of_a_seam_that_does_not_exist_does_not_apply() -> None:
+def test_rejects_mutant_with_unknown_seam() -> None:
     with (
         pytest.raises(MutantDoesNotApplyError, match=r"test-seams\.gone.*test-seams\.double"),
         installed(mutant("test-seams.double", "test-seams.gone")),
@@ -83,12 +83,12 @@ def test_a_mutant_of_a_seam_that_does_not_exist_does_not_apply() -> None:
     assert double(2) == 4
 
 
-def test_two_seams_of_one_name_are_an_error() -> None:
-    with pytest.raises(ValueError, match="two seams"):
+def test_rejects_duplicate_seam_name() -> None:
+    with pytest.raises(ValueError, match="duplicate seam name"):
         seam("test-seams.double")(lambda: None)
 
 
-def test_a_replacement_that_changes_nothing_this_time_is_not_counted() -> None:
+def test_unchanged_call_is_not_counted() -> None:
     def never_above_ten(number: int) -> int:
         twice: int = original("test-seams.double")(number)
         if twice <= 10:
@@ -100,8 +100,8 @@ def test_a_replacement_that_changes_nothing_this_time_is_not_counted() -> None:
         assert (double(7), counts()) == (10, {"test-seams.double": 1})
 
 
-def test_a_module_that_is_imported_once_more_has_the_same_seams() -> None:
-    """pytest's `pytester` forgets what a test's own run has imported, and the next run imports it again."""
+def test_reimported_module_may_redeclare_its_seams() -> None:
+    """`pytester` unloads the modules that a run imported, and the next run imports them again."""
 
     def once_more() -> Callable[[], int]:
         @seam("test-seams.again")

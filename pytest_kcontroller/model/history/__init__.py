@@ -1,7 +1,7 @@
-"""Kinds of the history, each declared once: its fields with types and units, its rank, the sentence that a person reads.
+"""The history event kinds. Each is declared once, with its typed fields, its rank and its message template.
 
-Each module has those of one writer, or of one matter; what they have in common is in event.py.
-ZooKeeper's own transactions (`zk.txn`) are declared where they are read: kcontroller_chaos.history.transactions.
+The modules group events by writer or subject, and event.py has the base classes. ZooKeeper transactions (`zk.txn`) are
+declared where they are read, in kcontroller_chaos.history.transactions.
 """
 
 from pytest_kcontroller.compat.imports import add_former_names

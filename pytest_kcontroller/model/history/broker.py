@@ -1,4 +1,4 @@
-"""What a node does as a broker."""
+"""Events that a node records in its role as a broker."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from pytest_kcontroller.model.text import format_value
 
 @event
 class BrokerBecomeLeader(Batch):
-    """It leads these partitions now, by one LeaderAndIsr request; `broker_epoch` is the registration that it named."""
+    """A LeaderAndIsr request, addressed to the registration `broker_epoch`, made the broker leader of these partitions."""
 
     kind = "broker.become-leader"
     rank = Rank.HIDDEN
     columns = ("partition", "leader", "leader_epoch")
-    one = "it leads {tp} now (leader epoch {leader_epoch}, controller epoch {epoch})"
-    text = "it leads {count} partitions now (controller epoch {epoch})"
+    one = "became leader of {tp} (leader epoch {leader_epoch}, controller epoch {epoch})"
+    text = "became leader of {count} partitions (controller epoch {epoch})"
     epoch: Epoch
     broker_epoch: BrokerEpoch
     topics: Columns
@@ -26,13 +26,13 @@ class BrokerBecomeLeader(Batch):
 
 @event
 class BrokerBecomeFollower(Batch):
-    """It follows the leaders of these partitions now, by one LeaderAndIsr request."""
+    """A LeaderAndIsr request made the broker a follower of these partitions."""
 
     kind = "broker.become-follower"
     rank = Rank.HIDDEN
     columns = ("partition", "leader", "leader_epoch")
-    one = "it follows {leader} for {tp} now (controller epoch {epoch})"
-    text = "it follows the leaders of {count} partitions now (controller epoch {epoch})"
+    one = "became follower of broker {leader} for {tp} (controller epoch {epoch})"
+    text = "became follower of {count} partitions (controller epoch {epoch})"
     epoch: Epoch
     broker_epoch: BrokerEpoch
     topics: Columns
@@ -40,13 +40,13 @@ class BrokerBecomeFollower(Batch):
 
 @event
 class BrokerStopReplica(Batch):
-    """It was told to stop these replicas, by one StopReplica request, and to delete some; a refused one stays as it is."""
+    """A StopReplica request told the broker to stop, or also delete, these replicas. Rejected entries are unchanged."""
 
     kind = "broker.stop-replica"
     rank = Rank.HIDDEN
     columns = ("partition", "leader_epoch", "delete", "refused")
-    one = "it was told to stop {tp} (delete: {delete}, error {refused}, controller epoch {epoch})"
-    text = "it was told to stop {count} replicas (controller epoch {epoch})"
+    one = "received StopReplica for {tp} (delete: {delete}, error {refused}, controller epoch {epoch})"
+    text = "received StopReplica for {count} replicas (controller epoch {epoch})"
     epoch: Epoch
     broker_epoch: BrokerEpoch
     topics: Columns
@@ -54,7 +54,7 @@ class BrokerStopReplica(Batch):
 
 @event
 class BrokerIsrChanged(Batch):
-    """The controller has accepted these changes of the ISR, by one AlterPartition request."""
+    """The controller accepted these ISR changes from one AlterPartition request."""
 
     kind = "broker.isr-changed"
     columns = ("partition", "isr", "partition_epoch")
@@ -66,56 +66,53 @@ class BrokerIsrChanged(Batch):
 
 @event
 class BrokerAnsweredClient(HistoryEvent):
-    """It has answered a request of a client without an error: what was asked for is in ZooKeeper."""
+    """The broker answered a client request without an error, so the requested change must be in ZooKeeper."""
 
     kind = "broker.answered-client"
-    text = "it answered a client that {api} was done: {znode}"
-    api: Annotated[str, About("the name of a request of Kafka's protocol")]
-    znode: Annotated[str, About("the path of a znode")]
+    text = "reported success of {api} to a client: {znode}"
+    api: Annotated[str, About("the Kafka API of the request")]
+    znode: Annotated[str, About("the path of the changed znode")]
     holds: Annotated[
         Mapping[str, Any],
-        About("what is in the znode, by the names of its JSON; `partitions`: how many; empty: it is there"),
+        About("the expected JSON fields of the znode, with `partitions` as a count; empty if it only has to exist"),
     ]
 
 
 @event
 class BrokerControlledShutdown(HistoryEvent):
-    """It is about to stop, and has asked the controller for a controlled shutdown."""
+    """The broker is about to stop and has requested a controlled shutdown."""
 
     kind = "broker.controlled-shutdown"
-    done: Annotated[bool, About("nobody needs it any more")]
-    tries: Annotated[int, About("how often it has asked")]
-    remaining: Annotated[list[str], About("the partitions (TOPIC-NUMBER) that it still leads")]
-    why: Annotated[str | None, About("why it was not done; null: it leads nothing that others could")]
+    done: Annotated[bool, About("whether the controlled shutdown succeeded")]
+    tries: Annotated[int, About("the number of attempts")]
+    remaining: Annotated[list[str], About("the partitions (TOPIC-NUMBER) that the broker still leads")]
+    why: Annotated[str | None, About("why the controlled shutdown failed; null if it succeeded")]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         if self.done is True:
-            return "it is about to stop: its controlled shutdown is done, and it leads nothing that others could"
-        return (
-            f"it is about to stop without a controlled shutdown ({format_value(self.why)}); it still leads "
-            + format_value(self.remaining)
-        )
+            return "controlled shutdown succeeded: the broker leads no partition that another broker could lead"
+        return f"controlled shutdown failed ({format_value(self.why)}); still leading {format_value(self.remaining)}"
 
 
 @event
 class BrokerLogDirFailed(HistoryEvent):
-    """Its log directory cannot be written, or read; there is no other one, so it halts."""
+    """The broker cannot read or write its last log directory, so it halts."""
 
     kind = "broker.log-dir-failed"
-    text = "its log directory has failed, and there is no other one: {why} ({file})"
-    file: Annotated[str, About("a file in the node's own directory")]
+    text = "the broker's last log directory failed: {why} ({file})"
+    file: Annotated[str, About("the failed file, relative to the node's directory")]
     code: ErrorName
     why: Why
 
 
 @event
 class BrokerLogDirOffline(HistoryEvent):
-    """One of its log directories cannot be written, or read; it goes on with the others, without what was in that one."""
+    """The broker cannot read or write one log directory. It keeps running without the replicas in that directory."""
 
     kind = "broker.log-dir-offline"
-    text = "its {directory} has failed, and with it its replicas of {partitions}: {why} ({file})"
-    directory: Annotated[str, About("its name, below the node's own directory")]
-    partitions: Annotated[list[str], About("the partitions (TOPIC-NUMBER) whose replicas were there and are offline")]
-    file: Annotated[str, About("a file in the node's own directory")]
+    text = "log directory {directory} failed, taking the replicas of {partitions} offline: {why} ({file})"
+    directory: Annotated[str, About("the log directory, relative to the node's directory")]
+    partitions: Annotated[list[str], About("the partitions (TOPIC-NUMBER) whose replicas went offline")]
+    file: Annotated[str, About("the failed file, relative to the node's directory")]
     code: ErrorName
     why: Why

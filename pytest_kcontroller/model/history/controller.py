@@ -1,4 +1,4 @@
-"""What a node does as the controller, and as a candidate."""
+"""Events that a node records as the controller or as a candidate."""
 
 from __future__ import annotations
 
@@ -23,61 +23,59 @@ from pytest_kcontroller.model.text import format_value
 
 @event
 class ControllerElected(HistoryEvent):
-    """It is the controller now: `/controller` and the epoch are written."""
+    """The node became the controller: it wrote `/controller` and the new epoch."""
 
     kind = "controller.elected"
-    text = "it says: I am the controller, epoch {epoch} (session {session})"
+    text = "became the controller, epoch {epoch} (session {session})"
     epoch: Epoch
-    epoch_version: Annotated[int, About("the version of `/controller_epoch`, which fences its writes")]
+    epoch_version: Annotated[int, About("the version of `/controller_epoch`, which fences the controller's writes")]
     session: Session
 
 
 @event
 class ControllerFailover(HistoryEvent):
-    """The context is loaded, the state machines are up."""
+    """The controller has loaded its context and started its state machines."""
 
     kind = "controller.failover"
     text = "failover done: {partitions} partitions loaded, epoch {epoch}"
     epoch: Epoch
-    partitions: Annotated[int, About("how many partitions there are")]
-    duration_us: Annotated[int, About("since the election", unit="microseconds")]
-    zxid: Annotated[int, About("the newest transaction that its session knew of then")]
+    partitions: Annotated[int, About("the number of partitions")]
+    duration_us: Annotated[int, About("the time since the election", unit="microseconds")]
+    zxid: Annotated[int, About("the last transaction that the controller's session had seen")]
 
 
 @event
 class ControllerResigned(HistoryEvent):
-    """It is not the controller any more."""
+    """The node stopped being the controller."""
 
     kind = "controller.resigned"
-    text = "it resigns from epoch {epoch}: {reason}"
+    text = "resigned as controller of epoch {epoch}: {reason}"
     epoch: Epoch
     reason: Why
 
 
 @event
 class ControllerFenced(HistoryEvent):
-    """A write was refused because the epoch had moved on."""
+    """ZooKeeper rejected a write of the controller because the controller epoch had changed."""
 
     kind = "controller.fenced"
-    text = "its write with epoch {epoch} was refused: the epoch had moved on ({count} operations)"
+    text = "a write with the stale controller epoch {epoch} was fenced ({count} operations)"
     epoch: Epoch
-    paths: Annotated[list[str], About("the znodes of the first of its operations, at most 10")]
-    count: Annotated[int, About("how many operations there were")]
+    paths: Annotated[list[str], About("the znodes of the first 10 operations")]
+    count: Annotated[int, About("the number of operations")]
 
 
 @event
 class ControllerControlledShutdown(HistoryEvent):
-    """A broker that is about to stop was answered: others lead what it led."""
+    """The controller moved leadership away from a broker and answered its ControlledShutdown request."""
 
     kind = "controller.controlled-shutdown"
     broker: Broker
     broker_epoch: BrokerEpoch
     epoch: Epoch
-    relieved: Annotated[
-        Mapping[str, int], About("partition -> its partition epoch, where the broker is not needed now")
-    ]
+    relieved: Annotated[Mapping[str, int], About("partition -> partition epoch, where the broker is no longer needed")]
     remaining: Annotated[list[str], About("the partitions (TOPIC-NUMBER) that the broker still leads")]
-    zxid: Annotated[int, About("the newest transaction that its session knew of then")]
+    zxid: Annotated[int, About("the last transaction that the controller's session had seen")]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         return f"broker {self.broker} is shutting down and still leads {format_value(self.remaining)}"
@@ -85,7 +83,7 @@ class ControllerControlledShutdown(HistoryEvent):
 
 @event
 class ControllerEventFailed(HistoryEvent):
-    """The handling of one of the controller's events ended with an error; the next event has its turn."""
+    """A controller event handler raised an error. The controller continues with the next event."""
 
     kind = "controller.event-failed"
     text = "the controller's event {event} failed: {error}"
@@ -95,42 +93,42 @@ class ControllerEventFailed(HistoryEvent):
 
 @event
 class ControllerStateChangeFailed(HistoryEvent):
-    """Some of a batch could not follow a transition of the partition or replica state machine; the others have."""
+    """Some state changes in a batch of the partition or replica state machine failed. The others succeeded."""
 
     kind = "controller.state-change-failed"
     text = "{count} {machine} state changes to {target} failed ({cause}): {failed}"
     epoch: Epoch
     machine: Annotated[str, About("partition or replica")]
-    target: Annotated[str, About("the state that they were to have")]
-    cause: Annotated[str, About("the controller's event that asked for it")]
-    count: Annotated[int, About("how many there were")]
-    failed: Annotated[Mapping[str, str], About("the first of them, at most 10, and why")]
+    target: Annotated[str, About("the target state")]
+    cause: Annotated[str, About("the controller event that requested the change")]
+    count: Annotated[int, About("the number of failed changes")]
+    failed: Annotated[Mapping[str, str], About("the first 10 failures, with their reasons")]
 
 
 @event
 class LeaderElected(Batch):
-    """Partitions got new leaders, and ZooKeeper has their states: one event for those that were written together."""
+    """The controller elected leaders and wrote the partition states. One event covers the states written together."""
 
     kind = "leader.elected"
     rank = Rank.LEADERSHIP
     columns = ("partition", "leader", "leader_epoch", "isr")
-    one = "it elected leader {leader} for {tp} (leader epoch {leader_epoch}, controller epoch {epoch}, {reason})"
-    text = "it elected leaders for {count} partitions (controller epoch {epoch}, {reason})"
+    one = "elected leader {leader} for {tp} (leader epoch {leader_epoch}, controller epoch {epoch}, {reason})"
+    text = "elected leaders for {count} partitions (controller epoch {epoch}, {reason})"
     each = "{leader} for {tp}"
     epoch: Epoch
-    reason: Annotated[str, About("what the election was for: new, offline, controlled-shutdown ...")]
+    reason: Annotated[str, About("the election reason: new, offline, controlled-shutdown ...")]
     topics: Columns
 
     @classmethod
     def of_states(cls, states: Mapping[TopicPartition, LeaderAndIsr], *, epoch: int, reason: str) -> LeaderElected:
-        """As they were written."""
-        told = ((tp.topic, (tp.partition, s.leader, s.leader_epoch, s.isr)) for tp, s in states.items())
-        return cls(epoch=epoch, reason=reason, topics=by_topic(cls.columns, told))
+        """Creates the event from the partition states that were written."""
+        values = ((tp.topic, (tp.partition, s.leader, s.leader_epoch, s.isr)) for tp, s in states.items())
+        return cls(epoch=epoch, reason=reason, topics=by_topic(cls.columns, values))
 
 
 @event
 class LeaderAnswered(Batch):
-    """A leader has answered LeaderAndIsr: for these partitions, which it leads, without an error."""
+    """A leader acknowledged a LeaderAndIsr request without an error for these partitions."""
 
     kind = "leader.answered"
     rank = Rank.RESPONSE
@@ -144,13 +142,13 @@ class LeaderAnswered(Batch):
 
 @event
 class ReplicasDeleted(Batch):
-    """A broker has answered StopReplica: it has deleted these replicas."""
+    """A broker confirmed in its StopReplica response that it deleted these replicas."""
 
     kind = "replicas.deleted"
     rank = Rank.RESPONSE
     columns = ("partition",)
-    one = "broker {broker} answered that it has deleted its replica of {tp}"
-    text = "broker {broker} answered that it has deleted {count} replicas"
+    one = "broker {broker} confirmed the deletion of its replica of {tp}"
+    text = "broker {broker} confirmed the deletion of {count} replicas"
     broker: Broker
     epoch: Epoch
     topics: Columns
@@ -158,15 +156,17 @@ class ReplicasDeleted(Batch):
 
 @event
 class ReplicasReassigned(HistoryEvent):
-    """A topic's znode has other replicas of a partition: a reassignment has begun, or ended if none is added or removed."""
+    """The controller wrote new replicas to a topic znode: a reassignment started, or completed if none is added or
+    removed.
+    """
 
     kind = "replicas.reassigned"
     topic: Topic
     partition: Partition
     epoch: Epoch
-    replicas: Annotated[list[int], About("all of them, of before and after")]
-    adding: Annotated[list[int], About("those that are added")]
-    removing: Annotated[list[int], About("those that are removed")]
+    replicas: Annotated[list[int], About("all replicas, both old and new")]
+    adding: Annotated[list[int], About("the replicas being added")]
+    removing: Annotated[list[int], About("the replicas being removed")]
 
     @classmethod
     def to(cls, tp: TopicPartition, assignment: Assignment, *, epoch: int) -> ReplicasReassigned:
@@ -177,43 +177,43 @@ class ReplicasReassigned(HistoryEvent):
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         if not self.adding and not self.removing:
-            return f"the replicas of {self.topic}-{self.partition} are {self.replicas}: its reassignment has ended"
-        changes = f"{self.adding} are added, {self.removing} are removed"
-        return f"the replicas of {self.topic}-{self.partition} are being reassigned: of {self.replicas}, {changes}"
+            return f"reassignment of {self.topic}-{self.partition} completed: replicas {self.replicas}"
+        changes = f"adding {self.adding}, removing {self.removing}"
+        return f"reassignment of {self.topic}-{self.partition} in progress: replicas {self.replicas}, {changes}"
 
 
 @event
 class ReassignmentRequested(HistoryEvent):
-    """A request has asked for other replicas of a partition, and they can be had."""
+    """The controller accepted a request to reassign a partition."""
 
     kind = "reassignment.requested"
-    text = "a request asks for the replicas {target} of {topic}-{partition}"
+    text = "reassignment of {topic}-{partition} to {target} requested"
     topic: Topic
     partition: Partition
-    target: Annotated[list[int], About("the replicas that it is to have")]
+    target: Annotated[list[int], About("the target replicas")]
 
 
 @event
 class ReassignmentFailed(HistoryEvent):
-    """A partition's replicas are not reassigned, or not now; the controller's other work goes on."""
+    """The controller rejected or postponed the reassignment of a partition, and continues with its other work."""
 
     kind = "reassignment.failed"
     text = "the reassignment of {topic}-{partition} to {target} failed: {why}"
     topic: Topic
     partition: Partition
-    target: Annotated[list[int], About("the replicas that it was to have")]
+    target: Annotated[list[int], About("the target replicas")]
     why: Why
 
 
 @event
 class TopicDeletionComplete(HistoryEvent):
-    """No broker has replicas of these topics any more: what ZooKeeper has of them, and the requests, are deleted now."""
+    """All replicas of these topics are deleted, so the controller deletes their znodes and deletion markers."""
 
     kind = "topic-deletion.complete"
     rank = Rank.WRITE
-    text = "no broker has replicas of {topics} any more, and it deletes their znodes (controller epoch {epoch})"
+    text = "all replicas of {topics} are deleted; deleting the znodes (controller epoch {epoch})"
     epoch: Epoch
-    topics: Annotated[list[str], About("their names")]
+    topics: Annotated[list[str], About("the topic names")]
     replicas: Annotated[
         Mapping[str, list[int]], About("partition (TOPIC-NUMBER) -> the brokers that had a replica of it")
     ]
@@ -221,10 +221,10 @@ class TopicDeletionComplete(HistoryEvent):
 
 @event
 class SelectorBadAnswer(HistoryEvent):
-    """A leader selector's answer could not be used: the stock rule decided."""
+    """A leader selector failed or returned an invalid result, so the controller used the built-in selector."""
 
     kind = "selector.bad-answer"
-    text = "the selector {plugin} gave a bad answer for {topic}-{partition}: {why}"
+    text = "the selector {plugin} failed for {topic}-{partition}: {why}"
     plugin: Annotated[str, About("the name of the selector")]
     topic: Topic
     partition: Partition

@@ -1,4 +1,4 @@
-"""What the engine of a campaign, or a test, does to a cluster and sees of it."""
+"""Events that the campaign engine or a test records: its actions on the cluster and its observations."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pytest_kcontroller.model.text import format_value
 
 
 class EngineEvent(HistoryEvent):
-    """What the engine writes."""
+    """Base class of the events in the engine's history."""
 
     __slots__ = ()
     writer = Writer.ENGINE
@@ -31,7 +31,7 @@ class EngineEvent(HistoryEvent):
 
 @event
 class RunStarted(EngineEvent):
-    """The cluster is there, and the schedule begins."""
+    """The cluster is up, and the schedule starts."""
 
     kind = "run.started"
     rank = Rank.HIDDEN
@@ -40,7 +40,7 @@ class RunStarted(EngineEvent):
 
 @event
 class RunEnded(EngineEvent):
-    """Everything has been played, healed and looked at."""
+    """The schedule is complete, all faults are healed, and the final state is recorded."""
 
     kind = "run.ended"
     text = "the run ended"
@@ -57,83 +57,84 @@ class RunFailed(EngineEvent):
 
 @event
 class SessionGranted(EngineEvent):
-    """ZooKeeper has granted or resumed a session, as it was seen on the link of a node that does not say it itself."""
+    """ZooKeeper granted or resumed a session. It was observed on the link, because the node does not report sessions."""
 
     kind = "session.granted"
     text = "node {node} has the session {session} ({timeout_ms} ms)"
     node: Node
     session: Session
-    timeout_ms: Annotated[int, About("the session time-out as negotiated", unit="milliseconds")]
+    timeout_ms: Annotated[int, About("the negotiated session timeout", unit="milliseconds")]
 
 
 PROCESS_EXITED = "its process has ended by itself"
-"""Of `node.ready`: why a node is not that does not run."""
+"""The `why` of a `node.ready` event for a node that exited on its own. Stored histories contain this exact string."""
 
 
 @event
 class NodeReady(EngineEvent):
-    """A node is ready at the end, or it says why not; one that somebody has ended is not asked."""
+    """Whether a node is ready at the end of the run. Nodes that were stopped on purpose are not checked."""
 
     kind = "node.ready"
     node: Node
-    why: Annotated[str, About("why it is not ready; empty: it is")]
+    why: Annotated[str, About("why the node is not ready; empty if it is ready")]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        how = f"is not ready: {format_value(self.why)}" if self.why else "is ready"
-        return f"node {format_value(self.node)} {how}"
+        state = f"is not ready: {format_value(self.why)}" if self.why else "is ready"
+        return f"node {format_value(self.node)} {state}"
 
 
 @event
 class ProgramPrinted(EngineEvent):
-    """What the processes of a node have printed on stdout until the end besides JSON objects, if they have."""
+    """A node's program printed lines on stdout that are not JSON objects. Recorded at the end of the run."""
 
     kind = "program.printed"
     rank = Rank.HIDDEN
     text = "the program of node {node}: {otherwise}"
     node: Node
-    otherwise: Annotated[str, About("how many lines were no JSON object, and the most telling of them, in words")]
+    otherwise: Annotated[str, About("a description of the non-JSON lines: their number and the most informative one")]
 
 
 @event
 class NodeRespawned(EngineEvent):
-    """A program of a user's has ended by itself, and is started again, as `[system]` says."""
+    """A user's program exited on its own and is restarted, as configured in `[system]`."""
 
     kind = "node.respawned"
-    text = "node {node} is started again"
+    text = "node {node} is restarted"
     node: Node
 
 
 @event
 class ProcessExited(EngineEvent):
-    """The process of a node has ended."""
+    """The process of a node exited."""
 
     kind = "process.exited"
-    text = "the process of node {node} ended with status {status}"
+    text = "the process of node {node} exited with status {status}"
     node: Node
-    status: Annotated[int, About("the exit status; negative: the signal that ended it")]
+    status: Annotated[int, About("the exit status; negative if a signal killed the process")]
 
 
 @event
 class HostOverload(EngineEvent):
-    """ZooKeeper gave up a session that no fault was to end."""
+    """ZooKeeper expired a session that no fault targeted."""
 
     kind = "host.overload"
-    text = "ZooKeeper gave up session {session}, which no fault was to end"
+    text = "ZooKeeper expired session {session}, which no fault targeted"
     session: Session
-    zxid: Annotated[int, About("the transaction that closed it")]
+    zxid: Annotated[int, About("the transaction that closed the session")]
 
 
 @event
 class ClockStepped(EngineEvent):
-    """The wall clock of this machine was set, or the machine was suspended. Run times do not count by it; what ZooKeeper
-    stamps by it is read with the step."""
+    """The host's wall clock was set, or the host was suspended. Run times are unaffected; ZooKeeper's timestamps are
+    corrected.
+    """
 
     kind = "clock.stepped"
-    step_us: Annotated[int, About("by how much it was set; negative: back", unit="microseconds")]
-    since_us: Annotated[int, About("the run time of the last look at both clocks before the step", unit="microseconds")]
-    until_us: Annotated[int, About("the run time of a look after it", unit="microseconds")]
+    step_us: Annotated[int, About("the size of the step; negative if backwards", unit="microseconds")]
+    since_us: Annotated[int, About("the run time of the last clock sample before the step", unit="microseconds")]
+    until_us: Annotated[int, About("the run time of a clock sample after the step", unit="microseconds")]
     after_zxid: Annotated[int, About("the newest transaction in ZooKeeper's log at `since_us`; 0: none")]
-    until_zxid: Annotated[int, About("the newest one at `until_us`")]
+    until_zxid: Annotated[int, About("the newest transaction at `until_us`")]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         return describe_clock_step(self.step_us)
@@ -147,10 +148,10 @@ def describe_clock_step(step_us: Any) -> str:
 
 @event
 class StrategyBadAnswer(EngineEvent):
-    """An assignment strategy's answer could not be used: the stock one decided."""
+    """An assignment strategy failed or returned an invalid result, so the built-in strategy was used."""
 
     kind = "strategy.bad-answer"
-    text = "the assignment strategy {plugin} gave a bad answer for the topic {topic}: {why}"
+    text = "the assignment strategy {plugin} failed for the topic {topic}: {why}"
     plugin: Annotated[str, About("the name of the strategy")]
     topic: Topic
     why: Why
@@ -158,29 +159,29 @@ class StrategyBadAnswer(EngineEvent):
 
 @event
 class ScheduleDelayed(EngineEvent):
-    """A fault has waited for an earlier one, or for its node to be back from that."""
+    """A fault had to wait for an earlier fault to end, or for its node to recover from one."""
 
     kind = "schedule.delayed"
-    text = "{action} has waited {waited_s} s for the faults before it"
+    text = "{action} waited {waited_s} s for earlier faults"
     action: Annotated[str, About("the id of the fault")]
-    waited_s: Annotated[float, About("how long", unit="seconds")]
+    waited_s: Annotated[float, About("the time waited", unit="seconds")]
 
 
 @event
 class TriggerMissed(EngineEvent):
-    """What a fault, or the run before its first topic, waited for did not come."""
+    """The trigger of a fault did not fire, or the condition for creating the run's first topic was not met."""
 
     kind = "trigger.missed"
     text = "{trigger} did not happen in {waited_s} s"
-    trigger: Annotated[str, About("what a fault waited for, as in `when` and `until`; or in words")]
-    waited_s: Annotated[float, About("how long", unit="seconds")]
+    trigger: Annotated[str, About("the trigger, as written in `when` or `until`, or a description of the condition")]
+    waited_s: Annotated[float, About("the time waited", unit="seconds")]
 
 
-# --- what a campaign or a test does besides ---------------------------------------------------------------------------
+# --- admin and test actions
 
 
 class AdminEvent(EngineEvent):
-    """A step of an admin action; the arguments of the action stand beside the other fields, under their own names."""
+    """Base class of the steps of an admin action. The action's arguments are stored as top-level fields."""
 
     __slots__ = ()
     op: str
@@ -189,15 +190,15 @@ class AdminEvent(EngineEvent):
     stage: ClassVar[str]
 
     def fields(self) -> dict[str, object]:
-        """The arguments are fields of their own."""
-        own = dict(super().fields())
-        own.pop("arguments")
-        error = {"error": own.pop("error")} if "error" in own else {}
-        return {**own, **self.arguments, **error}
+        """Returns the fields, with `arguments` flattened into them."""
+        values = dict(super().fields())
+        values.pop("arguments")
+        error = {"error": values.pop("error")} if "error" in values else {}
+        return {**values, **self.arguments, **error}
 
     @classmethod
     def of(cls, line: Mapping[str, Any]) -> HistoryEvent:
-        """What is no field of its own is an argument."""
+        """Parses a history line. Unknown fields become arguments."""
         known = ("writer", "seq", "t_us", "kind", "op", "action", "error")
         arguments = {name: value for name, value in line.items() if name not in known}
         return super().of({**line, "arguments": arguments})
@@ -207,13 +208,13 @@ class AdminEvent(EngineEvent):
         return f"admin {self.action} {self.op}: {self.stage}" + (f", {error}" if error else "")
 
 
-Action = Annotated[str, About("what is done: create_topic ...")]
-Arguments = Annotated[Mapping[str, Any], About("the arguments of the action, as fields of their own names")]
+Action = Annotated[str, About("the action, such as create_topic")]
+Arguments = Annotated[Mapping[str, Any], About("the arguments of the action, stored as top-level fields")]
 
 
 @event
 class AdminInvoke(AdminEvent):
-    """An admin action begins."""
+    """An admin action started."""
 
     kind = "admin.invoke"
     stage = "invoke"
@@ -224,7 +225,7 @@ class AdminInvoke(AdminEvent):
 
 @event
 class AdminOk(AdminEvent):
-    """It has been done."""
+    """An admin action succeeded."""
 
     kind = "admin.ok"
     stage = "ok"
@@ -235,7 +236,7 @@ class AdminOk(AdminEvent):
 
 @event
 class AdminFail(AdminEvent):
-    """It has been refused, and has not happened."""
+    """An admin action was rejected and had no effect."""
 
     kind = "admin.fail"
     stage = "fail"
@@ -247,7 +248,7 @@ class AdminFail(AdminEvent):
 
 @event
 class AdminInfo(AdminEvent):
-    """It may have happened, or not."""
+    """The outcome of an admin action is unknown: it may or may not have taken effect."""
 
     kind = "admin.info"
     stage = "info"
@@ -259,26 +260,26 @@ class AdminInfo(AdminEvent):
 
 @event
 class TestAction(EngineEvent):
-    """What a test asked of its `kcluster`."""
+    """A test called a method of `kcluster`."""
 
-    __test__: ClassVar[bool] = False  # pytest: it is no test
+    __test__: ClassVar[bool] = False  # not a test class
     kind = "test.action"
     text = "the test: {action} {arguments}"
     action: Annotated[str, About("the method of `kcluster`")]
-    arguments: Annotated[str, About("its arguments, as text")]
+    arguments: Annotated[str, About("the formatted arguments")]
 
 
-# --- the end ----------------------------------------------------------------------------------------------------------
+# --- the final state
 
 
 @event
 class NodeStatus(EngineEvent):
-    """What a node says of itself when asked, at the end."""
+    """The status that a node reported at the end of the run."""
 
     kind = "node.status"
     rank = Rank.HIDDEN
     node: Node
-    active: Annotated[bool, About("it takes itself for the controller")]
+    active: Annotated[bool, About("whether the node claims to be the controller")]
     epoch: Epoch
     session: MaybeSession
     phase: Annotated[str, About("connecting, registering, follower, loading, active, expired ...")]
@@ -286,12 +287,12 @@ class NodeStatus(EngineEvent):
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         role = f"the controller, epoch {self.epoch}" if self.active is True else "not the controller"
         session = f"session {self.session}" if self.session else "no session"
-        return f"node {self.node} says: {role}, {self.phase}, {session}"
+        return f"node {self.node} reports: {role}, {self.phase}, {session}"
 
 
 @event
 class NodeMetadata(EngineEvent):
-    """What UpdateMetadata had told a node at the end."""
+    """A node's metadata cache, built from UpdateMetadata requests, at the end of the run."""
 
     kind = "node.metadata"
     rank = Rank.HIDDEN
@@ -299,16 +300,16 @@ class NodeMetadata(EngineEvent):
     metadata: Annotated[Mapping[str, Any], About("`controller`, `brokers` and `partitions`, as the node knows them")]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        return f"node {self.node} knows {_known(self.metadata)}"
+        return f"node {self.node} knows {_summarize(self.metadata)}"
 
 
 @event
 class ZkTree(EngineEvent):
-    """What ZooKeeper holds at the end."""
+    """The cluster state in ZooKeeper at the end of the run."""
 
     kind = "zk.tree"
     rank = Rank.HIDDEN
-    controller: Annotated[int | None, About("the node that `/controller` names; null: nobody")]
+    controller: Annotated[int | None, About("the node that `/controller` names; null if there is no controller")]
     controller_owner: Annotated[str | None, About("the session that owns `/controller`")]
     epoch: Epoch
     brokers: Annotated[list[int], About("the registered brokers")]
@@ -319,17 +320,18 @@ class ZkTree(EngineEvent):
             "`controller_epoch`, `version`"
         ),
     ]
-    deleting: Annotated[list[str], About("the topics that are to be deleted, and are not gone yet")]
+    deleting: Annotated[list[str], About("the topics whose deletion is pending")]
     electing: Annotated[list[str], About("the partitions (TOPIC-NUMBER) in `/admin/preferred_replica_election`")]
     requested: Annotated[
-        Mapping[str, list[int]], About("partition -> the replicas that `/admin/reassign_partitions` still asks for")
+        Mapping[str, list[int]],
+        About("partition -> the target replicas that are still in `/admin/reassign_partitions`"),
     ]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        return f"ZooKeeper holds {_known({'controller': self.controller, 'brokers': self.brokers})}"
+        return f"ZooKeeper holds {_summarize({'controller': self.controller, 'brokers': self.brokers})}"
 
 
-def _known(held: Any) -> str:
-    if not isinstance(held, Mapping):
-        return format_value(held)
-    return f"controller {format_value(held.get('controller'))}, brokers {format_value(held.get('brokers'))}"
+def _summarize(state: Any) -> str:
+    if not isinstance(state, Mapping):
+        return format_value(state)
+    return f"controller {format_value(state.get('controller'))}, brokers {format_value(state.get('brokers'))}"

@@ -1,8 +1,8 @@
-"""What all kinds of history events have in common: typed fields with a meaning, a rank, and the sentence a person reads.
+"""The base classes of history events, the registry of kinds, and their JSON encoding.
 
-A kind is a class below HistoryEvent, made with `@event`; its name is that of its kind in camel case (`leader.elected` is
-LeaderElected). Whatever is said of it is said there: docs/formats.md is printed from these classes, emitters make them,
-readers ask them.
+A kind is a subclass of HistoryEvent decorated with `@event` and named after the kind: `leader.elected` is
+LeaderElected. The class is the only definition of its kind: writers and readers use it, and docs/formats.md is
+generated from it.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.model.text import format_item, safe_repr
 
 TOPICS = "topics"
-"""The field of a batch: topic -> columns of the same length, one per field of a partition."""
+"""The field of a batch that maps each topic to its columns."""
 PARTITIONS_NAMED = 3
-"""A sentence about a batch names so many of its partitions, and says how many more there are."""
+"""The description of a batch names this many partitions and counts the rest."""
 
 
 class Writer(Enum):
-    """Whose history has a kind; the files are `node-0.jsonl` (a restarted node: `node-0.2`), `engine`, `zookeeper`."""
+    """The history file that holds a kind: `node-0.jsonl` (`node-0.2` after a restart), `engine` or `zookeeper`."""
 
     NODE = "node"
     ENGINE = "engine"
@@ -31,25 +31,26 @@ class Writer(Enum):
 
 
 class Rank(IntEnum):
-    """How much an event says when there is no room for all: the smaller, the longer it stays."""
+    """The priority of an event in shortened output. Events with a higher number are dropped first."""
 
     DECISIVE = 1
-    """Faults, controllers, sessions, the end of processes."""
+    """Faults, controller changes, sessions and process exits."""
     LEADERSHIP = 2
-    """Who leads."""
+    """Leader changes."""
     WRITE = 3
-    """Other writes of znodes."""
+    """Other znode writes."""
     RESPONSE = 4
-    """That something was answered."""
+    """Responses to requests."""
     ROUTINE = 5
-    """What is refused in everyday life."""
+    """Rejections that are normal in a healthy cluster."""
     HIDDEN = 6
-    """Never told, but as a witness: there are too many, or they are for programs."""
+    """Shown only as a witness, because these events are too numerous or meant for programs."""
+    ANSWER, UNTOLD = RESPONSE, HIDDEN  # former names
 
 
 @dataclass(frozen=True, slots=True)
 class About:
-    """What a field means, for docs/formats.md; `unit` of a number."""
+    """The description of a field for docs/formats.md, with its unit if it is a number."""
 
     meaning: str
     unit: str = ""
@@ -57,8 +58,9 @@ class About:
 
 @dataclass(frozen=True, slots=True)
 class Focus:
-    """From where a reader looks: `nodes` (session -> node) gives sessions a name; `partition` and the znode `path` are named
-    first where many are written at once."""
+    """Context for describing an event. `nodes` maps sessions to nodes; `partition` and `path` are listed first in a
+    batch.
+    """
 
     nodes: Mapping[str, int]
     partition: str | None = None
@@ -73,39 +75,39 @@ NO_FOCUS = Focus({})
 
 @with_former_names
 class HistoryEvent:
-    """One thing that happened. `kind`, the fields and their order are docs/formats.md."""
+    """Base class of history events. docs/formats.md lists every `kind` with its fields in order."""
 
     __slots__ = ()
     kind: ClassVar[str]
     writer: ClassVar[Writer] = Writer.NODE
     rank: ClassVar[Rank] = Rank.DECISIVE
     text: ClassVar[str] = ""
-    """The sentence, with fields in braces."""
+    """The template for `describe`, with field names in braces."""
 
     def fields(self) -> dict[str, object]:
-        """As in the line of the file: JSON values in their order."""
+        """Returns the fields as JSON values, in the order of the history line."""
         return {name: getattr(self, name) for name in field_names(type(self))}
 
     @classmethod
     def of(cls, line: Mapping[str, Any]) -> HistoryEvent:
-        """From a line of a file. What a damaged one lacks is a question mark."""
+        """Creates the event from a history line. Fields that a damaged line lacks become "?"."""
         return cls(**{name: line.get(name, default) for name, default in _DEFAULTS[cls].items()})
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        """In plain words. Names from the system under test stay as they are: whoever shows them escapes them."""
-        return self.text.format_map(_Words(self.fields()))
+        """Returns a one-line description. Names from the system under test are not escaped; the caller must do that."""
+        return self.text.format_map(_TemplateValues(self.fields()))
 
     def concerns(self, partition: str) -> bool:
-        """Whether it says something of this partition (TOPIC-NUMBER)."""
+        """Returns whether the event is about this partition (TOPIC-NUMBER)."""
         return False
 
     def weight(self) -> Rank:
-        """The rank of this one; a kind may have events of several."""
+        """Returns the rank of this event, which may differ from the rank of its kind."""
         return self.rank
 
 
 def line_of(event: HistoryEvent, writer: str, seq: int, t_us: int) -> dict[str, Any]:
-    """The line of a file: `seq` counts from 0 without gaps, `t_us` is the run time in microseconds."""
+    """Returns the history line of an event. `seq` counts from 0 without gaps; `t_us` is the run time in microseconds."""
     return {"writer": writer, "seq": seq, "t_us": t_us, "kind": event.kind, **event.fields()}
 
 
@@ -113,7 +115,7 @@ _encoder = json.JSONEncoder(separators=(",", ":"), default=safe_repr)
 
 
 def encoded(line: Mapping[str, Any]) -> str:
-    """With its end of line, in ASCII. An object of others that is no JSON value is what it says of itself."""
+    """Encodes a history line as ASCII JSON with a newline. A value that is not JSON is stored as its `repr`."""
     return f"{_encoder.encode(line)}\n"
 
 
@@ -127,38 +129,41 @@ E = TypeVar("E", bound=type[HistoryEvent])
 _KINDS: dict[str, type[HistoryEvent]] = {}
 _NAMES: dict[type[HistoryEvent], tuple[str, ...]] = {}
 _DEFAULTS: dict[type[HistoryEvent], dict[str, Any]] = {}
-_NOT_THERE = "?"
+_MISSING_VALUE = "?"
 
 
 @dataclass_transform(kw_only_default=True, frozen_default=True)
 def event(cls: E) -> E:
-    """Makes a frozen dataclass with slots of a class and declares its kind. Raises ValueError: there is one of this name."""
-    made: Any = dataclass(frozen=True, slots=True, kw_only=True)(cls)
-    if made.kind in _KINDS:
-        raise ValueError(f"the kind {made.kind!r} is declared twice: {_KINDS[made.kind].__name__}, {made.__name__}")
-    _KINDS[made.kind] = made
-    _NAMES[made] = tuple(field.name for field in fields(made))
-    _DEFAULTS[made] = {field.name: _NOT_THERE if field.default is MISSING else field.default for field in fields(made)}
-    return made  # type: ignore[no-any-return]
+    """Turns a class into a frozen dataclass with slots and registers its kind. Raises ValueError for a duplicate kind."""
+    event_class: Any = dataclass(frozen=True, slots=True, kw_only=True)(cls)
+    if event_class.kind in _KINDS:
+        raise ValueError(
+            f"the kind {event_class.kind!r} is declared twice: {_KINDS[event_class.kind].__name__}, {event_class.__name__}"
+        )
+    _KINDS[event_class.kind] = event_class
+    _NAMES[event_class] = tuple(field.name for field in fields(event_class))
+    _DEFAULTS[event_class] = {
+        field.name: _MISSING_VALUE if field.default is MISSING else field.default for field in fields(event_class)
+    }
+    return event_class  # type: ignore[no-any-return]
 
 
 def field_names(kind: type[HistoryEvent]) -> tuple[str, ...]:
-    """The fields of a kind, in their order."""
     return _NAMES[kind]
 
 
 def kinds() -> tuple[type[HistoryEvent], ...]:
-    """All that are declared, in the order of their declarations."""
+    """Returns all event classes, in declaration order."""
     return tuple(_KINDS.values())
 
 
 def declared(kind: str) -> type[HistoryEvent] | None:
-    """The class of a kind; None: it is of a newer version."""
+    """Returns the class of a kind, or None if this version does not know the kind."""
     return _KINDS.get(kind)
 
 
 def parsed(line: Mapping[str, Any]) -> HistoryEvent | None:
-    """A line of a file as a value; None: its kind is of a newer version."""
+    """Returns the event of a history line, or None if this version does not know its kind."""
     kind = _KINDS.get(str(line["kind"]))
     return None if kind is None else kind.of(line)
 
@@ -166,34 +171,34 @@ def parsed(line: Mapping[str, Any]) -> HistoryEvent | None:
 # --- batches ----------------------------------------------------------------------------------------------------------
 
 Columns = Mapping[str, Mapping[str, list[Any]]]
-"""Topic -> name of a field -> its values; the values at one place are one partition's."""
+"""Topic -> field name -> values. The values at the same index belong to the same partition."""
 
 
 class Batch(HistoryEvent):
-    """One event for many partitions. The rest of its fields holds for all of them; a batch of one is a batch."""
+    """An event that covers one or more partitions. Fields other than `topics` apply to all of them."""
 
     __slots__ = ()
     columns: ClassVar[tuple[str, ...]]
-    """What is said of each partition."""
+    """The names of the per-partition fields."""
     topics: Columns
     one: ClassVar[str] = ""
-    """The sentence of a batch of one, with fields in braces, `tp` for the partition."""
+    """The template for a batch of one partition. `{tp}` is the partition."""
     each: ClassVar[str] = "{tp}"
-    """How one of several is named."""
+    """The template for each partition that is named in a larger batch."""
 
     def concerns(self, partition: str) -> bool:
         return any(f"{row.get('topic')}-{row.get('partition')}" == partition for row in rows({TOPICS: self.topics}))
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        words = [_Words(row) for row in rows(self.fields())]
-        if not words:
-            return f"{self.kind} of partitions that cannot be read"
-        if len(words) == 1:
-            return self.one.format_map(words[0])
-        words.sort(key=lambda row: row["tp"] != focus.partition)
-        named = [self.each.format_map(row) for row in words[:PARTITIONS_NAMED]]
-        more = [f"{len(words) - PARTITIONS_NAMED} more"] if len(words) > PARTITIONS_NAMED else []
-        shared = _Words({**self.fields(), "count": len(words)})
+        values = [_TemplateValues(row) for row in rows(self.fields())]
+        if not values:
+            return f"{self.kind} with unreadable partition data"
+        if len(values) == 1:
+            return self.one.format_map(values[0])
+        values.sort(key=lambda row: row["tp"] != focus.partition)
+        named = [self.each.format_map(row) for row in values[:PARTITIONS_NAMED]]
+        more = [f"{len(values) - PARTITIONS_NAMED} more"] if len(values) > PARTITIONS_NAMED else []
+        shared = _TemplateValues({**self.fields(), "count": len(values)})
         return f"{self.text.format_map(shared)}: {', '.join([*named, *more])}"
 
 
@@ -212,35 +217,36 @@ class BatchLine(dict[str, Any]):
         raise KeyError(name)
 
 
-class _Words(dict[str, Any]):
-    """Fields for a sentence: values in words, `tp` for a partition; one that is not there is a question mark."""
+class _TemplateValues(dict[str, Any]):
+    """Template values: formatted fields, `tp` for the partition, and "?" for a missing field."""
 
     def __getitem__(self, name: str) -> str:
         if name == "tp":
             return f"{self['topic']}-{self['partition']}"
-        return format_item(self.get(name, _NOT_THERE))
+        return format_item(self.get(name, _MISSING_VALUE))
 
 
 def by_topic(
     names: tuple[str, ...], partitions: Iterator[tuple[str, tuple[Any, ...]]]
 ) -> dict[str, dict[str, list[Any]]]:
-    """The columns `names` of (topic, one partition's values in that order)."""
+    """Transposes (topic, row) pairs into the columns `names` of each topic."""
     topics: dict[str, list[tuple[Any, ...]]] = {}
     for topic, values in partitions:
-        found = topics.get(topic)
-        if found is None:
+        topic_rows = topics.get(topic)
+        if topic_rows is None:
             topics[topic] = [values]
         else:
-            found.append(values)
+            topic_rows.append(values)
     return {
-        topic: dict(zip(names, map(list, zip(*found, strict=True)), strict=True)) for topic, found in topics.items()
+        topic: dict(zip(names, map(list, zip(*topic_rows, strict=True)), strict=True))
+        for topic, topic_rows in topics.items()
     }
 
 
 def rows(line: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
-    """One mapping per partition of a batch, with `topic` and all that holds for the batch; any other event is itself.
+    """Yields one row per partition of a batch, with `topic` and the shared fields. Any other line is yielded as it is.
 
-    What a damaged line has in place of columns is no partition; of columns of different lengths, those that are whole are.
+    Malformed columns are skipped. If the columns differ in length, only complete rows are yielded.
     """
     topics = line.get(TOPICS)
     if not isinstance(topics, Mapping):

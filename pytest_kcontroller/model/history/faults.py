@@ -1,4 +1,4 @@
-"""The steps of a fault, from its trigger to its healing, by the engine or the test that plays it."""
+"""The events in the lifecycle of a fault, recorded by the engine or the test that injects it."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, W
 
 
 class FaultEvent(EngineEvent):
-    """A step of a fault. Its sentence is the same for all."""
+    """Base class of the fault lifecycle events, which share one description format."""
 
     __slots__ = ()
     fault: str
@@ -27,14 +27,14 @@ class FaultEvent(EngineEvent):
         return f"fault {name}: {self.stage}" + (f", {why}" if why else "")
 
 
-FaultKind = Annotated[str, About("the kind of a fault: kill, partition ...")]
-Target = Annotated[str | None, About("whom the campaign names as its target")]
-Hit = Annotated[int | None, About("the node that is hit; null: several, or nobody")]
+FaultKind = Annotated[str, About("the fault kind, such as kill or partition")]
+Target = Annotated[str | None, About("the target as written in the campaign")]
+AffectedNode = Annotated[int | None, About("the affected node; null if there are several or none")]
 
 
 @event
 class FaultAsked(FaultEvent):
-    """Its moment has come."""
+    """The fault's trigger fired, and the fault is about to be injected."""
 
     kind = "fault.asked"
     stage = "asked"
@@ -42,19 +42,21 @@ class FaultAsked(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
-    nodes: Annotated[list[int], About("the nodes that are hit")]
-    sessions: Annotated[list[str], About("the sessions that these nodes had then")]
-    zxid: Annotated[int, About("the newest transaction in ZooKeeper's log then; 0: none")]
-    ends_process: Annotated[bool, About("whether it may end the processes of these nodes")]
-    statuses: Annotated[list[int], About("how these may end by it, -9 by SIGKILL; empty: anyhow, if they may")]
-    parameters: Annotated[Mapping[str, Any], About("the keys of its kind, such as `delay_ms`")]
+    nodes: Annotated[list[int], About("the affected nodes")]
+    sessions: Annotated[list[str], About("the sessions of these nodes at that time")]
+    zxid: Annotated[int, About("the newest transaction in ZooKeeper's log at that time; 0 if there is none")]
+    ends_process: Annotated[bool, About("whether the fault may terminate the processes of these nodes")]
+    statuses: Annotated[
+        list[int], About("the exit statuses that the fault may cause (-9 is SIGKILL); empty allows any")
+    ]
+    parameters: Annotated[Mapping[str, Any], About("the fault's parameters, such as `delay_ms`")]
 
 
 @event
 class FaultApplied(FaultEvent):
-    """It has been injected."""
+    """The fault was injected."""
 
     kind = "fault.applied"
     stage = "applied"
@@ -62,13 +64,13 @@ class FaultApplied(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
 
 
 @event
 class FaultObserved(FaultEvent):
-    """It has its effect, by other means than it was injected with."""
+    """The fault's effect was confirmed, independently of the mechanism that injected it."""
 
     kind = "fault.observed"
     stage = "observed"
@@ -76,14 +78,14 @@ class FaultObserved(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
-    evidence: Annotated[dict[str, Any], About("what was seen of the effect; `t_us`: when")]
+    evidence: Annotated[dict[str, Any], About("the observed effect; `t_us` is when it was observed")]
 
 
 @event
 class FaultHealed(FaultEvent):
-    """It has been taken back."""
+    """The fault was healed."""
 
     kind = "fault.healed"
     stage = "healed"
@@ -91,13 +93,13 @@ class FaultHealed(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
 
 
 @event
 class FaultNotApplied(FaultEvent):
-    """It could not be injected."""
+    """The fault could not be injected."""
 
     kind = "fault.not-applied"
     stage = "not applied"
@@ -105,14 +107,14 @@ class FaultNotApplied(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
     why: Why
 
 
 @event
 class FaultNotObserved(FaultEvent):
-    """There was no evidence of its effect in time."""
+    """No evidence of the fault's effect appeared in time."""
 
     kind = "fault.not-observed"
     stage = "not observed"
@@ -120,14 +122,14 @@ class FaultNotObserved(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
     why: Why
 
 
 @event
 class FaultNotLasting(FaultEvent):
-    """It had its effect, and was not there any more when it was to be taken back: somebody else had done that."""
+    """The fault took effect, but something else had already reverted it when it was due to be healed."""
 
     kind = "fault.not-lasting"
     stage = "not lasting"
@@ -135,14 +137,14 @@ class FaultNotLasting(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
     why: Why
 
 
 @event
 class FaultNotHealed(FaultEvent):
-    """It could not be taken back."""
+    """The fault could not be healed."""
 
     kind = "fault.not-healed"
     stage = "not healed"
@@ -150,14 +152,14 @@ class FaultNotHealed(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
     why: Why
 
 
 @event
 class FaultSkipped(FaultEvent):
-    """One with `if_possible`, as drawn ones are, had nothing to hit, and is taken back: nothing has failed."""
+    """An `if_possible` fault, such as a generated one, had no target and was withdrawn. This is not a failure."""
 
     kind = "fault.skipped"
     stage = "skipped"
@@ -165,6 +167,6 @@ class FaultSkipped(FaultEvent):
     fault_kind: FaultKind
     mode: Mode
     target: Target
-    node: Hit
+    node: AffectedNode
     session: MaybeSession
     why: Why

@@ -1,4 +1,4 @@
-"""What a node's process says of itself: its life, its ZooKeeper session, the places where it was made to wait."""
+"""Events that a node records about its process, its ZooKeeper session and its hold points."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ Pid = Annotated[int, About("the process id")]
 
 @event
 class NodeStarted(HistoryEvent):
-    """The process has begun."""
+    """The node's process started."""
 
     kind = "node.started"
     text = "the process of node {node} starts (pid {pid})"
@@ -22,10 +22,10 @@ class NodeStarted(HistoryEvent):
 
 @event
 class NodeStopping(HistoryEvent):
-    """It was asked to end, and does."""
+    """The node was asked to stop and is shutting down."""
 
     kind = "node.stopping"
-    text = "node {node} stops, as asked"
+    text = "node {node} is stopping on request"
     node: Node
     pid: Pid
 
@@ -35,17 +35,17 @@ class ZkState(HistoryEvent):
     """The state of the node's ZooKeeper client has changed."""
 
     kind = "zk.state"
-    text = "the ZooKeeper client says: {state} (session {session})"
+    text = "the ZooKeeper client is {state} (session {session})"
     state: Annotated[str, About("connected, suspended, expired or closed")]
     session: Session
 
 
 @event
 class NodeRefusedRequest(HistoryEvent):
-    """Somebody sent what is no request, or one that is not served, and the connection was closed."""
+    """The node closed a connection because it received a malformed or unsupported request."""
 
     kind = "node.refused-request"
-    text = "it closed a connection: {why}"
+    text = "closed a connection: {why}"
     why: Why
 
 
@@ -60,25 +60,25 @@ class HoldReached(HistoryEvent):
 
 @event
 class HoldReleased(HistoryEvent):
-    """It goes on."""
+    """A task resumed from a hold point."""
 
     kind = "hold.released"
-    text = "the task at {point} goes on"
+    text = "the task at {point} resumes"
     point: Point
 
 
 @event
 class AnswerLost(HistoryEvent):
-    """A request was handled, and its connection ended without the answer."""
+    """The node handled a request, then closed the connection without sending the response."""
 
     kind = "answer.lost"
-    text = "the answer at {point} was lost"
+    text = "the response at {point} was dropped"
     point: Point
 
 
 @event
 class MutantCounts(HistoryEvent):
-    """How often the code of a mutant has run (on `sim` the engine says it)."""
+    """How often a mutant's replacements ran. On the `sim` backend the engine records this event."""
 
     kind = "mutant.counts"
     rank = Rank.HIDDEN

@@ -1,5 +1,4 @@
-"""What a program says that is not ours: the JSON objects that it prints, and its last words. The harness writes it, as that
-node's history."""
+"""Events for the output of a user's program. The harness writes them to the history of the program's node."""
 
 from __future__ import annotations
 
@@ -12,20 +11,18 @@ from pytest_kcontroller.model.history.fields import Node
 
 @event
 class ProgramSaid(HistoryEvent):
-    """The node's program has printed a line that is a JSON object; its time is that of the first look that found it."""
+    """The node's program printed a JSON object. The event's time is that of the first poll that found the line."""
 
     kind = "program.said"
     rank = Rank.LEADERSHIP
-    text = "the program of node {node} says: {said}"
+    text = "the program of node {node} printed: {said}"
     node: Node
     said: Annotated[Mapping[str, Any], About("the object as it was printed")]
-    since_us: Annotated[
-        int, About("the run time of the last look that did not find it: it was printed after that", unit="microseconds")
-    ]
+    since_us: Annotated[int, About("the run time of the last poll before the line appeared", unit="microseconds")]
     at_us: Annotated[
         int | None,
         About(
-            "the run time that it gives itself with `at_ns`; null: it gives none, or none of this run",
+            "the object's `at_ns` as a run time; null if it is missing or outside the run",
             unit="microseconds",
         ),
     ] = None
@@ -33,12 +30,10 @@ class ProgramSaid(HistoryEvent):
 
 @event
 class ProgramEnded(HistoryEvent):
-    """A process of the node's program has ended."""
+    """A process of the node's program exited."""
 
     kind = "program.ended"
     rank = Rank.HIDDEN
-    text = "the program of node {node} has ended; it printed last: {last}"
+    text = "the program of node {node} exited; its last output: {last}"
     node: Node
-    last: Annotated[
-        list[str], About("the last lines that it printed, on stderr or stdout, without those of a stack trace")
-    ]
+    last: Annotated[list[str], About("the last lines on stderr or stdout, without stack traces")]

@@ -1,4 +1,4 @@
-"""An assignment strategy's answer is looked at before it is used, whoever gave it."""
+"""Validation of an assignment strategy's result."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ REQUEST = AssignmentRequest(
     [
         ({0: (1, 2), 1: (2, 3)}, None),
         ({1: [3, 1], 0: [1, 2]}, None),
-        ([(1, 2), (2, 3)], "it gave a list, not partition -> replicas"),
-        (None, "it gave a NoneType, not partition -> replicas"),
-        ({}, "it placed the partitions none, not 0, 1"),
-        ({0: (1, 2)}, "it placed the partitions 0, not 0, 1"),
-        ({0: (1, 2), 1: (1, 2), 2: (1, 2)}, "it placed the partitions 0, 1, 2, not 0, 1"),
-        ({"0": (1, 2), "1": (1, 2)}, "it placed the partitions 0, 1, not 0, 1"),
-        ({0: (1, 1), 1: (1, 2)}, "partition 0 is twice on one broker: (1, 1)"),
+        ([(1, 2), (2, 3)], "the strategy returned a list, not a mapping of partitions to replicas"),
+        (None, "the strategy returned a NoneType, not a mapping of partitions to replicas"),
+        ({}, "the strategy assigned the partitions none, not 0, 1"),
+        ({0: (1, 2)}, "the strategy assigned the partitions 0, not 0, 1"),
+        ({0: (1, 2), 1: (1, 2), 2: (1, 2)}, "the strategy assigned the partitions 0, 1, 2, not 0, 1"),
+        ({"0": (1, 2), "1": (1, 2)}, "the strategy assigned the partitions 0, 1, not 0, 1"),
+        ({0: (1, 1), 1: (1, 2)}, "partition 0 has duplicate replicas: (1, 1)"),
         ({0: (1, 2), 1: (1,)}, "partition 1 has 1 replicas, not 2"),
-        ({0: (1, 9), 1: (1, 2)}, "partition 0 is on broker 9, and there are 1, 2, 3"),
+        ({0: (1, 9), 1: (1, 2)}, "partition 0 is assigned to unknown broker 9; the brokers are 1, 2, 3"),
         ({0: (1, "2"), 1: (1, 2)}, "the replicas of partition 0 are (1, '2'), not a tuple of broker ids"),
         ({0: (True, 2), 1: (1, 2)}, "the replicas of partition 0 are (True, 2), not a tuple of broker ids"),
         ({0: 1, 1: (1, 2)}, "the replicas of partition 0 are 1, not a tuple of broker ids"),
     ],
 )
-def test_what_cannot_be_used_is_said(answer: object, why: str | None) -> None:
+def test_explains_why_a_result_is_invalid(answer: object, why: str | None) -> None:
     assert rejection_reason(answer, REQUEST) == why

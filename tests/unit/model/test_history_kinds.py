@@ -1,4 +1,6 @@
-"""The declared kinds of the history: each has a name, fields with a meaning, and a sentence for whatever a file may hold."""
+"""Every history event kind has a matching class name, documented fields, and a description that tolerates damaged
+lines.
+"""
 
 from __future__ import annotations
 
@@ -16,30 +18,30 @@ KINDS = [pytest.param(kind, id=kind.kind) for kind in kinds()]
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_a_class_is_named_after_its_kind_and_says_what_each_field_means(kind: type[HistoryEvent]) -> None:
+def test_class_is_named_after_kind_and_documents_fields(kind: type[HistoryEvent]) -> None:
     words = kind.kind.replace("-", ".").split(".")
     assert kind.__name__ == "".join(word.capitalize() for word in words)
     assert kind.__doc__
     hints = get_type_hints(kind, include_extras=True)
     for name in field_names(kind):
         assert get_origin(hints[name]) is Annotated, name
-        assert any(isinstance(said, About) and said.meaning for said in hints[name].__metadata__), name
+        assert any(isinstance(about, About) and about.meaning for about in hints[name].__metadata__), name
 
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("value", [None, "?", [], {}, 7, [None], {"t": 1}])
-def test_a_damaged_line_has_a_sentence_all_the_same(kind: type[HistoryEvent], value: Any) -> None:
+def test_describes_a_damaged_line(kind: type[HistoryEvent], value: Any) -> None:
     for line in ({}, dict.fromkeys(field_names(kind), value)):
-        said = parsed({"writer": "node-0", "seq": 0, "t_us": 0, "kind": kind.kind, **line})
-        assert said is not None
-        assert said.describe()
+        damaged = parsed({"writer": "node-0", "seq": 0, "t_us": 0, "kind": kind.kind, **line})
+        assert damaged is not None
+        assert damaged.describe()
 
 
-def test_a_kind_of_a_newer_version_is_none() -> None:
+def test_unknown_kind_parses_to_none() -> None:
     assert parsed({"kind": "node.dreamt"}) is None
 
 
-def test_a_kind_is_declared_once() -> None:
+def test_rejects_duplicate_kind() -> None:
     with pytest.raises(ValueError, match=r"'node.started' is declared twice: NodeStarted, Again"):
 
         @event
@@ -48,7 +50,7 @@ def test_a_kind_is_declared_once() -> None:
             node: Node
 
 
-def test_a_line_becomes_the_value_that_it_was_written_from() -> None:
+def test_event_survives_a_json_round_trip() -> None:
     for value in (
         history.FaultAsked(
             fault="f",
@@ -83,7 +85,7 @@ STATES = {
 }
 
 
-def test_a_batch_is_read_partition_by_partition() -> None:
+def test_batch_yields_one_row_per_partition() -> None:
     value = history.LeaderElected.of_states(STATES, epoch=3, reason="offline")
     line = json.loads(json.dumps(history.line_of(value, "node-0", 5, 9)))
     shared = {"writer": "node-0", "seq": 5, "t_us": 9, "kind": "leader.elected", "epoch": 3, "reason": "offline"}
@@ -98,13 +100,13 @@ def test_a_batch_is_read_partition_by_partition() -> None:
             assert COLUMNS.keys() >= set(kind.columns), kind
 
 
-def test_sentences_are_words() -> None:
+def test_descriptions() -> None:
     elected = history.LeaderElected.of_states(STATES, epoch=3, reason="offline")
     assert elected.describe() == (
-        "it elected leaders for 3 partitions (controller epoch 3, offline): 2 for u-0, 1 for t-0, 2 for t-1"
+        "elected leaders for 3 partitions (controller epoch 3, offline): 2 for u-0, 1 for t-0, 2 for t-1"
     )
-    one = history.BrokerIsrChanged(topics={"t": {"partition": [0], "isr": [[1, 2]], "partition_epoch": [4]}})
-    assert one.describe() == "the ISR of t-0 became [1, 2]"
+    changed = history.BrokerIsrChanged(topics={"t": {"partition": [0], "isr": [[1, 2]], "partition_epoch": [4]}})
+    assert changed.describe() == "the ISR of t-0 became [1, 2]"
     stopping = history.ControllerControlledShutdown(
         broker=1, broker_epoch=9, epoch=2, relieved={}, remaining=[], zxid=1
     )

@@ -1,4 +1,4 @@
-"""Kafka's settings: what is declared is what is read, and a wrong one is named with what would be right."""
+"""The declared Kafka settings match the code that reads them, and invalid settings get helpful errors."""
 
 from __future__ import annotations
 
@@ -19,8 +19,8 @@ PACKAGE = Path(pytest_kcontroller.__file__).parent
 DECLARED = {name: value for name, value in vars(kafka_config).items() if isinstance(value, KafkaSetting)}
 
 
-def modules_that_ask(constant: str) -> list[str]:
-    """Those with a call of `CONSTANT.of(...)`."""
+def modules_that_read(constant: str) -> list[str]:
+    """Returns the modules that call `CONSTANT.of(...)`."""
     found = []
     for file in sorted(PACKAGE.rglob("*.py")):
         source = file.read_text(encoding="utf-8")
@@ -36,13 +36,12 @@ def test_every_declared_setting_is_listed_once() -> None:
 
 
 @pytest.mark.parametrize("constant", DECLARED)
-def test_a_setting_is_read_where_it_says(constant: str) -> None:
-    assert modules_that_ask(constant) == sorted(DECLARED[constant].readers)
+def test_readers_match_the_code(constant: str) -> None:
+    assert modules_that_read(constant) == sorted(DECLARED[constant].readers)
 
 
-def test_no_other_place_names_a_setting_in_its_code() -> None:
-    """A literal elsewhere would be a second declaration; prose in docstrings and help texts may name them. What is written
-    for Apache Kafka's own brokers (infra/kafka) is theirs to read."""
+def test_setting_names_appear_in_no_other_module() -> None:
+    """A literal elsewhere would be a second declaration. Code that configures real Kafka brokers is exempt."""
     names = {setting.name for setting in KAFKA_CONFIG}
     for file in sorted(PACKAGE.rglob("*.py")):
         if (
@@ -58,20 +57,20 @@ def test_no_other_place_names_a_setting_in_its_code() -> None:
 @pytest.mark.parametrize(
     ("config", "what", "hint"),
     [
-        ({"unclean.leader.election": True}, "nodes do not know Kafka's setting", "`unclean.leader.election.enable`"),
+        ({"unclean.leader.election": True}, "unknown Kafka setting", "`unclean.leader.election.enable`"),
         ({"unclean": {"leader": True}}, "a name with dots needs quotes", '"unclean.leader" = VALUE'),
-        ({"controlled.shutdown.enable": 1}, "= 1 is not true or false", "hands its leaders over first"),
-        ({"controlled.shutdown.max.retries": True}, "= True is not a whole number, 0 or more", "how often"),
-        ({"controlled.shutdown.max.retries": -1}, "= -1 is not a whole number, 0 or more", "how often"),
-        ({"controlled.shutdown.max.retries": MAX_INT + 1}, f"(at most {MAX_INT})", "how often"),
-        ({"num.partitions": "0"}, "= '0' is not a whole number above 0", "how many"),
-        ({"controller.socket.timeout.ms": "1s"}, "= '1s' is not a whole number of milliseconds above 0", "how long"),
-        ({"delete.topic.enable": "1"}, "= '1' is not true or false", "topics are deleted"),
-        ({"zookeeper.session.timeout.ms": 6000}, "is a Kafka setting that nodes do not have", "`session_timeout_ms`"),
-        ({"zookeeper.session.timeout": 6000}, "nodes do not know Kafka's setting", "`session_timeout_ms`"),
+        ({"controlled.shutdown.enable": 1}, "= 1 is not true or false", "move leadership away"),
+        ({"controlled.shutdown.max.retries": True}, "= True is not a non-negative integer", "attempts"),
+        ({"controlled.shutdown.max.retries": -1}, "= -1 is not a non-negative integer", "attempts"),
+        ({"controlled.shutdown.max.retries": MAX_INT + 1}, f"(at most {MAX_INT})", "attempts"),
+        ({"num.partitions": "0"}, "= '0' is not a positive integer", "number of partitions"),
+        ({"controller.socket.timeout.ms": "1s"}, "= '1s' is not a positive integer (milliseconds)", "timeout of"),
+        ({"delete.topic.enable": "1"}, "= '1' is not true or false", "topic deletion"),
+        ({"zookeeper.session.timeout.ms": 6000}, "do not support the Kafka setting", "`session_timeout_ms`"),
+        ({"zookeeper.session.timeout": 6000}, "unknown Kafka setting", "`session_timeout_ms`"),
     ],
 )
-def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) -> None:
+def test_describes_an_invalid_setting(config: dict[str, Any], what: str, hint: str) -> None:
     found = find_invalid(config)
     assert found is not None
     assert found.name == next(iter(config))
@@ -79,7 +78,14 @@ def test_what_is_wrong_is_named(config: dict[str, Any], what: str, hint: str) ->
     assert hint in found.hint
 
 
-def test_defaults_are_accepted_and_are_what_is_read() -> None:
+def test_names_all_unsupported_settings() -> None:
+    found = find_invalid({"num.partitions": 1, "retention.ms": 1, "log.dirs": "/a", "no.such": 1})
+    assert found is not None
+    assert found.name == "retention.ms"
+    assert found.what.endswith("'retention.ms' (also unsupported: 'log.dirs', 'no.such')")
+
+
+def test_defaults_are_valid_and_used() -> None:
     assert find_invalid({setting.name: setting.default for setting in KAFKA_CONFIG}) is None
     assert [setting.of({}) for setting in KAFKA_CONFIG] == [setting.default for setting in KAFKA_CONFIG]
 
@@ -112,6 +118,6 @@ def test_no_real_kafka_setting_gets_a_spelling_suggestion() -> None:
     for name in sorted(set(KAFKA_NAMES) - supported):
         found = find_invalid({name: 1})
         assert found is not None
-        assert "is a Kafka setting that nodes do not have" in found.what
+        assert "do not support the Kafka setting" in found.what
         assert "did you mean" not in found.hint
         assert check_dynamic(name, "1")[1] == found.what

@@ -1,4 +1,4 @@
-"""What a reassignment makes of a partition's replicas. The examples are those of Kafka's ControllerContextTest."""
+"""How a reassignment changes a partition's replicas. The examples come from Kafka's ControllerContextTest."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from hypothesis import strategies as st
 
 from pytest_kcontroller.model.cluster import Assignment
 
-NOT_YET = Assignment((1, 2, 3))
-UNDER_WAY = Assignment((4, 5, 6, 1, 2, 3), adding=(4, 5, 6), removing=(1, 2, 3))
+STABLE = Assignment((1, 2, 3))
+IN_PROGRESS = Assignment((4, 5, 6, 1, 2, 3), adding=(4, 5, 6), removing=(1, 2, 3))
 
 replicas = st.lists(st.integers(0, 5), min_size=1, max_size=4, unique=True).map(tuple)
 
@@ -18,32 +18,32 @@ replicas = st.lists(st.integers(0, 5), min_size=1, max_size=4, unique=True).map(
     ("before", "target", "after"),
     [
         (Assignment((1, 2, 3, 4)), (4, 2, 5, 3), Assignment((4, 2, 5, 3, 1), adding=(5,), removing=(1,))),
-        (NOT_YET, (3, 1, 2), Assignment((3, 1, 2))),
-        (UNDER_WAY, (7, 8, 9), Assignment((7, 8, 9, 1, 2, 3), adding=(7, 8, 9), removing=(1, 2, 3))),
-        (UNDER_WAY, (1, 2, 3), NOT_YET),
-        (NOT_YET, (3, 4, 2), Assignment((3, 4, 2, 1), adding=(4,), removing=(1,))),
+        (STABLE, (3, 1, 2), Assignment((3, 1, 2))),
+        (IN_PROGRESS, (7, 8, 9), Assignment((7, 8, 9, 1, 2, 3), adding=(7, 8, 9), removing=(1, 2, 3))),
+        (IN_PROGRESS, (1, 2, 3), STABLE),
+        (STABLE, (3, 4, 2), Assignment((3, 4, 2, 1), adding=(4,), removing=(1,))),
     ],
-    ids=["under way", "another order", "supplanted", "cancelled", "in part"],
+    ids=["started", "reordered", "superseded", "cancelled", "overlapping"],
 )
-def test_a_partition_on_its_way(before: Assignment, target: tuple[int, ...], after: Assignment) -> None:
+def test_reassigned_to(before: Assignment, target: tuple[int, ...], after: Assignment) -> None:
     assert before.reassigned_to(target) == after
     assert after.target == target
     assert after.reassigning == bool(after.adding or after.removing)
 
 
-def test_a_cancelled_reassignment_has_forgotten_the_order() -> None:
-    """Kafka keeps the order of the target: that of before is nowhere."""
-    under_way = NOT_YET.reassigned_to((3, 4, 2))
-    assert under_way.reassigned_to(under_way.origin) == Assignment((3, 2, 1))
+def test_cancelling_does_not_restore_the_replica_order() -> None:
+    """Like Kafka, the assignment keeps only the order of the target."""
+    in_progress = STABLE.reassigned_to((3, 4, 2))
+    assert in_progress.reassigned_to(in_progress.origin) == Assignment((3, 2, 1))
 
 
-def test_a_replica_that_is_no_more_is_in_none_of_the_lists() -> None:
-    assert UNDER_WAY.without(4) == Assignment((5, 6, 1, 2, 3), adding=(5, 6), removing=(1, 2, 3))
-    assert UNDER_WAY.without(1) == Assignment((4, 5, 6, 2, 3), adding=(4, 5, 6), removing=(2, 3))
+def test_without_removes_the_replica_from_all_lists() -> None:
+    assert IN_PROGRESS.without(4) == Assignment((5, 6, 1, 2, 3), adding=(5, 6), removing=(1, 2, 3))
+    assert IN_PROGRESS.without(1) == Assignment((4, 5, 6, 2, 3), adding=(4, 5, 6), removing=(2, 3))
 
 
 @given(replicas, replicas, replicas)
-def test_whatever_supplants_what_the_origin_is_not_lost(
+def test_superseding_a_reassignment_keeps_the_origin(
     origin: tuple[int, ...], first: tuple[int, ...], second: tuple[int, ...]
 ) -> None:
     assert set(Assignment(origin).reassigned_to(first).reassigned_to(second).origin) == set(origin)

@@ -1,4 +1,4 @@
-"""Texts of others, as they are shown: nothing of them is obeyed, and nothing of them ends a program."""
+"""Untrusted text and objects are displayed safely."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pytest_kcontroller.model.text import format_value, printable, printable_lin
 
 
 @pytest.mark.parametrize(
-    ("text", "seen"),
+    ("text", "expected"),
     [
         ("plain ü", "plain ü"),
         ("\x1b[31m\x00", r"\x1b[31m\x00"),
@@ -17,19 +17,19 @@ from pytest_kcontroller.model.text import format_value, printable, printable_lin
         ("a\nb", r"a\x0ab"),
     ],
 )
-def test_what_is_no_text_is_shown_by_its_code(text: str, seen: str) -> None:
-    assert printable(text) == seen
+def test_escapes_unprintable_characters(text: str, expected: str) -> None:
+    assert printable(text) == expected
 
 
-def test_an_endless_text_is_cut_and_says_so() -> None:
+def test_truncates_long_text_with_a_note() -> None:
     assert printable("x" * 30, 10) == "xxxxxxxxxx… (20 more characters)"
 
 
-def test_lines_of_ours_stay_lines() -> None:
+def test_printable_lines_keeps_line_breaks() -> None:
     assert printable_lines("a\x1b\n  -> b\x00\n\tat x") == "a\\x1b\n  -> b\\x00\n    at x"
 
 
-def test_an_object_is_shown_whatever_its_repr_does() -> None:
+def test_safe_repr_survives_a_broken_repr() -> None:
     class Mute:
         def __repr__(self) -> str:
             raise KeyError("no")
@@ -44,7 +44,7 @@ def test_an_object_is_shown_whatever_its_repr_does() -> None:
 
 
 @pytest.mark.parametrize(
-    ("value", "said"),
+    ("value", "expected"),
     [
         (None, "nothing"),
         (True, "yes"),
@@ -53,5 +53,5 @@ def test_an_object_is_shown_whatever_its_repr_does() -> None:
         ({"leader": 1, "isr": [1, 2], "why": None}, "leader 1, isr [1, 2], why nothing"),
     ],
 )
-def test_values_are_said_in_words(value: object, said: str) -> None:
-    assert format_value(value) == said
+def test_format_value(value: object, expected: str) -> None:
+    assert format_value(value) == expected

@@ -9,7 +9,7 @@ from pytest_kcontroller.model.turns import Chunks, Yielder
 
 
 def turns_of(work: Callable[[], Awaitable[object]]) -> int:
-    """How many turns another task has had before `work` is done."""
+    """Returns how many event loop iterations another task gets before `work` is done."""
 
     async def main() -> int:
         turns = 0
@@ -22,26 +22,26 @@ def turns_of(work: Callable[[], Awaitable[object]]) -> int:
     return asyncio.run(main())
 
 
-async def in_pieces(items: Iterable[int], size: int) -> list[list[int]]:
-    return [piece async for piece in Chunks(items, size)]
+async def collect_chunks(items: Iterable[int], size: int) -> list[list[int]]:
+    return [chunk async for chunk in Chunks(items, size)]
 
 
 @pytest.mark.parametrize(
-    ("count", "pieces"), [(0, []), (1, [[0]]), (3, [[0, 1, 2]]), (4, [[0, 1, 2], [3]]), (6, [[0, 1, 2], [3, 4, 5]])]
+    ("count", "chunks"), [(0, []), (1, [[0]]), (3, [[0, 1, 2]]), (4, [[0, 1, 2], [3]]), (6, [[0, 1, 2], [3, 4, 5]])]
 )
-def test_pieces_are_all_items_in_order_with_a_turn_between_two(count: int, pieces: list[list[int]]) -> None:
-    assert asyncio.run(in_pieces(iter(range(count)), 3)) == pieces
-    at_once = turns_of(lambda: in_pieces([], 3))
-    assert turns_of(lambda: in_pieces(range(count), 3)) == at_once + max(0, len(pieces) - 1)
+def test_chunks_keeps_order_and_yields_between_chunks(count: int, chunks: list[list[int]]) -> None:
+    assert asyncio.run(collect_chunks(iter(range(count)), 3)) == chunks
+    baseline = turns_of(lambda: collect_chunks([], 3))
+    assert turns_of(lambda: collect_chunks(range(count), 3)) == baseline + max(0, len(chunks) - 1)
 
 
-@pytest.mark.parametrize(("items", "breaths"), [([], 0), ([4], 0), ([5], 1), ([2, 2, 1, 4], 1), ([99, 99], 2)])
-def test_a_breather_counts_items(items: list[int], breaths: int) -> None:
+@pytest.mark.parametrize(("items", "yields"), [([], 0), ([4], 0), ([5], 1), ([2, 2, 1, 4], 1), ([99, 99], 2)])
+def test_yielder_counts_items(items: list[int], yields: int) -> None:
     async def work() -> None:
-        breather = Yielder(every=5)
+        yielder = Yielder(every=5)
         for done in items:
-            await breather.after(done)
+            await yielder.after(done)
 
     async def nothing() -> None: ...
 
-    assert turns_of(work) == turns_of(nothing) + breaths
+    assert turns_of(work) == turns_of(nothing) + yields

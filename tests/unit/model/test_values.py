@@ -1,4 +1,4 @@
-"""What `maker` makes is what calling the class makes."""
+"""`fast_constructor` builds the same objects as the class itself."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pytest_kcontroller.wire.codec import encode_once
 from pytest_kcontroller.wire.messages import StopReplicaPartitionState
 
 
-def test_it_equals_what_the_class_makes() -> None:
+def test_result_equals_a_normal_instance() -> None:
     fields = {"leader": 1, "leader_epoch": 2, "isr": (1, 3), "controller_epoch": 4}
     assert make_state(**fields) == LeaderAndIsr(**fields)
     assert make_state(**fields, partition_epoch=5, recovering=True) == LeaderAndIsr(
@@ -20,23 +20,23 @@ def test_it_equals_what_the_class_makes() -> None:
     )
 
 
-def test_a_field_that_is_not_given_has_its_default() -> None:
+def test_omitted_field_gets_its_default() -> None:
     entry = fast_constructor(StopReplicaPartitionState)(partition_index=1, leader_epoch=2, delete_partition=False)
     assert entry.encoded is None
     assert encode_once(entry).encoded
 
 
-def test_a_field_that_is_missing_or_unknown_is_refused() -> None:
+def test_rejects_missing_or_unknown_field() -> None:
     with pytest.raises(TypeError, match="isr"):
         make_state(leader=1, leader_epoch=2, controller_epoch=4)  # type: ignore[call-arg]
     with pytest.raises(TypeError, match="color"):
         make_state(leader=1, leader_epoch=2, isr=(), controller_epoch=4, color=1)  # type: ignore[call-arg]
 
 
-def test_a_class_that_does_more_than_that_is_refused() -> None:
+def test_rejects_class_with_default_factory() -> None:
     @dataclass
     class Listed:
         items: list[int] = field(default_factory=list)
 
-    with pytest.raises(TypeError, match="Listed does more"):
+    with pytest.raises(TypeError, match="Listed has a __post_init__ or a default factory"):
         fast_constructor(Listed)

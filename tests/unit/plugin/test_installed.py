@@ -1,4 +1,4 @@
-"""Entry points are remembered, and never longer than they are true."""
+"""Entry points are cached, and the cache is never stale."""
 
 from __future__ import annotations
 
@@ -19,14 +19,12 @@ def install(folder: Path, module: str | None) -> None:
         (metadata / "entry_points.txt").write_text(f"[kcontroller]\nteam = {module}\n")
 
 
-def of_team() -> list[str]:
+def team_entry_points() -> list[str]:
     return [point.value for point in entry_points() if point.name == "team"]
 
 
-def test_another_directory_without_distributions_changes_nothing(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """As the first of a fork's path is."""
+def test_path_entry_without_distributions_keeps_the_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A forked process has such an entry at the start of its path."""
     install(tmp_path / "site", "first")
     monkeypatch.syspath_prepend(tmp_path / "site")
     read = entry_points()
@@ -35,23 +33,23 @@ def test_another_directory_without_distributions_changes_nothing(
     assert entry_points() is read
 
 
-def test_every_change_is_seen(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_change_invalidates_the_cache(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.syspath_prepend(site := tmp_path / "site")
     monkeypatch.syspath_prepend(before := tmp_path / "before")
-    assert of_team() == []
+    assert team_entry_points() == []
     install(site, "first")
-    assert of_team() == ["first"]
+    assert team_entry_points() == ["first"]
     install(site, "written_again")
-    assert of_team() == ["written_again"]
+    assert team_entry_points() == ["written_again"]
     install(before, None)
-    assert of_team() == []
+    assert team_entry_points() == []
     monkeypatch.syspath_prepend(archive := shutil.make_archive(str(site), "zip", site))
-    assert of_team() == ["written_again"]
+    assert team_entry_points() == ["written_again"]
     Path(archive).unlink()
-    assert of_team() == []
+    assert team_entry_points() == []
 
 
-def test_what_is_prepared_has_nothing_of_others_and_is_used_once(
+def test_prepared_manager_has_no_third_party_plugins_and_is_used_once(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     install(tmp_path, "kct_prepared_for")

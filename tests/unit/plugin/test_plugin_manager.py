@@ -1,4 +1,4 @@
-"""Plugins are found, checked and chosen by name; every mistake is one usage error that names it."""
+"""Plugins are found, validated and selected by name. Every mistake is a usage error that names it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ import pytest
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import ElectionReason
-from pytest_kcontroller.plugin.manager import _environment_for, load_plugins, shell_command
+from pytest_kcontroller.plugin.manager import _pythonpath_prefix, load_plugins, shell_command
 
 Offer = Callable[..., str]
 
@@ -33,7 +33,7 @@ class Weighted:
 
 @pytest.fixture
 def offer(monkeypatch: pytest.MonkeyPatch) -> Iterator[Offer]:
-    """Makes an importable module with one hook."""
+    """Creates an importable module with one hook."""
 
     def make(name: str, value: Any, hook: str = "kcontroller_leader_selectors") -> str:
         module = types.ModuleType(name)
@@ -51,16 +51,16 @@ def offer(monkeypatch: pytest.MonkeyPatch) -> Iterator[Offer]:
     yield make
 
 
-def test_stock_plugins_are_there_through_the_public_hooks() -> None:
+def test_builtin_plugins_use_the_public_hooks() -> None:
     plugins = load_plugins(installed=False)
-    stock = ("controlled-shutdown", "noop", "offline", "preferred", "reassigned")
-    assert tuple(name for name in plugins.selectors.names if "@" not in name) == stock
+    builtin = ("controlled-shutdown", "noop", "offline", "preferred", "reassigned")
+    assert tuple(name for name in plugins.selectors.names if "@" not in name) == builtin
     assert plugins.assignments.names == ("rack-aware", "striped")
     assert plugins.selectors.plugin_of("offline") == "kcontroller_plugins.selectors.offline"
     assert plugins.mutants.names == ()
 
 
-def test_a_mutant_comes_with_its_plugin_only() -> None:
+def test_mutant_needs_its_plugin() -> None:
     plugins = load_plugins(["kcontroller_chaos.mutants"], installed=False)
     mutant = plugins.mutant("KAFKA-6082")
     assert mutant is not None
@@ -70,17 +70,17 @@ def test_a_mutant_comes_with_its_plugin_only() -> None:
         plugins.mutant("KAFKA-6028")
 
 
-def test_only_what_kafka_does_can_be_chosen_as_such() -> None:
+def test_kafka_compat_accepts_only_kafka_bugs() -> None:
     plugins = load_plugins(("kcontroller_chaos.mutants",), installed=False)
     chosen = plugins.compat_mutants(["KAFKA-14424", "KAFKA-9478", "KAFKA-14424"])
     assert [mutant.name for mutant in chosen] == ["KAFKA-14424", "KAFKA-9478"]
     for name in ("KAFKA-1188", "KAFKA-14425"):
-        with pytest.raises(UsageError, match=f"'{name}' is nothing that Kafka 3.9 does") as refused:
+        with pytest.raises(UsageError, match=f"'{name}' is not a Kafka 3.9 behaviour") as raised:
             plugins.compat_mutants([name], where="setting `kafka_compat`")
-        assert "kafka_compat" in str(refused.value)
+        assert "kafka_compat" in str(raised.value)
 
 
-def test_every_reason_has_its_stock_selector() -> None:
+def test_every_reason_has_a_builtin_selector() -> None:
     chosen = load_plugins(installed=False).selectors_for({})
     assert {reason: selector.name for reason, selector in chosen.items()} == {
         ElectionReason.OFFLINE: "offline",
@@ -99,11 +99,11 @@ def test_options_reach_the_factory(offer: Offer) -> None:
     assert chosen[ElectionReason.PREFERRED].name == "preferred"
 
 
-def test_a_ready_value_is_used_as_it_is(offer: Offer) -> None:
-    ready = Weighted(2)
-    plugins = load_plugins([offer("weighty", [ready])], installed=False)
-    assert plugins.selectors.make("weighted") is ready
-    with pytest.raises(UsageError, match="takes no options, not even weight"):
+def test_instance_is_used_as_is(offer: Offer) -> None:
+    instance = Weighted(2)
+    plugins = load_plugins([offer("weighty", [instance])], installed=False)
+    assert plugins.selectors.make("weighted") is instance
+    with pytest.raises(UsageError, match="takes no options, but got weight"):
         plugins.selectors.make({"name": "weighted", "weight": 1})
 
 
@@ -112,16 +112,16 @@ def test_a_ready_value_is_used_as_it_is(offer: Offer) -> None:
     [
         (
             {"offline": "oflfine"},
-            r"selectors\.offline: there is no leader selector 'oflfine'\n.*did you mean `offline`",
+            r"selectors\.offline: unknown leader selector 'oflfine'\n.*did you mean `offline`",
         ),
-        ({"ofline": "offline"}, "there is no election reason 'ofline'\n.*did you mean `offline`"),
+        ({"ofline": "offline"}, "unknown election reason 'ofline'\n.*did you mean `offline`"),
         ({"offline": {"weight": 1}}, "neither a name nor a table with a name"),
         ({"offline": 7}, "7 is neither a name nor a table with a name"),
         (
             {"offline": {"name": "weighted", "wieght": 1}},
-            "'weighted' of the plugin weighty refuses its options: .*wieght",
+            "'weighted' of the plugin weighty rejected its options: .*wieght",
         ),
-        ({"offline": {"name": "weighted", "weight": -1}}, "refuses its options: weight is below 0"),
+        ({"offline": {"name": "weighted", "weight": -1}}, "rejected its options: weight is below 0"),
     ],
 )
 def test_a_bad_choice_is_a_usage_error(offer: Offer, choices: dict[str, Any], message: str) -> None:
@@ -131,7 +131,7 @@ def test_a_bad_choice_is_a_usage_error(offer: Offer, choices: dict[str, Any], me
     assert raised.value.exit_status == 2
 
 
-def test_two_plugins_with_one_name_are_both_named(offer: Offer) -> None:
+def test_duplicate_name_error_names_both_plugins(offer: Offer) -> None:
     modules = [offer("zeta", [Weighted]), offer("alpha", [Weighted])]
     for order in (modules, modules[::-1]):
         with pytest.raises(UsageError, match="leader selector 'weighted': alpha and zeta"):
@@ -149,7 +149,7 @@ def test_a_plugin_that_cannot_be_imported_is_named() -> None:
         (
             "kct_divides",
             "def made():\n    return 1 / 0\n\n\nmade()\n",
-            "{file}:2: the plugin kct_divides cannot be imported: ZeroDivisionError: division by zero\n  -> mend it",
+            "{file}:2: the plugin kct_divides cannot be imported: ZeroDivisionError: division by zero\n  -> fix the plugin",
         ),
         (
             "kct_no_json",
@@ -161,7 +161,7 @@ def test_a_plugin_that_cannot_be_imported_is_named() -> None:
             "kct_needs",
             "import kct_is_missing\n",
             "{file}:1: the plugin kct_needs cannot be imported: ModuleNotFoundError: No module named 'kct_is_missing'\n"
-            "  -> mend it",
+            "  -> fix the plugin",
         ),
         (
             "kct_speechless",
@@ -170,57 +170,57 @@ def test_a_plugin_that_cannot_be_imported_is_named() -> None:
         ),
     ],
 )
-def test_where_a_plugin_cannot_be_imported_is_said(
+def test_import_error_has_the_location(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, text: str, message: str
 ) -> None:
     (tmp_path / f"{name}.py").write_text(text)
     monkeypatch.syspath_prepend(str(tmp_path))
-    with pytest.raises(UsageError) as refused:
+    with pytest.raises(UsageError) as raised:
         load_plugins([name], installed=False)
-    assert str(refused.value).startswith(message.format(file=tmp_path / f"{name}.py"))
+    assert str(raised.value).startswith(message.format(file=tmp_path / f"{name}.py"))
 
 
 @pytest.mark.parametrize(
     ("name", "hint"),
     [
-        ("kct_not_there", "it is imported by this name: install it, or put its folder on PYTHONPATH"),
-        ("kct_not_there.inner", "it is imported by this name: install it, or put its folder on PYTHONPATH"),
+        ("kct_not_there", "install the plugin, or put its directory on PYTHONPATH"),
+        ("kct_not_there.inner", "install the plugin, or put its directory on PYTHONPATH"),
         (
             "kct_not_there.py",
-            "name the module, as in `import kct_not_there`, not its file, and put its folder on PYTHONPATH",
+            "give the module name (`kct_not_there`) instead of the file name, and put its directory on PYTHONPATH",
         ),
         (
             "./lib/kct_mine.py",
-            "name the module, as in `import kct_mine`, not its file, and put its folder on PYTHONPATH",
+            "give the module name (`kct_mine`) instead of the file name, and put its directory on PYTHONPATH",
         ),
-        ("", "name it as in `import my_plugin`"),
+        ("", "give the module name, as in `import my_plugin`"),
     ],
 )
-def test_what_to_do_about_a_name_that_is_no_module(name: str, hint: str) -> None:
-    with pytest.raises(UsageError, match="cannot be imported") as refused:
+def test_hint_for_a_name_that_is_not_a_module(name: str, hint: str) -> None:
+    with pytest.raises(UsageError, match="cannot be imported") as raised:
         load_plugins([name], installed=False)
-    assert refused.value.hint == hint
+    assert raised.value.hint == hint
 
 
 @pytest.mark.parametrize("file", ["kct_space/inner.py", "kct_space/__init__.py", "kct_space.py"])
-def test_what_is_typed_says_where_a_plugin_is(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str) -> None:
+def test_shell_command_sets_pythonpath_for_a_plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, file: str) -> None:
     (tmp_path / file).parent.mkdir(exist_ok=True)
     (tmp_path / file).touch()
     monkeypatch.syspath_prepend(str(tmp_path))
     monkeypatch.delenv("PYTHONPATH", raising=False)
-    _environment_for.cache_clear()
+    _pythonpath_prefix.cache_clear()
     assert shell_command(["kcontroller", "doctor"], ["kct_space.inner"]) == f"PYTHONPATH={tmp_path} kcontroller doctor"
-    _environment_for.cache_clear()
+    _pythonpath_prefix.cache_clear()
 
 
-def test_ctrl_c_while_a_plugin_is_imported_is_not_its_own(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ctrl_c_during_import_propagates(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "kct_slow.py").write_text("raise KeyboardInterrupt\n")
     monkeypatch.syspath_prepend(str(tmp_path))
     with pytest.raises(KeyboardInterrupt):
         load_plugins(["kct_slow"], installed=False)
 
 
-def test_a_hook_that_does_not_exist_is_an_error(offer: Offer) -> None:
+def test_rejects_unknown_hook(offer: Offer) -> None:
     with pytest.raises(UsageError, match="kcontroller_leader_selektors"):
         load_plugins([offer("typo", [], hook="kcontroller_leader_selektors")], installed=False)
 
@@ -235,7 +235,7 @@ def test_an_offer_needs_a_name(offer: Offer) -> None:
         load_plugins([offer("nameless", [object()])], installed=False)
 
 
-def test_an_option_that_toml_has_and_json_has_not_is_refused(offer: Offer) -> None:
+def test_rejects_option_that_is_not_json(offer: Offer) -> None:
     plugins = load_plugins([offer("kct_dated", [Weighted])], installed=False)
     with pytest.raises(UsageError, match=r"the option `weight` is \[datetime.date.*cannot be passed on to a node"):
         plugins.selectors.make({"name": "weighted", "weight": [date(2030, 1, 1)]})

@@ -8,7 +8,7 @@ from pytest_kcontroller.model.history import HoldReached, HoldReleased
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, Holds, UnknownHoldPointError
 
 
-def test_unarmed_nobody_waits_and_nothing_is_recorded() -> None:
+def test_unarmed_point_does_not_block_or_record() -> None:
     events: list[object] = []
 
     async def main() -> None:
@@ -18,7 +18,7 @@ def test_unarmed_nobody_waits_and_nothing_is_recorded() -> None:
     assert events == []
 
 
-def test_armed_it_waits_until_released_and_both_are_recorded() -> None:
+def test_armed_point_blocks_until_released_and_records_both() -> None:
     events: list[object] = []
     holds = Holds(events.append)
 
@@ -37,7 +37,7 @@ def test_armed_it_waits_until_released_and_both_are_recorded() -> None:
     assert events == [HoldReached(point=BEFORE_STATE_WRITE), HoldReleased(point=BEFORE_STATE_WRITE)]
 
 
-def test_release_lets_everybody_go_also_after_one_was_cancelled() -> None:
+def test_release_resumes_waiters_after_one_was_cancelled() -> None:
     holds = Holds([].append)
 
     async def main() -> None:

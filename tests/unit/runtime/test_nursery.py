@@ -22,7 +22,7 @@ async def fail(after_s: float, message: str = "boom") -> None:
     raise ValueError(message)
 
 
-def test_leaving_cancels_newest_first_and_awaits() -> None:
+def test_exit_cancels_newest_first_and_waits() -> None:
     ended: list[int] = []
 
     async def child(number: int) -> None:
@@ -74,7 +74,7 @@ def test_a_block_that_swallows_the_cancellation_still_raises_the_failure() -> No
     run(main())
 
 
-def test_a_failure_in_the_instant_in_which_the_block_ends_is_not_lost() -> None:
+def test_failure_at_the_moment_of_exit_is_raised() -> None:
     async def main() -> None:
         with pytest.raises(ValueError, match="boom"):
             async with Nursery() as tasks:
@@ -97,17 +97,17 @@ def test_a_failure_while_cleaning_up_is_raised() -> None:
             async with Nursery() as tasks:
                 tasks.start(bad_cleaner(), name="bad")
                 await asyncio.sleep(1)
-        with pytest.raises(KeyError) as blame:
+        with pytest.raises(KeyError) as raised:
             async with Nursery() as tasks:
                 tasks.start(bad_cleaner(), name="bad")
                 await asyncio.sleep(1)
                 raise KeyError("the block's own")
-        assert "cleaning up" in blame.value.__notes__[0]
+        assert "cleaning up" in raised.value.__notes__[0]
 
     run(main())
 
 
-def test_a_cancellation_from_outside_while_leaving_is_not_lost() -> None:
+def test_outside_cancellation_during_exit_is_not_lost() -> None:
     cleaned: list[str] = []
 
     async def slow_cleaner() -> None:
@@ -131,10 +131,10 @@ def test_a_cancellation_from_outside_while_leaving_is_not_lost() -> None:
             await task
 
     run(outside())
-    assert cleaned == ["yes"], "the child's cleaning up is waited for, then the cancellation goes on"
+    assert cleaned == ["yes"], "the nursery waits for the child's cleanup, then raises the cancellation"
 
 
-def test_a_cancellation_from_outside_survives_a_failure_that_is_handled() -> None:
+def test_outside_cancellation_survives_a_handled_failure() -> None:
     reached: list[str] = []
 
     async def main() -> None:
@@ -157,7 +157,7 @@ def test_a_cancellation_from_outside_survives_a_failure_that_is_handled() -> Non
     assert reached in (["handled"], [])
 
 
-def test_nested_an_outer_failure_passes_through_the_inner_block() -> None:
+def test_outer_failure_passes_through_a_nested_nursery() -> None:
     order: list[str] = []
 
     async def child(name: str) -> None:
@@ -180,7 +180,7 @@ def test_nested_an_outer_failure_passes_through_the_inner_block() -> None:
     assert order == ["inner child", "outer child"]
 
 
-def test_nested_both_fail_at_once_and_the_inner_one_is_handled() -> None:
+def test_outer_failure_is_raised_after_simultaneous_inner_failure_is_handled() -> None:
     seen: list[str] = []
 
     async def main() -> None:
@@ -200,7 +200,7 @@ def test_nested_both_fail_at_once_and_the_inner_one_is_handled() -> None:
     assert seen == ["inner"]
 
 
-def test_a_timeout_around_a_nursery_is_a_timeout() -> None:
+def test_timeout_around_a_nursery_raises_timeout_error() -> None:
     async def main() -> None:
         with pytest.raises(TimeoutError):
             async with within(1), Nursery() as tasks:
@@ -210,7 +210,7 @@ def test_a_timeout_around_a_nursery_is_a_timeout() -> None:
     run(main())
 
 
-def test_nothing_starts_after_the_end_and_what_starts_while_leaving_is_cancelled() -> None:
+def test_start_is_cancelled_during_exit_and_rejected_after_it() -> None:
     late: list[asyncio.Task[Any]] = []
 
     async def main() -> None:
@@ -231,7 +231,7 @@ def test_nothing_starts_after_the_end_and_what_starts_while_leaving_is_cancelled
     run(main())
 
 
-def test_a_task_cancelled_by_somebody_else_is_no_failure() -> None:
+def test_externally_cancelled_task_is_not_a_failure() -> None:
     async def main() -> None:
         async with Nursery() as tasks:
             tasks.start(asyncio.sleep(1000), name="child").cancel()
@@ -240,8 +240,8 @@ def test_a_task_cancelled_by_somebody_else_is_no_failure() -> None:
     run(main())
 
 
-def test_failures_of_two_nested_nurseries_at_once_are_no_cancellation() -> None:
-    """What is awaited after the blocks is not cancelled, though both have cancelled their one owner."""
+def test_simultaneous_nested_failures_leave_no_cancellation() -> None:
+    """Both nurseries cancel the same owner, but the await after the blocks is not cancelled."""
 
     async def main() -> str:
         try:

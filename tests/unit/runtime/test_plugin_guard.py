@@ -1,4 +1,4 @@
-"""Calls of somebody else's code: what comes of one that returns, raises, or never ends."""
+"""Guarded calls of plugin code that returns, raises or hangs."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION
 from pytest_kcontroller.runtime.timeouts import within
 
 LONG_S = 60.0
-"""Nothing here takes so long."""
+"""A timeout that no test reaches."""
 SHORT_S = 0.05
 
 
-def test_what_it_returns_and_raises_is_what_the_caller_gets() -> None:
+def test_passes_on_result_and_system_exit() -> None:
     assert call_with_timeout(LONG_S, lambda: 7) == 7
 
     def leave() -> None:
@@ -45,7 +45,7 @@ def test_what_it_returns_and_raises_is_what_the_caller_gets() -> None:
 
 
 @pytest.mark.parametrize("kind", [asyncio.CancelledError, KeyboardInterrupt, GeneratorExit, pytest.fail.Exception])
-def test_what_would_end_the_caller_is_an_exception_like_any_other(kind: type[BaseException]) -> None:
+def test_contains_base_exceptions(kind: type[BaseException]) -> None:
     def end() -> None:
         raise kind
 
@@ -54,7 +54,7 @@ def test_what_would_end_the_caller_is_an_exception_like_any_other(kind: type[Bas
 
 
 @pytest.mark.parametrize("kind", [asyncio.CancelledError, KeyboardInterrupt, GeneratorExit, pytest.fail.Exception])
-def test_so_it_is_for_a_coroutine(kind: type[BaseException]) -> None:
+def test_contains_base_exceptions_of_a_coroutine(kind: type[BaseException]) -> None:
     async def end() -> None:
         await asyncio.sleep(0)
         raise kind
@@ -63,7 +63,7 @@ def test_so_it_is_for_a_coroutine(kind: type[BaseException]) -> None:
         asyncio.run(await_guarded(end))
 
 
-def test_a_coroutine_is_cancelled_and_closed_as_ever() -> None:
+def test_coroutine_can_be_cancelled_and_closed() -> None:
     ended: list[str] = []
 
     async def wait() -> None:
@@ -92,7 +92,7 @@ def test_a_coroutine_is_cancelled_and_closed_as_ever() -> None:
 
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 @pytest.mark.parametrize("swallowed", [asyncio.CancelledError, BaseException])
-def test_a_coroutine_that_swallows_its_cancellation_is_left_where_it_stands(swallowed: type[BaseException]) -> None:
+def test_abandons_coroutine_that_ignores_cancellation(swallowed: type[BaseException]) -> None:
     steps: list[int] = []
 
     async def go_on() -> None:
@@ -103,18 +103,20 @@ def test_a_coroutine_that_swallows_its_cancellation_is_left_where_it_stands(swal
 
     async def limited() -> None:
         async with within(SHORT_S) as limit:
-            with pytest.raises(CancellationIgnoredError, match=rf"went on for {SHORT_S:g} s after it was cancelled"):
+            with pytest.raises(
+                CancellationIgnoredError, match=rf"kept running for {SHORT_S:g} s after it was cancelled"
+            ):
                 await await_guarded(go_on, grace_s=SHORT_S)
         assert limit.expired()
         task = asyncio.current_task()
         assert task is not None
         assert task.cancelling() == 0
 
-    asyncio.run(limited())  # which has nothing to wait for at its end
+    asyncio.run(limited())  # returns at once: no task is left behind
     assert len(steps) >= 2
 
 
-def test_what_a_cancelled_coroutine_has_to_do_it_may_do() -> None:
+def test_cancelled_coroutine_may_clean_up() -> None:
     done: list[str] = []
 
     async def clean_up() -> None:
@@ -133,15 +135,15 @@ def test_what_a_cancelled_coroutine_has_to_do_it_may_do() -> None:
     assert done == ["it has"]
 
 
-def test_a_time_limit_of_its_own_is_no_cancellation() -> None:
-    async def look_until_it_ends() -> str:
+def test_own_timeout_does_not_count_as_cancellation() -> None:
+    async def time_out_once() -> str:
         with contextlib.suppress(TimeoutError):
             async with within(SHORT_S):
                 await asyncio.sleep(LONG_S)
         await asyncio.sleep(4 * SHORT_S)
         return "it has gone on"
 
-    assert asyncio.run(_awaited(look_until_it_ends)) == "it has gone on"
+    assert asyncio.run(_awaited(time_out_once)) == "it has gone on"
 
 
 async def _awaited(work: Callable[[], Awaitable[str]]) -> str:
@@ -153,28 +155,26 @@ def spin() -> None:
         pass
 
 
-def test_time_without_a_core_is_granted_in_addition_and_not_for_ever() -> None:
-    starved = iter([3.0, 3.5, 3.5])  # half a second by the end of the limit, nothing more by the end of that
-    assert sum(wait_slices(1.0, lambda: next(starved), nothing)) == pytest.approx(1.5, abs=0.1)
-    assert sum(wait_slices(1.0, itertools.count().__next__, nothing)) == pytest.approx(MAX_STARVATION_FACTOR, abs=0.1)
-    assert sum(wait_slices(1.0, nothing, nothing)) == pytest.approx(1.0, abs=0.1)  # the kernel does not count it
+def test_starvation_extends_the_timeout_up_to_a_maximum() -> None:
+    starved = iter([3.0, 3.5, 3.5])  # 0.5 s of starvation during the timeout, none during the extension
+    assert sum(wait_slices(1.0, lambda: next(starved), zero)) == pytest.approx(1.5, abs=0.1)
+    assert sum(wait_slices(1.0, itertools.count().__next__, zero)) == pytest.approx(MAX_STARVATION_FACTOR, abs=0.1)
+    assert sum(wait_slices(1.0, zero, zero)) == pytest.approx(1.0, abs=0.1)  # no schedstat
 
 
-def test_who_had_a_core_for_the_limit_is_granted_nothing_more() -> None:
-    """However long it had none besides: a loop without end would hold up its caller ten times as long."""
-    had = iter([5.0, 5.9, 5.95, 6.0])
-    assert sum(wait_slices(1.0, itertools.count().__next__, lambda: next(had))) == pytest.approx(1.1, abs=0.01)
+def test_no_extension_once_the_cpu_time_is_used() -> None:
+    """Otherwise a starved endless loop would block its caller ten times as long."""
+    cpu_times = iter([5.0, 5.9, 5.95, 6.0])
+    assert sum(wait_slices(1.0, itertools.count().__next__, lambda: next(cpu_times))) == pytest.approx(1.1, abs=0.01)
 
 
-def nothing() -> float:
+def zero() -> float:
     return 0.0
 
 
-@pytest.mark.skipif(
-    not (CURRENT_THREAD / "schedstat").exists(), reason="this kernel does not count what threads wait for"
-)
-def test_a_call_that_had_no_core_is_not_late() -> None:
-    """It needs most of its limit, on a core that it shares with two that never rest."""
+@pytest.mark.skipif(not (CURRENT_THREAD / "schedstat").exists(), reason="this kernel has no schedstat")
+def test_starved_call_does_not_time_out() -> None:
+    """The call needs most of its timeout in CPU time, on a core that it shares with two busy processes."""
     (core, *_) = os.sched_getaffinity(0)
 
     def work() -> bool:
@@ -193,31 +193,31 @@ def test_a_call_that_had_no_core_is_not_late() -> None:
 
 
 @pytest.mark.parametrize("call", [spin, lambda: threading.Event().wait(LONG_S)], ids=["Python", "a lock"])
-def test_one_that_never_returns_is_given_up_with_the_place_where_it_stood(call: Callable[[], object]) -> None:
-    with pytest.raises(CallTimeoutError, match=r"it gave no answer within 0\.05 s, and stood at \w+\.py:\d+"):
+def test_hanging_call_times_out_with_its_location(call: Callable[[], object]) -> None:
+    with pytest.raises(CallTimeoutError, match=r"did not return within 0\.05 s; it was stuck at \w+\.py:\d+"):
         call_with_timeout(SHORT_S, call)
 
 
-def test_it_says_whether_it_could_be_ended() -> None:
-    with pytest.raises(CallTimeoutError, match=r"stood at test_foreign\.py:\d+$"):
+def test_reports_whether_the_call_could_be_stopped() -> None:
+    with pytest.raises(CallTimeoutError, match=r"stuck at test_plugin_guard\.py:\d+$"):
         call_with_timeout(SHORT_S, spin)
     over = threading.Event()
 
-    def spin_whatever_is_raised() -> None:
+    def spin_through_aborts() -> None:
         while not over.is_set():
-            with contextlib.suppress(BaseException):  # as somebody's code does
+            with contextlib.suppress(BaseException):  # as careless plugin code does
                 while not over.is_set():
                     pass
 
     try:
-        with pytest.raises(CallTimeoutError, match="it cannot be ended, and goes on in a thread of its own"):
-            call_with_timeout(SHORT_S, spin_whatever_is_raised)
+        with pytest.raises(CallTimeoutError, match="it cannot be interrupted and keeps running in a background thread"):
+            call_with_timeout(SHORT_S, spin_through_aborts)
     finally:
-        over.set()  # else all other tests would share their core with it
+        over.set()  # or the thread would slow down all later tests
 
 
-def test_who_waits_is_told_of_a_call_that_was_given_up_when_it_had_just_ended() -> None:
-    class GivenUpOnce(threading.Event):
+def test_notifies_waiter_when_abort_races_with_completion() -> None:
+    class AbortedOnce(threading.Event):
         hit = False
 
         def set(self) -> None:
@@ -226,16 +226,16 @@ def test_who_waits_is_told_of_a_call_that_was_given_up_when_it_had_just_ended() 
                 raise CallAborted
             super().set()
 
-    told = threading.Event()
-    running = ThreadedCall(lambda: 7, on_done=told.set)
-    running._done = GivenUpOnce()
+    notified = threading.Event()
+    running = ThreadedCall(lambda: 7, on_done=notified.set)
+    running._done = AbortedOnce()
     running.start()
     assert running.wait(LONG_S)
-    assert told.wait(LONG_S)
+    assert notified.wait(LONG_S)
     assert running.result() == 7
 
 
-def test_what_is_done_apart_is_done_to_its_end_and_then_the_caller_is_cancelled() -> None:
+def test_run_in_thread_defers_cancellation() -> None:
     begun, may_end, done = threading.Event(), threading.Event(), list[str]()
 
     def work() -> int:
@@ -263,7 +263,7 @@ def test_what_is_done_apart_is_done_to_its_end_and_then_the_caller_is_cancelled(
     assert done == ["work", "the answer is 7"]
 
 
-def test_what_is_not_done_long_after_a_cancellation_is_given_up() -> None:
+def test_run_in_thread_aborts_after_the_grace_period() -> None:
     ended = threading.Event()
 
     def work() -> None:
@@ -283,15 +283,15 @@ def test_what_is_not_done_long_after_a_cancellation_is_given_up() -> None:
     assert ended.wait(LONG_S)
 
 
-def test_a_loop_that_is_held_up_is_freed() -> None:
+def test_watchdog_aborts_code_that_blocks_the_loop() -> None:
     turns: list[str] = []
 
-    async def hold_up() -> None:
+    async def block_loop() -> None:
         spin()
 
     async def live() -> None:
         with loop_watchdog(SHORT_S):
-            task = asyncio.ensure_future(hold_up())
+            task = asyncio.ensure_future(block_loop())
             with pytest.raises(CallAborted):
                 await task
         turns.append("the others go on")

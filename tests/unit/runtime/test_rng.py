@@ -23,14 +23,14 @@ def test_a_child_prefixes_the_names() -> None:
     assert NamedRng(7).child("node-1").stream("x").random() == NamedRng(7).stream("node-1/x").random()
 
 
-def test_the_sequence_is_what_it_was() -> None:
-    """Old seeds must give old schedules: a change here is a change of every campaign."""
+def test_sequence_is_stable_across_releases() -> None:
+    """A change here would change the schedule of every seed."""
     assert [NamedRng(1).stream("a").randrange(1000) for _ in range(2)] == [15] * 2
 
 
 @pytest.mark.parametrize("hash_seed", ["0", "1"])
-def test_it_does_not_depend_on_the_hash_seed(hash_seed: str) -> None:
+def test_stream_is_independent_of_the_hash_seed(hash_seed: str) -> None:
     program = "from pytest_kcontroller.runtime.rng import NamedRng; print(NamedRng(7).stream('x').random())"
-    surroundings = {**os.environ, "PYTHONHASHSEED": hash_seed}
-    ran = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=surroundings)
-    assert float(ran.stdout) == NamedRng(7).stream("x").random()
+    env = {**os.environ, "PYTHONHASHSEED": hash_seed}
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True, env=env)
+    assert float(result.stdout) == NamedRng(7).stream("x").random()

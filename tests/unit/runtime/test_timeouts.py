@@ -7,9 +7,9 @@ import pytest
 from pytest_kcontroller.runtime.timeouts import within
 
 
-def test_a_limit_holds_in_a_task_that_is_being_cancelled() -> None:
-    """What cleans up after a Ctrl-C has limits too."""
-    said: list[str] = []
+def test_timeout_works_in_a_task_that_is_being_cancelled() -> None:
+    """Cleanup after Ctrl-C needs timeouts too."""
+    log: list[str] = []
 
     async def work() -> None:
         try:
@@ -19,7 +19,7 @@ def test_a_limit_holds_in_a_task_that_is_being_cancelled() -> None:
                 async with within(0):
                     await asyncio.Event().wait()
             except TimeoutError:
-                said.append("late")
+                log.append("late")
 
     async def main() -> None:
         task = asyncio.create_task(work())
@@ -29,10 +29,10 @@ def test_a_limit_holds_in_a_task_that_is_being_cancelled() -> None:
             await task
 
     asyncio.run(main())
-    assert said == ["late"]
+    assert log == ["late"]
 
 
-def test_a_cancellation_in_the_block_is_no_timeout() -> None:
+def test_cancellation_is_not_reported_as_timeout() -> None:
     async def main() -> None:
         task = asyncio.create_task(limited())
         await asyncio.sleep(0)

@@ -1,4 +1,4 @@
-"""A plugin that hangs before anything has started: the command ends, and says where it stood."""
+"""If a plugin hangs while it is loaded, the command exits and names the line where it was stuck."""
 
 from __future__ import annotations
 
@@ -62,13 +62,13 @@ faults = [{ kind = "flood", at_s = 1 }]
 generator = { faults = ["flood"] }
 """
 STEPS = ("import", "hook", "selector", "invariant", "fault", "check_placement", "drawn")
-TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
+BLOCKS_TWICE = "try: threading.Event().wait()\n        finally: threading.Event().wait()"
 Plan = Callable[[str, str], int]
 
 
 @pytest.fixture
 def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
-    """The status of `campaign plan` with a plugin that does this at that step."""
+    """Runs `campaign plan` with a plugin that executes the code `does` at `step`, and returns the exit status."""
 
     def planned(step: str, does: str) -> int:
         (tmp_path / "kct_late.py").write_text(PLUGIN.format(step=step, does=does))
@@ -82,30 +82,30 @@ def plan(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Plan]:
 
 @pytest.mark.parametrize(
     ("step", "does"),
-    [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass"), ("hook", TWICE)],
+    [*((step, "threading.Event().wait()") for step in STEPS), ("selector", "while True: pass"), ("hook", BLOCKS_TWICE)],
 )
-def test_it_is_given_up(
+def test_hanging_step_times_out(
     plan: Plan, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str], step: str, does: str
 ) -> None:
     monkeypatch.setattr(loading, "LOAD_S", 1.0)
     assert plan(step, does) == 2
-    said = capsys.readouterr().err
-    assert "it gave no answer within" in said
-    assert "and stood at kct_late.py:9" in said
-    assert "missing" not in said
+    stderr = capsys.readouterr().err
+    assert "the call did not return within" in stderr
+    assert "it was stuck at kct_late.py:9" in stderr
+    assert "missing" not in stderr
     assert signal.getsignal(loading.WAKE) == signal.SIG_DFL
 
 
 @pytest.mark.parametrize("step", STEPS)
-def test_ctrl_c_meanwhile_is_not_its_fault(plan: Plan, step: str) -> None:
+def test_ctrl_c_is_not_blamed_on_the_plugin(plan: Plan, step: str) -> None:
     assert plan(step, "signal.raise_signal(signal.SIGINT)") == 130
 
 
-def test_its_import_may_do_what_only_the_main_thread_may(plan: Plan) -> None:
+def test_import_runs_in_the_main_thread(plan: Plan) -> None:
     assert plan("import", "signal.signal(signal.SIGUSR2, signal.getsignal(signal.SIGUSR2))") == 0
 
 
-def test_a_wrong_factor_of_limits_is_not_its_fault(plan: Plan, monkeypatch: pytest.MonkeyPatch) -> None:
-    with monkeypatch.context() as wrong:
-        wrong.setenv("KC_TIMEOUT_SCALE", "x")
+def test_invalid_timeout_scale_is_not_blamed_on_the_plugin(plan: Plan, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setenv("KC_TIMEOUT_SCALE", "x")
         assert plan("import", "pass") == 0
