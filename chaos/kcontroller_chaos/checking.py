@@ -1,4 +1,4 @@
-"""What invariants have in common: the verdict, and ZooKeeper's writes with the epoch of the session that made them."""
+"""Building blocks for invariants: `Verdict`, and helpers that read ZooKeeper's transactions from a history."""
 
 from __future__ import annotations
 
@@ -113,8 +113,11 @@ class Verdict:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Write:
-    """One accepted write of a znode. `version` is its own after a set. `epoch` is the newest controller epoch then; `own`
-    the one that the session was elected with last, or None."""
+    """One write or deletion that ZooKeeper accepted.
+
+    `version` is the znode's version after a `set`. `epoch` is the latest controller epoch at that time. `own` is the
+    epoch with which the writing session was last elected, or None.
+    """
 
     zxid: int
     session: str
@@ -127,24 +130,27 @@ class Write:
 
     @property
     def json(self) -> Any:
+        """The data parsed as JSON, or None if it is not JSON."""
         return json_or_none(self.data)
 
     @property
     def state(self) -> dict[str, Any] | None:
-        """Of a partition, if it is one: what somebody else wrote in its place is nothing that a rule could be about."""
+        """The data as a partition state, or None if the controller could not read it as one."""
         return partition_state(self.data)
 
     @property
     def where(self) -> str:
+        """The zxid and path, for `Verdict.violated`."""
         return f"zxid {self.zxid:#x}, {self.path}"
 
     def witness(self, **more: Any) -> dict[str, Any]:
+        """Returns a witness with this write's zxid, session and path, and the keys in `more`."""
         return {"zxid": hex(self.zxid), "session": self.session, "path": self.path, **more}
 
 
-@lru_cache(maxsize=1)  # every second invariant asks for those of the run that is judged
+@lru_cache(maxsize=1)  # many invariants read the writes of the same history
 def writes(history: History) -> tuple[Write, ...]:
-    """Accepted writes in zxid order. The write of /controller_epoch itself has the new epoch already."""
+    """Returns the accepted writes in zxid order. A write of /controller_epoch already has the new epoch."""
     return tuple(_writes(history))
 
 
@@ -164,7 +170,7 @@ def _writes(history: History) -> Iterator[Write]:
 
 
 def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
-    """Each transaction, with the newest controller epoch when it is over, and that of its session's last election."""
+    """Yields each transaction, the latest controller epoch after it, and the epoch of its session's last election."""
     epoch, elected = 0, dict[str, int]()
     for txn in history.txns:
         session = str(txn["session"])
@@ -179,13 +185,13 @@ def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
 
 
 def accepted(txn: Event) -> list[Event]:
-    """The operations that took effect: none, if one of them was refused."""
+    """Returns the operations of a transaction that took effect. A multi with a failed operation has none."""
     ops = txn.get("ops", [])
     return [] if any(op["type"] == "error" for op in ops) else [op for op in ops if op["type"] != "check"]
 
 
 def nodes_of_sessions(history: History) -> dict[str, int]:
-    """Session -> node, as the nodes say, or their links; any other session belongs to the run itself."""
+    """Maps each node's ZooKeeper sessions to the node id. Sessions that are not listed belong to the harness."""
     return {str(event["session"]): int(event["node"]) for event in history.of(SessionGranted)} | {
         str(event["session"]): node
         for event in history.of(ZkState)
@@ -194,13 +200,13 @@ def nodes_of_sessions(history: History) -> dict[str, int]:
 
 
 def node_of(event: Event) -> int | None:
-    """The node that wrote an event; a restarted one writes as `node-1.2`."""
+    """Returns the id of the node that wrote an event, or None. A restarted node has a writer such as `node-1.2`."""
     number = str(event["writer"]).removeprefix("node-").partition(".")[0]
     return int(number) if str(event["writer"]).startswith("node-") and number.isdigit() else None
 
 
 def ended_by_test(history: History, node: int) -> list[int]:
-    """The run times at which a test began to end the node's process itself."""
+    """Returns the run times at which a test began to kill or stop the node."""
     return [
         int(action["t_us"])
         for action in history.of(TestAction)
@@ -209,14 +215,14 @@ def ended_by_test(history: History, node: int) -> list[int]:
 
 
 def controller_id(data: Any) -> int | None:
-    """The node that /controller names; None: it is something else. 0.8 to 1.0 read a bare number too."""
+    """Returns the broker id in the data of /controller, or None. Like Kafka 0.8 to 1.0, it accepts a bare number."""
     value = json_or_none(data)
-    named = value.get("brokerid") if isinstance(value, dict) else value
-    return named if type(named) is int else None
+    broker = value.get("brokerid") if isinstance(value, dict) else value
+    return broker if type(broker) is int else None
 
 
 def partition_state(data: Any) -> dict[str, Any] | None:
-    """A partition's state as the controller reads it; None if the controller cannot read it."""
+    """Decodes a partition state as the controller does. Returns None if the controller could not read it."""
     try:
         state = decode_state(TopicPartition("", 0), str(data).encode(), 0)
     except CorruptZnodeError:
@@ -226,7 +232,9 @@ def partition_state(data: Any) -> dict[str, Any] | None:
 
 
 def assigned_replicas(data: Any) -> dict[int, list[int]]:
-    """Partition -> replicas of a topic znode as the controller reads it; empty if the controller cannot read it."""
+    """Maps each partition of a topic znode to its replicas. The result is empty if the controller could not read the
+    data.
+    """
     try:
         partitions = decode_topic("", str(data).encode()).partitions
     except CorruptZnodeError:
@@ -235,15 +243,17 @@ def assigned_replicas(data: Any) -> dict[int, list[int]]:
 
 
 def is_state(path: str) -> bool:
+    """Whether the path is a partition's state znode."""
     return parse_state_path(path) is not None
 
 
 def is_topic(path: str) -> bool:
+    """Whether the path is a topic's znode, /brokers/topics/NAME."""
     return path.startswith(f"{TOPICS}/") and path.count("/") == 3
 
 
 def is_request_znode(path: str) -> bool:
-    """What asks a controller for something, and is deleted by it when that has been done."""
+    """Whether the path is a request or notification that the controller deletes once it has handled it."""
     return path in (PREFERRED_ELECTION, REASSIGN_PARTITIONS) or path.startswith(
         (f"{ISR_CHANGE_NOTIFICATION}/", f"{LOG_DIR_EVENT_NOTIFICATION}/", f"{DELETE_TOPICS}/")
     )

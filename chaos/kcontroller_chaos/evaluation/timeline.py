@@ -22,7 +22,7 @@ from kcontroller_chaos.evaluation.documents import (
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.upgrade import SCHEMA
-from kcontroller_chaos.znode_invariants.leadership_claims import beliefs
+from kcontroller_chaos.znode_invariants.leadership_claims import claims
 from kcontroller_chaos.znode_invariants.ownership import owned_paths
 from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
 from pytest_kcontroller.model.history import (
@@ -90,7 +90,7 @@ def _owners(history: History, patterns: list[Pattern], nodes: Mapping[str, int])
             view="zookeeper", path=owner.lock, node=nodes.get(owner.session), epoch=None, session=owner.session,
             from_us=owner.from_us, to_us=owner.to_us,
         )  # fmt: skip
-    for claim in (claim for pattern in patterns for claim in beliefs(history, pattern)):
+    for claim in (claim for pattern in patterns for claim in claims(history, pattern)):
         yield OwnerSpan(
             view="program", path=claim.lock, node=claim.node, epoch=claim.epoch, session=None,
             from_us=claim.from_us, to_us=claim.to_us,

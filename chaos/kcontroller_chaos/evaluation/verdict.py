@@ -30,7 +30,7 @@ from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run
-from kcontroller_chaos.znode_invariants.ownership import OneBeliever
+from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import ClockStepped, HostOverload, RunEnded, RunFailed, RunStarted
 from pytest_kcontroller.model.history.engine import describe_clock_step
@@ -150,7 +150,7 @@ def evaluate_history(
 def _requested_invariants(run: Mapping[str, Any]) -> list[list[str]]:
     """Returns the invariant names of each `[[invariants]]` entry. Only a user's program prints leadership claims."""
     return [
-        [one.name for one in from_facts([entry]) if run.get("system") or not isinstance(one, OneBeliever)]
+        [one.name for one in from_facts([entry]) if run.get("system") or not isinstance(one, OneClaimant)]
         for entry in run.get("invariants", ())
     ]
 

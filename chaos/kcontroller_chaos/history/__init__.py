@@ -1,6 +1,6 @@
-"""What a run leaves: its directory, its events, ZooKeeper's transaction log.
+"""Reads what a run recorded: its directory, its events and ZooKeeper's transaction log.
 
-Public: `History`, `read_history` and `Event`, for invariants and their tests.
+`History`, `read_history` and `Event` are public, for invariants and their tests.
 """
 
 from kcontroller_chaos.history.read import Event, History, read_history

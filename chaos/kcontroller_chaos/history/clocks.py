@@ -1,8 +1,7 @@
-"""One clock: run times of what ZooKeeper stamped by the wall clock; all else has the run's own time, a monotonic one.
+"""Converts wall-clock timestamps, such as ZooKeeper's, to the monotonic run time that all other events use.
 
-Whoever follows a run looks at both side by side, and notes when they have moved against each other (`clock.stepped`). From
-one step to the next the two differ by a constant. Transactions are ordered by zxid alone: their times are for people, and
-for how long something took.
+The harness polls both clocks and records `clock.stepped` when their offset changes. Between two steps the offset is
+constant. Transactions are ordered by zxid alone; their times serve only for display and durations.
 """
 
 from __future__ import annotations
@@ -20,8 +19,10 @@ from pytest_kcontroller.runtime.real import RunStart
 
 @dataclass(slots=True)
 class _Span:
-    """Until the next step: the wall clock is `ahead_us` of the run's own. It began after `since_us` and `after_zxid`, and
-    was over by `until_us` and `until_zxid`."""
+    """A period in which the wall clock is `ahead_us` ahead of the run's clock.
+
+    It began after `since_us` and `after_zxid`, and had ended by `until_us` and `until_zxid`.
+    """
 
     ahead_us: int = 0
     since_us: float = -math.inf
@@ -31,10 +32,8 @@ class _Span:
 
 
 class WallClockConverter:
-    """What the wall clock said, as run times."""
-
     def __init__(self, start: RunStart, steps: Iterable[Mapping[str, Any]] = ()) -> None:
-        """`steps` are lines of `clock.stepped`, in their order."""
+        """`steps` are the `clock.stepped` events, in order."""
         self._start_us = start.wall_ns // 1000
         self._spans = [_Span()]
         self._last_us = -math.inf
@@ -43,18 +42,19 @@ class WallClockConverter:
             self.end_step(until_us=step["until_us"], until_zxid=step["until_zxid"])
 
     def begin_step(self, step_us: int, *, since_us: int, after_zxid: int) -> None:
-        """A step has been seen: at the look before, at `since_us`, `after_zxid` was the newest transaction in the log."""
+        """Starts a new period. At the poll before the step, at `since_us`, the latest transaction was `after_zxid`."""
         self._spans.append(_Span(self._spans[-1].ahead_us + step_us, since_us, after_zxid))
 
     def end_step(self, *, until_us: int, until_zxid: int) -> None:
-        """All that was stamped before the step that began last is in the log now, which has got to `until_zxid`."""
+        """Ends the previous period: every transaction stamped in it is now in the log, which has reached `until_zxid`."""
         self._spans[-2].until_us, self._spans[-2].until_zxid = until_us, until_zxid
 
     def of_txn(self, zxid: int, time_ms: int, *, seen_us: float = math.inf) -> int:
-        """Of a transaction that was in the log by `seen_us`; asked for in the order of zxids, which the times keep.
+        """Returns the run time of a transaction that was in the log by `seen_us`. Call it in zxid order; times never
+        decrease.
 
-        Around a step its zxid leaves two readings or more: the one counts that lies between the looks which had it not yet
-        and had it, or nearest to them. So it is off by no more than these are apart.
+        Near a step, several offsets are possible. The method picks the one that puts the transaction between the polls
+        before and after it appeared, or closest to them. The error is at most the interval between those polls.
         """
         spans = [span for span in self._spans if span.after_zxid < zxid <= span.until_zxid]
         since_us, until_us = spans[-1].since_us, min(spans[0].until_us, seen_us)
@@ -65,7 +65,7 @@ class WallClockConverter:
         return int(self._last_us)
 
     def of_log(self, time_ms: int) -> list[int]:
-        """All that a line of a log may mean: a clock that was set back tells a time twice."""
+        """Returns every run time that a log timestamp may mean. A clock that was set back shows the same time twice."""
         read_us = time_ms * 1000 - self._start_us
         return [
             read_us - span.ahead_us
@@ -75,7 +75,7 @@ class WallClockConverter:
 
 
 def read_clock_steps(history: Path) -> list[Mapping[str, Any]]:
-    """The steps that the harness has noted in a run's history so far. `read_history` reports invalid lines."""
+    """Returns the `clock.stepped` events recorded so far. Invalid lines are skipped here; `read_history` reports them."""
     path = history / "engine.jsonl"
     events = read_lines(path).events if path.exists() and ClockStepped.kind.encode() in path.read_bytes() else []
     return [event for event in events if event["kind"] == ClockStepped.kind]

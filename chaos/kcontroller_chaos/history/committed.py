@@ -1,13 +1,11 @@
-"""What an ensemble has decided, from the transaction logs of all its servers.
+"""Derives an ensemble's committed transactions from the logs of all its servers.
 
-A server writes into its log what its leader proposes, before it is decided; it is when a majority has it. So one server's
-log alone is no witness: it may have what was never decided, since the leader ended before it had told anybody (such a
-server cuts that off when it comes back), and it may lack what was decided while it was away. Decided is
+A server logs a proposal before it is committed, so one log is not enough. It may hold a proposal that was never
+committed because the leader died first (the server truncates it on rejoining), and it may lack what was committed while
+the server was down. A transaction is committed if a majority of the logs has it, or a later transaction of the same
+leader epoch (the upper half of the zxid), because a leader commits in order.
 
-- what a majority of the logs has, and
-- within one leader's epoch (the upper half of a zxid) all before that: a leader decides in the order of its proposals.
-
-Source: the protocol ZAB as of ZooKeeper's internals page; org.apache.zookeeper.server.quorum.Leader, Learner.
+Source: ZAB in ZooKeeper's internals page; org.apache.zookeeper.server.quorum.Leader and Learner.
 """
 
 from __future__ import annotations
@@ -22,12 +20,10 @@ from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.zookeeper.txn import Txn
 
 SERVERS = "server-*"
-"""Below a run's `zookeeper`, a directory each; without them it is one server's."""
+"""The per-server directories in a run's `zookeeper` directory. A standalone server has none."""
 
 
 class LogReader(Protocol):
-    """See TxnLogReader."""
-
     def poll(self) -> tuple[Txn, ...]: ...
 
 
@@ -35,45 +31,45 @@ class LogReader(Protocol):
 class _Proposed:
     txn: Txn
     logs: set[int] = field(default_factory=set)
-    """Which have it."""
+    """The indexes of the logs that contain it."""
 
 
 class CommittedReader:
-    """Reads the logs of an ensemble's servers, also while they are written, killed and started again."""
+    """Reads the logs of an ensemble's servers, even while the servers write them, die and restart."""
 
     def __init__(self, directories: Sequence[Path]) -> None:
         self._readers = [TxnLogReader(directory) for directory in directories]
         self._majority = len(directories) // 2 + 1
         self._proposed: dict[int, _Proposed] = {}
-        """By zxid, what is not decided yet, or never will be."""
-        self._upto = 0
-        """The newest that was given."""
+        """Transactions that are not known to be committed, by zxid."""
+        self._last_zxid = 0
+        """The zxid of the last transaction that was returned."""
 
     def poll(self) -> tuple[Txn, ...]:
-        """What has been decided since the last poll, in zxid order, each once. Raises CorruptLogError."""
+        """Returns the transactions committed since the last poll, in zxid order. Raises CorruptLogError."""
         for log, reader in enumerate(self._readers):
             for txn in reader.poll():
-                if txn.zxid > self._upto:
+                if txn.zxid > self._last_zxid:
                     self._proposed.setdefault(txn.zxid, _Proposed(txn)).logs.add(log)
-        newest: dict[int, int] = {}  # epoch -> the newest of it that a majority has
+        newest: dict[int, int] = {}  # per epoch, the highest zxid that a majority has
         for zxid in sorted(self._proposed):
             if len(self._proposed[zxid].logs) >= self._majority:
                 newest[zxid >> 32] = zxid
-        decided = [zxid for zxid in sorted(self._proposed) if zxid <= newest.get(zxid >> 32, 0)]
-        found = tuple(self._proposed[zxid].txn for zxid in decided)
-        if decided:
-            self._upto = decided[-1]
-            self._proposed = {zxid: one for zxid, one in self._proposed.items() if zxid > self._upto}
-        return found
+        committed = [zxid for zxid in sorted(self._proposed) if zxid <= newest.get(zxid >> 32, 0)]
+        txns = tuple(self._proposed[zxid].txn for zxid in committed)
+        if committed:
+            self._last_zxid = committed[-1]
+            self._proposed = {zxid: one for zxid, one in self._proposed.items() if zxid > self._last_zxid}
+        return txns
 
 
 def reader_of(directories: Sequence[Path], since: LogPosition | None = None) -> LogReader:
-    """Of one server's log, from `since` on, or of an ensemble's."""
+    """Returns a reader for an ensemble's logs, or for a single server's log starting at `since`."""
     return TxnLogReader(directories[0], since) if len(directories) == 1 else CommittedReader(directories)
 
 
 def read_all(directory: Path) -> tuple[Txn, ...]:
-    """Every transaction of a run's `zookeeper`. Raises CorruptLogError, also if there is no log file."""
+    """Returns every transaction in a run's `zookeeper` directory. Raises CorruptLogError, also if there is no log file."""
     if not log_files(directory):
         raise CorruptLogError(directory, 0, "there is no log file")
     return reader_of(sorted(directory.glob(SERVERS)) or [directory]).poll()

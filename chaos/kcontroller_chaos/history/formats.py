@@ -1,4 +1,4 @@
-"""What docs/formats.md says of the history, printed from the declarations of its kinds."""
+"""Generates the event tables of docs/formats.md from the event classes."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, f
 from pytest_kcontroller.model.history.fields import COLUMNS
 
 GROUPS: Mapping[str, ModuleType] = {
-    "A node's process": node,
-    "A node as the controller": controller,
-    "A node as a broker": broker,
-    "A program of yours": program,
-    "The engine, or a test": engine,
+    "Node process": node,
+    "Controller": controller,
+    "Broker": broker,
+    "Your program": program,
+    "Engine and tests": engine,
     "Faults": faults,
     "ZooKeeper's log": transactions,
 }
-_PLAIN = {int: "number", float: "number", str: "text", bool: "true or false", Any: "any"}
+_SCALAR_NAMES = {int: "integer", float: "number", str: "string", bool: "boolean", Any: "any"}
 
 
 def docs_tables() -> str:
-    """A table of kinds for each writer, then one of all fields."""
+    """Returns one table of event kinds per writer, followed by a table of all fields."""
     parts = []
     for title, module in GROUPS.items():
         group = [kind for kind in kinds() if kind.__module__ == module.__name__]
@@ -34,44 +34,44 @@ def docs_tables() -> str:
 
 
 def _kinds(group: Sequence[type[HistoryEvent]]) -> Iterator[str]:
-    """What all of them have is said above the table."""
+    """Fields that all kinds in the group share are listed once, above the table."""
     shared = [name for name in field_names(group[0]) if all(name in field_names(kind) for kind in group)]
     if len(group) > 1 and shared:
-        yield f"All have {_named(shared)}.\n"
+        yield f"All have {_code_list(shared)}.\n"
     else:
         shared = []
-    yield "| kind | what happened | fields |"
+    yield "| Kind | Description | Fields |"
     yield "|---|---|---|"
     for kind in group:
-        what = " ".join((inspect.getdoc(kind) or "").split())
-        columns = f" of {_named(kind.columns)}" if issubclass(kind, Batch) else ""
-        fields = _named(name for name in field_names(kind) if name not in shared) + columns
-        yield f"| `{kind.kind}` | {what} | {fields} |".replace("  |", " |")
+        description = " ".join((inspect.getdoc(kind) or "").split())
+        columns = f" of {_code_list(kind.columns)}" if issubclass(kind, Batch) else ""
+        fields = _code_list(name for name in field_names(kind) if name not in shared) + columns
+        yield f"| `{kind.kind}` | {description} | {fields} |".replace("  |", " |")
 
 
-def _named(names: Iterable[str]) -> str:
+def _code_list(names: Iterable[str]) -> str:
     return ", ".join(f"`{name}`" for name in names)
 
 
 def _fields(all_kinds: Iterable[type[HistoryEvent]]) -> Iterator[str]:
-    """By name; one that means several things has a row for each."""
-    meant: dict[str, dict[tuple[str, str], list[str]]] = {}
+    """Yields the rows by field name. A name with several meanings gets one row for each."""
+    meanings: dict[str, dict[tuple[str, str], list[str]]] = {}
     for kind in all_kinds:
         hints = get_type_hints(kind, include_extras=True)
         columns = kind.columns if issubclass(kind, Batch) else ()
         for name in (*field_names(kind), *columns):
             hint = COLUMNS[name] if name in columns else hints[name]
-            meant.setdefault(name, {}).setdefault(_said(hint), []).append(kind.kind)
-    yield "| field | type | what it is |"
+            meanings.setdefault(name, {}).setdefault(_type_and_meaning(hint), []).append(kind.kind)
+    yield "| Field | Type | Description |"
     yield "|---|---|---|"
-    for name in sorted(meant):
-        for (kind_of, meaning), where in meant[name].items():
-            of = f" ({_named(_whole_families(where))})" if len(meant[name]) > 1 else ""
-            yield f"| `{name}` | {kind_of} | {meaning}{of} |"
+    for name in sorted(meanings):
+        for (type_name, meaning), where in meanings[name].items():
+            of = f" ({_code_list(_whole_families(where))})" if len(meanings[name]) > 1 else ""
+            yield f"| `{name}` | {type_name} | {meaning}{of} |"
 
 
 def _whole_families(where: Sequence[str]) -> Iterator[str]:
-    """`fault.*` in place of all kinds that begin so."""
+    """Abbreviates a complete family of kinds, as in `fault.*`."""
     families: dict[str, list[str]] = {}
     for name in where:
         families.setdefault(name.partition(".")[0], []).append(name)
@@ -80,8 +80,7 @@ def _whole_families(where: Sequence[str]) -> Iterator[str]:
         yield from [f"{family}.*"] if len(members) == len(every) > 1 else members
 
 
-def _said(hint: Any) -> tuple[str, str]:
-    """Type and meaning."""
+def _type_and_meaning(hint: Any) -> tuple[str, str]:
     about = next(each for each in hint.__metadata__ if isinstance(each, About))
     unit = f", in {about.unit}" if about.unit else ""
     return _type(get_args(hint)[0]), f"{about.meaning}{unit}"
@@ -93,4 +92,4 @@ def _type(hint: Any) -> str:
         return " or ".join("null" if each is NoneType else _type(each) for each in arguments)
     if origin is list:
         return f"list of {_type(arguments[0])}s" if arguments[0] in (int, str) else "list of objects"
-    return _PLAIN.get(hint, "object")
+    return _SCALAR_NAMES.get(hint, "object")

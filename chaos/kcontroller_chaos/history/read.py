@@ -1,4 +1,4 @@
-"""Histories: what happened in a run, read from its files. Checkers order by zxid or seq; time is for display."""
+"""Reads the history of a run from its files. Invariants order events by zxid or `seq`; times are for display."""
 
 from __future__ import annotations
 
@@ -26,11 +26,10 @@ _ORDER = itemgetter("t_us", "writer", "seq")
 
 @dataclass(frozen=True, eq=False)
 class History:
-    """All events by (t_us, writer, seq). Nobody changes them, so what was looked up once is kept.
+    r"""All events of a run, sorted by (`t_us`, `writer`, `seq`). Do not modify them, because lookups are cached.
 
-    `cut` names lines that a killed writer left half, as FILE:LINE.
-
-    `log_error` says why ZooKeeper's log could not be read; then nothing that is proven by it is known.
+    `cut` lists the half-written last lines of killed writers, as FILE:LINE. If ZooKeeper's log could not be read,
+    `log_error` has the reason, and every invariant's verdict is `unknown`.
     """
 
     events: tuple[Event, ...]
@@ -38,27 +37,27 @@ class History:
     log_error: str | None = None
 
     def of(self, *kinds: Kind) -> tuple[Event, ...]:
-        """The events of these kinds, named or by their classes."""
+        """Returns the events of these kinds, given as names or as event classes."""
         names = [kind if isinstance(kind, str) else kind.kind for kind in kinds]
         if len(names) == 1:
             return self._by_kind.get(names[0], ())
         return tuple(event for event in self.events if event["kind"] in names)
 
     def copy(self) -> History:
-        """The same with events of its own, for code of others: `event["isr"].sort()` is soon written."""
-        return replace(self, events=pickle.loads(pickle.dumps(self.events)))  # deepcopy takes many times as long
+        """Returns a deep copy for plugin code, which might modify an event with `event["isr"].sort()` or the like."""
+        return replace(self, events=pickle.loads(pickle.dumps(self.events)))  # many times faster than deepcopy
 
     def rows(self, *kinds: Kind) -> Iterator[Event]:
-        """The same, a batch (`leader.elected` ...) partition by partition: each with its `topic`, `partition` and so on."""
+        """Like `of`, but yields one row per partition for a batch event such as `leader.elected`."""
         for event in self.of(*kinds):
             yield from rows(event)
 
     @cached_property
     def _by_kind(self) -> dict[str, tuple[Event, ...]]:
-        found: dict[str, list[Event]] = {}
+        by_kind: dict[str, list[Event]] = {}
         for event in self.events:
-            found.setdefault(event["kind"], []).append(event)
-        return {kind: tuple(events) for kind, events in found.items()}
+            by_kind.setdefault(event["kind"], []).append(event)
+        return {kind: tuple(events) for kind, events in by_kind.items()}
 
     @cached_property
     def txns(self) -> tuple[Event, ...]:
@@ -67,22 +66,21 @@ class History:
 
     @property
     def tree(self) -> Event | None:
-        """What ZooKeeper held at the end; None: the run did not get there."""
+        """The `zk.tree` event with ZooKeeper's final state, or None if the run did not finish."""
         return next(reversed(self.of(ZkTree)), None)
 
     @cached_property
     def statuses(self) -> dict[int, Event]:
-        """Node -> what it said of itself at the end, of those that ran then."""
-        return self._at_the_end(NodeStatus)
+        """The final `node.status` event of each node that was running at the end."""
+        return self._last_snapshot(NodeStatus)
 
     @cached_property
     def metadata(self) -> dict[int, Event]:
-        """Node -> what it had been told at the end, of those that ran then."""
-        return self._at_the_end(NodeMetadata)
+        """The final `node.metadata` event of each node that was running at the end."""
+        return self._last_snapshot(NodeMetadata)
 
-    def _at_the_end(self, kind: type[HistoryEvent]) -> dict[int, Event]:
-        """Since the look before, which ended with its tree: a test may look often, and a node that it has ended since then
-        says nothing any more."""
+    def _last_snapshot(self, kind: type[HistoryEvent]) -> dict[int, Event]:
+        """Considers only the last snapshot. A test may take several, and may have killed a node since the previous one."""
         events = self.of(kind, ZkTree)
         trees = [at for at, event in enumerate(events) if event["kind"] == ZkTree.kind]
         since = trees[-2] if len(trees) > 1 else 0
@@ -97,24 +95,24 @@ def read_history(directory: Path, *, log_error: str | None = None) -> History:
     events: list[dict[str, Any]] = []
     cut: list[str] = []
     for path in sorted(directory.glob("*.jsonl")):
-        found = read_lines(path, legacy=legacy)
-        if found.invalid:
-            raise found.invalid[0]
-        events += found.events
-        cut += [found.cut] if found.cut else []
+        file = read_lines(path, legacy=legacy)
+        if file.invalid:
+            raise file.invalid[0]
+        events += file.events
+        cut += [file.cut] if file.cut else []
     if legacy:
         complete_events(sorted(events, key=_ORDER), directory)
     return build_history(events, tuple(cut), log_error)
 
 
 def build_history(events: Iterable[Event], cut: tuple[str, ...] = (), log_error: str | None = None) -> History:
-    """The history of these events, as their lines would be read."""
+    """Builds a history from events in any order, as if they had been read from files."""
     ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
     return History(tuple(ordered), cut, log_error)
 
 
 def import_txn_log(run: Path, start: RunStart) -> int:
-    """Writes history/zookeeper.jsonl from zookeeper/log.*; returns the number of transactions. Raises CorruptLogError."""
+    """Converts zookeeper/log.* to history/zookeeper.jsonl and returns the transaction count. Raises CorruptLogError."""
     txns, times = read_all(run / "zookeeper"), WallClockConverter(start, read_clock_steps(run / "history"))
     lines = [txn_event(txn, seq, times.of_txn(txn.zxid, txn.time_ms)) for seq, txn in enumerate(txns)]
     text = "".join(encoded(line) for line in lines)

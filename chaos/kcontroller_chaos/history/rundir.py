@@ -1,4 +1,4 @@
-"""Run directories: readable whenever the process that writes one is killed."""
+"""Run directories, which stay readable even if the writing process is killed."""
 
 from __future__ import annotations
 
@@ -32,19 +32,21 @@ class RunDirectory:
         times: RunStart | None = None,
         **facts: Any,
     ) -> RunDirectory:
-        """Makes `out/<campaign>/<run-id>/` with the campaign file, whose content is `text`, and a run.json whose
-        verdict is `unknown`. `times` is what the times of its history count from (default: `start`). `facts` as in
-        docs/formats.md."""
+        """Creates `out/<campaign>/<run-id>/` with the campaign file `text` and a run.json whose verdict is `unknown`.
+
+        History times count from `times`, which defaults to `start`. `facts` are further keys of run.json
+        (docs/formats.md).
+        """
         began = utc_timestamp(start.wall_ns)
         stem = f"{began[:19].replace('-', '').replace(':', '')}-seed-{seed}"
         base = out / campaign["name"]
         try:
             base.mkdir(parents=True, exist_ok=True)
-            run = cls(_unused(base, stem))
+            run = cls(_create_unique(base, stem))
             for part in ("history", "logs", "zookeeper"):
                 (run.path / part).mkdir()
-        except OSError as bad:
-            raise UsageError(f"no run directory can be made: {bad.strerror}", where=str(base)) from None
+        except OSError as error:
+            raise UsageError(f"cannot create a run directory: {error.strerror}", where=str(base)) from None
         run.campaign.write_text(text, encoding="utf-8")
         run.write_run(
             {
@@ -75,14 +77,14 @@ class RunDirectory:
 
     @classmethod
     def open(cls, path: Path) -> RunDirectory:
-        """Raises UsageError: there is no readable run.json, or it is of a newer schema."""
+        """Raises UsageError if run.json is missing or unreadable, or has a newer schema."""
         run = cls(path)
         run.read_run()
         return run
 
     def read_run(self) -> dict[str, Any]:
         if not probe_path(self.path / "run.json"):
-            raise UsageError("no run directory: it has no run.json", where=str(self.path))
+            raise UsageError("not a run directory: it has no run.json", where=str(self.path))
         return read_document(self.path / "run.json")
 
     def recorded_invariants(self) -> tuple[str, ...] | None:
@@ -102,8 +104,9 @@ class RunDirectory:
         write_json(self.path / "run.json", value)
 
     def end(self, wall_ns: int, verdict: str, **facts: Any) -> None:
-        """Replaces run.json in one step. `wall_ns` is the start and what the run took since: a clock that is set
-        meanwhile makes no run shorter."""
+        """Replaces run.json atomically. Pass the start plus the elapsed time as `wall_ns`, so that clock steps have no
+        effect.
+        """
         self.write_run({**self.read_run(), **facts, "ended": utc_timestamp(wall_ns), "verdict": verdict})
 
     @property
@@ -128,42 +131,42 @@ class RunDirectory:
         return self.path / "schedule.jsonl"
 
 
-def probe_path(path: Path, what: Callable[[Path], bool] = Path.exists) -> bool:
-    """Whether it is `what`. Raises UsageError: its folder may not be entered, or a name is too long for any."""
+def probe_path(path: Path, test: Callable[[Path], bool] = Path.exists) -> bool:
+    """Returns `test(path)`. Raises UsageError if a parent directory is inaccessible or a name is too long."""
     try:
-        return what(path)
-    except OSError as refused:
-        raise UsageError(f"cannot be read: {refused.strerror}", where=str(path)) from None
+        return test(path)
+    except OSError as error:
+        raise UsageError(f"cannot be read: {error.strerror}", where=str(path)) from None
 
 
 def read_document(path: Path) -> dict[str, Any]:
-    """A run.json, verdicts.json or timeline.json in the current format. Raises UsageError."""
+    """Reads a run.json, verdicts.json or timeline.json, upgraded to the current format. Raises UsageError."""
     return upgrade_document(read_json(path), path)
 
 
 def read_json(path: Path) -> dict[str, Any]:
-    """Raises UsageError: it cannot be read, or is no JSON object."""
+    """Raises UsageError if the file cannot be read or is not a JSON object."""
     try:
         value = json.loads(path.read_text(encoding="utf-8"))
-    except OSError as refused:
-        raise UsageError(f"cannot be read: {refused.strerror}", where=str(path)) from None
+    except OSError as error:
+        raise UsageError(f"cannot be read: {error.strerror}", where=str(path)) from None
     except UnicodeDecodeError:
-        raise UsageError("cannot be read: it is no UTF-8 text", where=str(path)) from None
-    except (ValueError, RecursionError) as bad:
-        raise UsageError(f"cannot be read: it is no JSON: {bad}", where=str(path)) from None
+        raise UsageError("cannot be read: it is not UTF-8 text", where=str(path)) from None
+    except (ValueError, RecursionError) as error:
+        raise UsageError(f"cannot be read: it is not valid JSON: {error}", where=str(path)) from None
     if not isinstance(value, dict):
-        raise UsageError("is no JSON object", where=str(path))
+        raise UsageError("is not a JSON object", where=str(path))
     return value
 
 
 def write_json(path: Path, value: Mapping[str, Any]) -> None:
-    """Whole or not at all, whenever the writer dies."""
+    """Writes the file atomically."""
     part = path.with_suffix(".part")
     part.write_text(json.dumps(value, indent=1) + "\n", encoding="utf-8")
     os.replace(part, path)  # noqa: PTH105
 
 
-def _unused(base: Path, stem: str) -> Path:
+def _create_unique(base: Path, stem: str) -> Path:
     number = 1
     while True:
         path = base / (stem if number == 1 else f"{stem}-{number}")

@@ -10,13 +10,13 @@ from kcontroller_chaos.history.upgrade import upgrade_action
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import MIB, parse_json, read_text
 
-SCHEDULE_HINT = "restore it, or play the campaign file: kcontroller replay FILE --seed N"
+SCHEDULE_HINT = "restore it, or run the campaign file: kcontroller replay FILE --seed N"
 MAX_BYTES = 64 * MIB
 """A generated schedule can be much larger than its campaign file."""
 
 
 def read_actions(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
-    """FILE:LINE and the entry, in the current format, of each line that is not blank. Raises UsageError."""
+    """Yields FILE:LINE and the action, in the current format, for each non-blank line. Raises UsageError."""
     for number, line in enumerate(read_text(path, max_bytes=MAX_BYTES, hint=SCHEDULE_HINT).split("\n"), start=1):
         if not line.strip():
             continue

@@ -1,6 +1,7 @@
-"""ZooKeeper's transaction log, read as it grows, with a look at both clocks beside it (clocks.py says what for).
+"""Follows ZooKeeper's transaction log as it grows, and watches for steps of the wall clock (see clocks.py).
 
-A clock that is set and set back between two looks shows nothing: what was stamped meanwhile is off by as much.
+A clock that is stepped and restored between two polls goes unnoticed, and timestamps from that interval are off by the
+step.
 """
 
 from __future__ import annotations
@@ -18,15 +19,15 @@ from pytest_kcontroller.infra.zookeeper.server import LogPosition
 from pytest_kcontroller.model.history import ClockStepped, Record
 from pytest_kcontroller.runtime.real import RunStart
 
-LOOK_US = 50_000
-STEP_US = 2_000
-"""So far the clocks may be apart without a word: it is what reading them, and whole milliseconds, cost anyway."""
+POLL_INTERVAL_US = 50_000
+MIN_STEP_US = 2_000
+"""A smaller change of the offset is noise from reading the clocks and from millisecond timestamps."""
 SETTLE_US = 50_000
-"""After so long a transaction that was stamped before a step is in the log."""
+"""The time after which every transaction stamped before a step is in the log."""
 
 
 class Clocks(Protocol):
-    """See runtime.real.RealClock."""
+    """Implemented by runtime.real.RealClock."""
 
     def now_us(self) -> int: ...
     def wall_ahead_us(self) -> int | None: ...
@@ -34,8 +35,8 @@ class Clocks(Protocol):
 
 
 @dataclass(slots=True)
-class _Look:
-    """`zxid` is the newest transaction that was in the log by `at_us`."""
+class _Poll:
+    """`zxid` is the latest transaction that was in the log at `at_us`."""
 
     at_us: int = 0
     zxid: int = 0
@@ -43,43 +44,40 @@ class _Look:
 
 @dataclass(frozen=True, slots=True)
 class _Step:
-    """One that has been seen, and is not noted yet."""
+    """A clock step that was detected but is not recorded yet."""
 
     step_us: int
-    before: _Look
+    before: _Poll
     seen_us: int
 
 
-_NO_STEP: _Step | None = None
-
-
 class TxnLogFollower:
-    """`events` are its transactions so far, as events. Steps of the wall clock are recorded."""
+    """Collects the transactions in `events`, and records steps of the wall clock."""
 
     def __init__(self, start: RunStart, clock: Clocks, record: Record) -> None:
         self._clock, self._record = clock, record
         self._reader: LogReader | None = None
         self._times = WallClockConverter(start)
         self._ahead_us, self._newest = 0, 0
-        self._last, self._step = _Look(), _NO_STEP
+        self._last = _Poll()
+        self._step: _Step | None = None
         self.events: list[dict[str, Any]] = []
 
     def open(self, directories: Sequence[Path], since: LogPosition | None = None) -> None:
-        """Where each of ZooKeeper's servers writes its own, once that is known, and from where on it is this run's (of one
-        server)."""
+        """Sets the log directory of each server. `since` is where this run starts in the log of a single server."""
         self._reader = reader_of(directories, since)
 
     async def follow(self) -> None:
-        """Looks again and again, until it is cancelled; a log that cannot be read is the affair of whoever needs it."""
+        """Polls until cancelled. Stops silently if the log is unreadable; the next caller of `poll` gets the error."""
         while True:
             try:
-                self.look()
+                self.poll()
             except EnvironmentFailure:
                 return
-            await self._clock.sleep_us(LOOK_US)
+            await self._clock.sleep_us(POLL_INTERVAL_US)
 
-    def look(self) -> None:
-        """First the log, then the clocks: what is in the log was stamped before. Raises CorruptLogError."""
+    def poll(self) -> None:
+        """Reads the log before the clocks, so that all it returns was stamped earlier. Raises CorruptLogError."""
         txns = () if self._reader is None else self._reader.poll()
         self._newest = txns[-1].zxid if txns else self._newest
         now_us = self._clock.now_us()
@@ -94,17 +92,17 @@ class TxnLogFollower:
         ahead_us = self._clock.wall_ahead_us()
         if ahead_us is None:
             return
-        if abs(step_us := ahead_us - self._ahead_us) > STEP_US:
+        if abs(step_us := ahead_us - self._ahead_us) > MIN_STEP_US:
             self.record_step()
             self._ahead_us, self._step = ahead_us, _Step(step_us, self._last, now_us)
             self._times.begin_step(step_us, since_us=self._last.at_us, after_zxid=self._last.zxid)
-        self._last = _Look(now_us, self._newest)
+        self._last = _Poll(now_us, self._newest)
 
     def record_step(self) -> None:
-        """Notes the step that was seen last, if there is one that is not noted yet."""
+        """Records the pending clock step, if there is one."""
         if (step := self._step) is None:
             return
-        self._step = _NO_STEP
+        self._step = None
         until_us, until_zxid = self._clock.now_us(), self._newest
         self._times.end_step(until_us=until_us, until_zxid=until_zxid)
         self._record(
@@ -119,13 +117,13 @@ class TxnLogFollower:
 
 
 class TxnEventSource:
-    """What of a followed log is new since the last look of this one: an EventSource."""
+    """An EventSource that returns the transactions that are new since its last poll."""
 
     def __init__(self, log: TxnLogFollower) -> None:
-        self._log, self._seen = log, 0
+        self._log, self._consumed = log, 0
 
     def poll(self) -> list[dict[str, Any]]:
-        self._log.look()
-        new = self._log.events[self._seen :]
-        self._seen += len(new)
+        self._log.poll()
+        new = self._log.events[self._consumed :]
+        self._consumed += len(new)
         return new

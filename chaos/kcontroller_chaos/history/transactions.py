@@ -1,6 +1,5 @@
-"""ZooKeeper's transactions as events of the history: `zk.txn`, declared where ZooKeeper's log is read.
-
-It is the one kind that no process of ours writes; its sentence knows the znodes that decide who leads.
+"""`zk.txn`, the history event for a ZooKeeper transaction. It is the only kind that the project's processes do not
+write.
 """
 
 from __future__ import annotations
@@ -17,15 +16,15 @@ from pytest_kcontroller.zookeeper.txn import Op, Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
 ZOOKEEPER = "zookeeper"
-WRITES_NAMED = 2
-"""A sentence names so many operations of a multi."""
+MAX_OPS_SHOWN = 2
+"""The number of operations of a multi that a description lists."""
 _RUNTIME_INCONSISTENCY = -2
-"""In a refused multi, the operations that were not the reason."""
+"""In a rejected multi, the error code of the operations that did not cause the failure."""
 
 _ERRORS: Mapping[int, str] = {
-    NoNodeError.code: "there is no such znode",
-    BadVersionError.code: "the version that it checks has moved on",
-    NodeExistsError.code: "the znode is there already",
+    NoNodeError.code: "the znode does not exist",
+    BadVersionError.code: "bad version",
+    NodeExistsError.code: "the znode already exists",
     NotEmptyError.code: "the znode has children",
 }
 
@@ -34,27 +33,27 @@ JsonOp = Mapping[str, Any]
 
 @event
 class ZkTxn(HistoryEvent):
-    """A transaction of ZooKeeper's own log: the independent witness."""
+    """A transaction from ZooKeeper's own log, which serves as independent evidence."""
 
     kind = "zk.txn"
     writer = Writer.ZOOKEEPER
-    zxid: Annotated[int, About("the number of the transaction: what orders everything")]
+    zxid: Annotated[int, About("the transaction id, which orders all transactions")]
     session: Session
-    cxid: Annotated[int, About("the number that the client gave it; 0: ZooKeeper's own")]
-    time_ms: Annotated[int, About("by the clock of ZooKeeper's host", unit="milliseconds since 1970")]
+    cxid: Annotated[int, About("the client's request number; 0 if ZooKeeper initiated the transaction")]
+    time_ms: Annotated[int, About("the wall-clock time on ZooKeeper's host", unit="milliseconds since 1970")]
     type: Annotated[
         str, About("create, create2, set, delete, multi, create-session, close-session, error, or a number")
     ]
-    error: Annotated[int | None, About("why a single request was refused: ZooKeeper's code")] = None
-    ops: Annotated[list[dict[str, Any]] | None, About("its writes, see below")] = None
+    error: Annotated[int | None, About("ZooKeeper's error code, if a single request was rejected")] = None
+    ops: Annotated[list[dict[str, Any]] | None, About("the operations; see below")] = None
 
     def fields(self) -> dict[str, object]:
-        """`error` and `ops` only where there are some."""
-        found = HistoryEvent.fields(self)
-        return {name: value for name, value in found.items() if value is not None or name not in ("error", "ops")}
+        """Omits `error` and `ops` if they are None."""
+        fields = HistoryEvent.fields(self)
+        return {name: value for name, value in fields.items() if value is not None or name not in ("error", "ops")}
 
     def weight(self) -> Rank:
-        """Sessions, /controller and refused epochs first; then who leads; then other writes."""
+        """Sessions, /controller and failed epoch checks rank first, then partition states, then other writes."""
         if self.type in ("create-session", "close-session"):
             return Rank.DECISIVE
         if self.type == "error":
@@ -71,7 +70,7 @@ class ZkTxn(HistoryEvent):
 
     @property
     def accepted(self) -> list[dict[str, Any]]:
-        """The operations that took effect: none, if one of them was refused."""
+        """The operations that took effect. A multi with a failed operation has none."""
         return [] if self._codes else [op for op in self._operations if op["type"] != "check"]
 
     @property
@@ -80,28 +79,28 @@ class ZkTxn(HistoryEvent):
 
     @property
     def _operations(self) -> list[dict[str, Any]]:
-        """Without what a damaged line has in their place."""
+        """Skips anything in a damaged line that is not an operation."""
         return [op for op in self.ops if isinstance(op, dict)] if isinstance(self.ops, list) else []
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
-        return f"{self._what(focus)}; zxid {_hex(self.zxid)}"
+        return f"{self._summary(focus)}; zxid {_hex(self.zxid)}"
 
-    def _what(self, focus: Focus) -> str:
+    def _summary(self, focus: Focus) -> str:
         session, of_node = self.session, focus.of_node(str(self.session))
         if self.type == "create-session":
             return f"opens session {session}{of_node}"
         if self.type == "close-session":
-            return f"{'closes' if self.cxid else 'gives up (expires)'} session {session}{of_node}"
-        who = f"{of_node.removeprefix(' of ')} (session {session})" if of_node else f"session {session}"
+            return f"{'closes' if self.cxid else 'expires'} session {session}{of_node}"
+        client = f"{of_node.removeprefix(' of ')} (session {session})" if of_node else f"session {session}"
         if self.type == "error":
-            return f"refuses a request of {who}: {_error(self.error)}"
+            return f"rejects a request from {client}: {_error(self.error)}"
         if codes := self._codes:
-            return f"refuses a write of {who}: {_reason(codes)}"
-        asked = (focus.path, focus.partition)
-        ops = sorted(self.accepted, key=lambda op: op["path"] != asked[0] and (_partition(op) or "") != asked[1])
-        named = ", ".join(_words(op) for op in ops[:WRITES_NAMED]) or self.type
-        more = f" and {len(ops) - WRITES_NAMED} more" if len(ops) > WRITES_NAMED else ""
-        return f"accepts from {who}: {named}{more}"
+            return f"rejects a write from {client}: {_reason(codes)}"
+        focused = (focus.path, focus.partition)
+        ops = sorted(self.accepted, key=lambda op: op["path"] != focused[0] and (_partition(op) or "") != focused[1])
+        named = ", ".join(_describe_op(op) for op in ops[:MAX_OPS_SHOWN]) or self.type
+        more = f" and {len(ops) - MAX_OPS_SHOWN} more" if len(ops) > MAX_OPS_SHOWN else ""
+        return f"accepts from {client}: {named}{more}"
 
 
 def _hex(zxid: object) -> str:
@@ -114,7 +113,7 @@ def _reason(codes: Iterable[int]) -> str:
 
 
 def _error(code: object) -> str:
-    known = _ERRORS.get(code) if isinstance(code, int) else None  # a damaged line has anything here
+    known = _ERRORS.get(code) if isinstance(code, int) else None  # a damaged line may hold any value
     return f"{known} ({code})" if known else f"error {code}"
 
 
@@ -123,8 +122,8 @@ def _partition(op: JsonOp) -> str | None:
     return None if tp is None else str(tp)
 
 
-def _words(op: JsonOp) -> str:
-    """One operation; of the values only those that decide who leads."""
+def _describe_op(op: JsonOp) -> str:
+    """Describes one operation. Data is shown only for the znodes that determine leadership."""
     path = op["path"]
     if op["type"] == "delete":
         return f"delete {path}"
@@ -140,7 +139,7 @@ def _words(op: JsonOp) -> str:
 
 
 def txn_event(txn: Txn, seq: int, t_us: int) -> dict[str, Any]:
-    """The line of a transaction."""
+    """Converts a transaction to its line in the history."""
     value = ZkTxn(
         zxid=txn.zxid,
         session=hex(txn.session),

@@ -1,8 +1,8 @@
-"""ZooKeeper's transaction log, the independent witness: what really was written, in which order, by which session.
+"""Parses ZooKeeper's transaction log, the independent record of which session wrote what, and in which order.
 
-A file is a header (magic ZKLG, version, dbid), then per transaction: Adler-32 of its bytes (8 bytes), their length (4),
-header (session, cxid, zxid, time, type), record, from ZooKeeper 3.6 on a digest, and then the byte 'B'. Zeros follow,
-because files are preallocated. Source: org.apache.zookeeper.server.persistence.FileTxnLog, zookeeper.jute.
+A file starts with a header (magic ZKLG, version, dbid). Each transaction has an Adler-32 checksum (8 bytes), a length
+(4), a header (session, cxid, zxid, time, type), a record, a digest from ZooKeeper 3.6 on, and the byte 'B'. Files are
+preallocated, so zeros follow. Source: org.apache.zookeeper.server.persistence.FileTxnLog, zookeeper.jute.
 """
 
 from __future__ import annotations
@@ -28,27 +28,27 @@ _NAMES |= {-11: "close-session", 20: "delete-container"}
 
 
 class CorruptLogError(EnvironmentFailure):
-    """A log cannot be understood; `where` is file and byte offset."""
+    """A transaction log cannot be parsed. `where` has the file and byte offset."""
 
     def __init__(self, path: Path, offset: int, why: str) -> None:
         super().__init__(f"ZooKeeper's transaction log: {why}", where=f"{path} at byte {offset}")
 
 
-class _Bytes:
-    """Jute, ZooKeeper's encoding: big-endian numbers, texts and buffers with their length before them."""
+class _JuteReader:
+    """Reads Jute, ZooKeeper's encoding: big-endian numbers, and length-prefixed strings and buffers."""
 
     def __init__(self, data: bytes) -> None:
-        self._data, self._at = data, 0
+        self._data, self._offset = data, 0
 
     def take(self, count: int) -> bytes:
-        if count < 0 or self._at + count > len(self._data):
-            raise ValueError("a record is shorter than it says")
-        self._at += count
-        return self._data[self._at - count : self._at]
+        if count < 0 or self._offset + count > len(self._data):
+            raise ValueError("a record is shorter than its declared length")
+        self._offset += count
+        return self._data[self._offset - count : self._offset]
 
     @property
-    def left(self) -> int:
-        return len(self._data) - self._at
+    def remaining(self) -> int:
+        return len(self._data) - self._offset
 
     def int32(self) -> int:
         return int.from_bytes(self.take(4), "big", signed=True)
@@ -65,39 +65,39 @@ class _Bytes:
 
 
 def decode_txn(data: bytes) -> Txn:
-    """One transaction's bytes. Raises ValueError."""
+    """Raises ValueError if the bytes are not one valid transaction."""
     if len(data) < _TXN.size:
         raise ValueError("a transaction is shorter than its header")
     session, cxid, zxid, time_ms, number = _TXN.unpack_from(data)
     name = _NAMES.get(number, str(number))
     txn = Txn(zxid=zxid, session=session, cxid=cxid, time_ms=time_ms, type=name)
-    body = _Bytes(data[_TXN.size :])
+    body = _JuteReader(data[_TXN.size :])
     if name == "create-session":
         return replace(txn, timeout_ms=body.int32())
     if name == "close-session":
-        return replace(txn, closed=_closed(body))
+        return replace(txn, closed=_closed_paths(body))
     if name == "error":
         return replace(txn, error=body.int32())
     if name == "multi":
-        return replace(txn, ops=tuple(_part(body) for _ in range(body.int32())))
+        return replace(txn, ops=tuple(_multi_op(body) for _ in range(body.int32())))
     op = _op(number, body)
     return txn if op is None else replace(txn, ops=(op,))
 
 
-def _closed(body: _Bytes) -> tuple[str, ...]:
-    """Paths, from ZooKeeper 3.6 on. With the setting off there are none, and only a digest (12 bytes) may follow."""
-    if body.left <= 12:
+def _closed_paths(body: _JuteReader) -> tuple[str, ...]:
+    """Reads the ephemeral paths that ZooKeeper 3.6+ logs. If that setting is off, at most a 12-byte digest follows."""
+    if body.remaining <= 12:
         return ()
     return tuple(body.text() for _ in range(max(0, body.int32())))
 
 
-def _part(body: _Bytes) -> Op:
+def _multi_op(body: _JuteReader) -> Op:
     number = body.int32()
-    record = _Bytes(body.buffer() or b"")
+    record = _JuteReader(body.buffer() or b"")
     return _op(number, record) or Op(type=_NAMES.get(number, str(number)))
 
 
-def _op(number: int, body: _Bytes) -> Op | None:
+def _op(number: int, body: _JuteReader) -> Op | None:
     name = _NAMES.get(number)
     if number in _CREATES:
         path, data = body.text(), body.buffer()
@@ -119,18 +119,20 @@ def _op(number: int, body: _Bytes) -> Op | None:
 
 
 class TxnLogReader:
-    """Reads a directory of log files from `since` on, also while ZooKeeper writes it."""
+    """Reads a directory of log files starting at `since`, even while ZooKeeper writes them."""
 
     def __init__(self, directory: Path, since: LogPosition | None = None) -> None:
         self._directory = directory
         self._path = None if since is None else directory / since.file
         self._offset = 0 if since is None else since.offset
         self.torn: str | None = None
-        """Where the newest file ends inside a transaction, as seen by the last poll; None: it ends cleanly."""
+        """Where the newest file ended inside a transaction at the last poll, or None if it ended cleanly."""
 
     def poll(self) -> tuple[Txn, ...]:
-        """New transactions since the last poll, in zxid order. Raises CorruptLogError: a bad checksum before the end."""
-        found: list[Txn] = []
+        """Returns the new transactions in zxid order. Raises CorruptLogError for a bad checksum before the end of the
+        log.
+        """
+        result: list[Txn] = []
         files = log_files(self._directory)
         for path in files:
             if self._path is not None and _first_zxid(path) < _first_zxid(self._path):
@@ -138,16 +140,16 @@ class TxnLogReader:
             if path != self._path:
                 self._path, self._offset = path, 0
             for txn, end in self._read(path, last=path == files[-1]):
-                found.append(txn)
+                result.append(txn)
                 self._offset = end
-        return tuple(found)
+        return tuple(result)
 
     def _read(self, path: Path, *, last: bool) -> Iterator[tuple[Txn, int]]:
         self.torn = None
         with path.open("rb") as file:
             start = self._offset
             file.seek(start)
-            if not file.read(_FRAME.size).strip(b"\0"):  # most looks: a megabyte of preallocated zeros is not read
+            if not file.read(_FRAME.size).strip(b"\0"):  # the usual case: skip a megabyte of preallocated zeros
                 return
             file.seek(start)
             data = file.read()
@@ -158,34 +160,36 @@ class TxnLogReader:
             if data[:4] != MAGIC:
                 raise CorruptLogError(path, 0, "the file does not begin with ZKLG")
             at = HEADER_BYTES
-        while (end := self._whole(path, data, at, start, last)) is not None:
+        while (end := self._frame_end(path, data, at, start, last)) is not None:
             try:
                 yield decode_txn(data[at + _FRAME.size : end - 1]), start + end
-            except (ValueError, UnicodeDecodeError) as bad:
-                raise CorruptLogError(path, start + at, str(bad)) from None
+            except (ValueError, UnicodeDecodeError) as error:
+                raise CorruptLogError(path, start + at, str(error)) from None
             at = end
 
-    def _whole(self, path: Path, data: bytes, at: int, start: int, last: bool) -> int | None:
-        """The end of the transaction at `at`, or None: there is no further one, or not all of it yet."""
+    def _frame_end(self, path: Path, data: bytes, at: int, start: int, last: bool) -> int | None:
+        """Returns the end offset of the transaction at `at`, or None if there is none or it is incomplete."""
         body = at + _FRAME.size
         if not data[at:body].strip(b"\0"):
             return None
         if len(data) >= body:
             checksum, length = _FRAME.unpack_from(data, at)
             end: int = body + length
-            whole = length > 0 and data[end : end + 1] == b"B"
-            if whole and zlib.adler32(data[body:end]) == checksum:
+            complete = length > 0 and data[end : end + 1] == b"B"
+            if complete and zlib.adler32(data[body:end]) == checksum:
                 return end + 1
-            if whole and (not last or data[end + 1 :].strip(b"\0")):
-                raise CorruptLogError(path, start + at, "the checksum of a transaction is wrong")
+            if complete and (not last or data[end + 1 :].strip(b"\0")):
+                raise CorruptLogError(path, start + at, "a transaction has a bad checksum")
         self.torn = f"{path} at byte {start + at}"
         return None
 
 
 def log_files(directory: Path) -> list[Path]:
-    """Log files below `directory` (ZooKeeper puts them into version-2/), by the zxid in their name."""
-    found = [Path(folder, name) for folder, _, names in os.walk(directory) for name in names if name.startswith("log.")]
-    return sorted(filter(_is_log, found), key=_first_zxid)
+    """Returns the log files below `directory` (ZooKeeper uses version-2/), sorted by the zxid in their name."""
+    result = [
+        Path(folder, name) for folder, _, names in os.walk(directory) for name in names if name.startswith("log.")
+    ]
+    return sorted(filter(_is_log, result), key=_first_zxid)
 
 
 def _is_log(path: Path) -> bool:

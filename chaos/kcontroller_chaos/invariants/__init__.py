@@ -1,6 +1,7 @@
-"""Invariants: what must hold, one module each, offered through the public hook as a user's own are.
+"""The `Invariant` base class and the built-in invariants, one per module.
 
-Public: `Invariant`, `check_all`, `for_run`, `named`; `kcontroller_chaos.checking` has what their checks are made of.
+Built-in invariants are registered through the same hook as a plugin's. `kcontroller_chaos.checking` has helpers for
+writing one.
 """
 
 from __future__ import annotations
@@ -29,49 +30,52 @@ from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_
 __all__ = ["Invariant", "check_all", "for_run", "named"]
 
 
-CHECK_S = 30.0
-"""So long a plugin's invariant may look at one history, of however many events."""
-MOST = 2**63 - 1
-"""What a column of a report has room for."""
+CHECK_TIMEOUT_S = 30.0
+"""The time limit for a plugin's invariant to check one history, of any size."""
+MAX_INT64 = 2**63 - 1
+"""The largest integer that fits in a report's columns."""
 _ZXID = re.compile(r"0x[0-9a-f]{1,16}")
 
 
 @with_former_names
 class Invariant(ABC):
-    """One rule over the history of a run. The docstring of a class below, or of its module, says it in words."""
+    """A rule over the history of a run. The docstring of the subclass, or of its module, describes the rule to users."""
 
     name: str
-    """Small letters, digits, hyphens."""
+    """Lowercase letters, digits and hyphens."""
     kind: ClassVar[str]
-    """SAFETY: violated at no moment; LIVENESS: holds after the last fault is healed."""
+    """`SAFETY` must hold at every moment. `LIVENESS` must hold after the last fault is healed."""
     expected: ClassVar[str]
-    """What must hold, in a line."""
+    """One line that states what must hold."""
     source: ClassVar[str]
-    """Where the rule comes from."""
+    """Where the rule comes from, such as a KIP, a Kafka issue or a Kafka class."""
     any_program: ClassVar[bool] = False
-    """Whether it is about a program of a user's too, of which nobody knows that it is a broker (`[system]`)."""
+    """Whether the invariant also applies to a user's program (`[system]`), which need not be a broker."""
 
     @abstractmethod
     def check(self, history: History) -> Verdict:
-        """A function of the history alone: no input, no output, no memory."""
+        """Checks a history. The result must depend on the history alone, without I/O or state."""
 
     @property
     def summary(self) -> str:
-        """The first paragraph of its docstring."""
+        """The first paragraph of the docstring."""
         text = vars(type(self)).get("__doc__") or sys.modules[type(self).__module__].__doc__ or ""
         return " ".join(inspect.cleandoc(text).partition("\n\n")[0].split())
 
     def evaluate(self, history: History) -> InvariantEntry:
-        """Its entry of verdicts.json. An invariant may come from a plugin: one that fails, or whose answer is none, is
-        `unknown`, with a sentence that names it, and hides nothing of the others."""
+        """Runs `check` and returns the invariant's entry in verdicts.json.
+
+        If `check` raises, times out or returns an invalid result, the verdict is `unknown` and names the class. A
+        broken plugin therefore cannot hide the results of other invariants.
+        """
         try:
             verdict = Verdict.unknown(history.log_error) if history.log_error else self._check(history)
-        except CallTimeoutError as late:
-            verdict = Verdict.unknown(f"{self._class}.check: {late}")
-        except (Exception, SystemExit) as failed:  # noqa: BLE001 - see above
-            verdict = Verdict.unknown(f"{self._class}.check raised {type(failed).__name__}: {_text(failed)}")
+        except CallTimeoutError as timeout:
+            verdict = Verdict.unknown(f"{self._class_name}.check: {timeout}")
+        except (Exception, SystemExit) as error:  # noqa: BLE001 - see above
+            verdict = Verdict.unknown(f"{self._class_name}.check raised {type(error).__name__}: {_format(error)}")
         if problem := _problem(verdict):
-            verdict = Verdict.unknown(f"{self._class}.check gave {problem}")
+            verdict = Verdict.unknown(f"{self._class_name}.check returned {problem}")
         elif verdict.verdict == Outcome.HELD and not verdict.checks:
             verdict = Verdict.of(0)
         return verdict.entry(self.name, self.kind, self.expected)
@@ -79,73 +83,72 @@ class Invariant(ABC):
     def _check(self, history: History) -> Verdict:
         if type(self).__module__.startswith(f"{(__package__ or '').partition('.')[0]}."):
             return self.check(history)
-        return call_with_timeout(scale_timeout(CHECK_S), partial(self.check, history.copy()))
+        return call_with_timeout(scale_timeout(CHECK_TIMEOUT_S), partial(self.check, history.copy()))
 
     @property
-    def _class(self) -> str:
+    def _class_name(self) -> str:
         return f"{type(self).__module__}.{type(self).__qualname__}"
 
 
 @hookimpl
 def kcontroller_invariants() -> list[type[Invariant]]:
-    """The invariant of every module here, by module name."""
+    """Returns the built-in invariant classes, sorted by name."""
     modules = sorted(module.name for module in pkgutil.iter_modules(__path__, f"{__name__}."))
     public = [name for name in modules if not name.rpartition(".")[2].startswith("_")]
-    return [_of(importlib.import_module(name)) for name in public]
+    return sorted((_defined_in(importlib.import_module(name)) for name in public), key=lambda cls: cls.name)
 
 
-def _of(module: ModuleType) -> type[Invariant]:
-    """The one that stands in it."""
-    made = [one for one in vars(module).values() if isinstance(one, type) and one.__module__ == module.__name__]
-    return next((one for one in made if issubclass(one, Invariant)), None) or current_invariant(module, Invariant)
+def _defined_in(module: ModuleType) -> type[Invariant]:
+    classes = [one for one in vars(module).values() if isinstance(one, type) and one.__module__ == module.__name__]
+    return next((one for one in classes if issubclass(one, Invariant)), None) or current_invariant(module, Invariant)
 
 
 def for_run(invariants: Sequence[Invariant], *, program: bool) -> tuple[Invariant, ...]:
-    """Those that a run is judged by; `program`: its nodes are programs of a user's."""
+    """Returns the invariants that apply to a run. `program` is true if its nodes are a user's program."""
     return tuple(one for one in invariants if one.any_program or not program)
 
 
 def named(name: str) -> Invariant:
-    """Ours of this name. Raises KeyError. (Any: catalogue.load_catalogue.)"""
-    return {made.name: made() for made in kcontroller_invariants()}[name]
+    """Returns the built-in invariant with this name. Raises KeyError if there is none."""
+    return {cls.name: cls() for cls in kcontroller_invariants()}[name]
 
 
 def check_all(history: History, invariants: Sequence[Invariant] | None = None) -> list[InvariantEntry]:
-    """Every invariant's entry of verdicts.json, by name; None: ours."""
-    chosen = [made() for made in kcontroller_invariants()] if invariants is None else invariants
+    """Returns each invariant's entry in verdicts.json, sorted by name. `invariants` defaults to the built-in ones."""
+    chosen = [cls() for cls in kcontroller_invariants()] if invariants is None else invariants
     return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]
 
 
 def _problem(verdict: Any) -> str | None:
-    """What of an answer cannot be used."""
+    """Describes what is invalid in the result of `check`, or returns None."""
     if not isinstance(verdict, Verdict):
-        return f"{_text(verdict)}, no Verdict"
+        return f"{_format(verdict)}, which is not a Verdict"
     if verdict.verdict not in VERDICTS:
-        return f"the verdict {_text(verdict.verdict)}: there are {', '.join(VERDICTS)}"
-    if type(verdict.checks) is not int or not 0 <= verdict.checks <= MOST:
-        return f"`checks` = {_text(verdict.checks)}, which is no number of checks"
-    if wrong := [name for name in ("expected", "seen", "where") if not isinstance(getattr(verdict, name), str)]:
-        return f"`{wrong[0]}` = {_text(getattr(verdict, wrong[0]))}, which is no text"
+        return f"the verdict {_format(verdict.verdict)}, which is not one of: {', '.join(VERDICTS)}"
+    if type(verdict.checks) is not int or not 0 <= verdict.checks <= MAX_INT64:
+        return f"`checks` = {_format(verdict.checks)}, which is not a non-negative 64-bit integer"
+    if invalid := [name for name in ("expected", "seen", "where") if not isinstance(getattr(verdict, name), str)]:
+        return f"`{invalid[0]}` = {_format(getattr(verdict, invalid[0]))}, which is not a string"
     try:
         json.dumps(verdict.entry("", "", ""), allow_nan=False)
-    except (TypeError, ValueError) as unwritable:
-        return f"what cannot be written as JSON: {unwritable}"
-    return None if verdict.witness is None else _problem_of_witness(verdict.witness)
+    except (TypeError, ValueError) as error:
+        return f"a value that cannot be written as JSON: {error}"
+    return None if verdict.witness is None else _witness_problem(verdict.witness)
 
 
-def _problem_of_witness(witness: Any) -> str | None:
-    """What of it is not as those are who read it (docs/formats.md)."""
+def _witness_problem(witness: Any) -> str | None:
+    """Describes how a witness departs from docs/formats.md, or returns None."""
     if not isinstance(witness, Mapping):
-        return f"the witness {_text(witness)}, which has no names"
-    t_us, zxid, believed = witness.get("t_us"), witness.get("zxid"), witness.get("believed", [])
-    if t_us is not None and (type(t_us) is not int or abs(t_us) > MOST):
-        return f"a witness with `t_us` = {_text(t_us)}, which are no microseconds"
+        return f"the witness {_format(witness)}, which is not a mapping"
+    t_us, zxid, claims = witness.get("t_us"), witness.get("zxid"), witness.get("believed", [])
+    if t_us is not None and (type(t_us) is not int or abs(t_us) > MAX_INT64):
+        return f"a witness with `t_us` = {_format(t_us)}, which is not an integer number of microseconds"
     if zxid is not None and type(zxid) is not int and not (isinstance(zxid, str) and _ZXID.fullmatch(zxid)):
-        return f"a witness with `zxid` = {_text(zxid)}: it is a text as hex() makes it"
-    if not isinstance(believed, list) or not all(isinstance(one, Mapping) for one in believed):
-        return f"a witness with `believed` = {_text(believed)}, which is no list of objects"
+        return f"a witness with `zxid` = {_format(zxid)}, which is neither an integer nor a string from hex()"
+    if not isinstance(claims, list) or not all(isinstance(one, Mapping) for one in claims):
+        return f"a witness with `believed` = {_format(claims)}, which is not a list of mappings"
     return None
 
 
-def _text(value: Any) -> str:
+def _format(value: Any) -> str:
     return safe_repr(value, str if isinstance(value, BaseException) else repr)

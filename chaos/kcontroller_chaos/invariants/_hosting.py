@@ -1,4 +1,4 @@
-"""What nodes host in the end, as their processes have recorded it: roles that they took, and replicas that they deleted."""
+"""The replicas that nodes host at the end of a run, according to their recorded roles and deletions."""
 
 from __future__ import annotations
 
@@ -15,9 +15,11 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 
 def hosted(history: History) -> dict[tuple[int, str], Event]:
-    """(node, partition) -> the last role that the node's last process took, if it has not deleted the replica since.
+    """Maps (node, partition) to the last role that the node's last process took, unless it has deleted the replica
+    since.
 
-    At the end that was looked at: when a run is taken down its nodes do not all end at once, and who is left goes on.
+    Events after the final `zk.tree` are ignored: nodes stop one by one at teardown, and the remaining ones keep
+    reacting.
     """
     end_us = None if history.tree is None else int(history.tree["t_us"])
     processes = {str(event["writer"]): int(event["node"]) for event in history.of(NodeStarted)}
@@ -37,21 +39,21 @@ def hosted(history: History) -> dict[tuple[int, str], Event]:
 
 
 def with_failed_log_dirs(history: History) -> list[int]:
-    """The nodes whose last process has said that a log directory of its has failed: it hosts nothing of what is there."""
+    """Returns the nodes whose last process reported a failed log directory, whose replicas are then offline."""
     last = {int(event["node"]): str(event["writer"]) for event in history.of(NodeStarted)}
     failed = [str(event["writer"]) for event in history.of(BrokerLogDirOffline)]
     return [node for node, writer in last.items() if writer in failed]
 
 
-def outlasting(history: History) -> list[tuple[int, str]]:
-    """(node, partition) of what is hosted of a topic that has been deleted since, by a node that had no replica of it then.
+def orphaned_replicas(history: History) -> list[tuple[int, str]]:
+    """Returns (node, partition) for each replica that outlived its topic because a reassignment had left it behind.
 
-    A reassignment has left it there, and nobody knows of it. If a topic is made again under that name, the node refuses it
-    (INCONSISTENT_TOPIC_ID), as Kafka's brokers do.
+    The controller does not know of such a replica. If the topic is recreated, the node rejects it with
+    INCONSISTENT_TOPIC_ID, as Kafka's brokers do.
     """
     times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
     assigned: dict[str, dict[int, list[int]]] = {}
-    gone: dict[str, tuple[int, list[int]]] = {}
+    deleted: dict[str, tuple[int, list[int]]] = {}
     for write in writes(history):
         if not is_topic(write.path):
             continue
@@ -60,9 +62,9 @@ def outlasting(history: History) -> list[tuple[int, str]]:
             assigned[topic] = assigned_replicas(write.data)
         else:
             last = assigned.pop(topic, {})
-            gone |= {f"{topic}-{number}": (times[write.zxid], replicas) for number, replicas in last.items()}
+            deleted |= {f"{topic}-{number}": (times[write.zxid], replicas) for number, replicas in last.items()}
     return [
         (node, name)
         for (node, name), role in hosted(history).items()
-        if name in gone and int(role["t_us"]) < gone[name][0] and node not in gone[name][1]
+        if name in deleted and int(role["t_us"]) < deleted[name][0] and node not in deleted[name][1]
     ]

@@ -1,7 +1,7 @@
-"""After healing nothing is left of a topic that somebody wanted to be deleted, once all its replicas are on running nodes.
+"""After healing, nothing remains of a topic marked for deletion whose replicas are all on running nodes.
 
-Neither its marker and its znodes nor its config, by ZooKeeper's log, nor a replica on a running node, by the node's record.
-A topic that has been made again under its name is another one.
+ZooKeeper's log must show no marker, topic znode or config, and no running node may host a replica. A topic that was
+recreated under the same name is a different topic.
 """
 
 from __future__ import annotations
@@ -19,24 +19,24 @@ from pytest_kcontroller.zookeeper.znodes import topic_path
 class DeletedTopicsAreGone(Invariant):
     name = "deleted-topics-are-gone"
     kind = LIVENESS
-    expected = "no marker, znode, config or replica of a topic that was to be deleted, once all its replicas live"
+    expected = "no marker, znode, config or replica remains of a deleted topic whose brokers are all running"
     source = "KAFKA-9946 (fixed in Kafka 2.6), KAFKA-1681 (fixed in Kafka 0.9)"
 
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
-            return Verdict.unknown("the run did not reach its end: no zk.tree")
+            return Verdict.unknown("the run did not finish: no zk.tree event")
         deleted = _deleted(history)
-        left = _undeleted(tree) | _left_in_zookeeper(history, deleted)
-        left |= _left_on_nodes(history, tree, deleted)
+        leftovers = _undeleted(tree) | _leftover_configs(history, deleted)
+        leftovers |= _leftover_replicas(history, tree, deleted)
         checks = len(deleted.keys() | dict.fromkeys(tree["deleting"]).keys())
-        for topic, seen in sorted(left.items()):
+        for topic, seen in sorted(leftovers.items()):
             witness = {"topic": topic, "deleted_at": hex(deleted[topic]) if topic in deleted else None}
             return Verdict.violated(checks, seen=seen, where=f"topic {topic} at the end", witness=witness)
         return Verdict.of(checks)
 
 
 def _deleted(history: History) -> dict[str, int]:
-    """Topic -> the zxid at which it was deleted last."""
+    """Maps each deleted topic to the zxid of its last deletion."""
     return {
         write.path.rpartition("/")[2]: write.zxid
         for write in writes(history)
@@ -45,44 +45,48 @@ def _deleted(history: History) -> dict[str, int]:
 
 
 def _undeleted(tree: Event) -> dict[str, str]:
-    left: dict[str, str] = {}
+    leftovers: dict[str, str] = {}
     for topic in tree["deleting"]:
-        replicas = {replica for now in tree["partitions"] if now["topic"] == topic for replica in now["replicas"]}
+        replicas = {replica for state in tree["partitions"] if state["topic"] == topic for replica in state["replicas"]}
         if all(replica in tree["brokers"] for replica in replicas):
-            left[topic] = f"{topic} is still to be deleted, and its replicas are on running nodes: {sorted(replicas)}"
-    return left
+            leftovers[topic] = (
+                f"{topic} is still marked for deletion, although all its brokers are running: {sorted(replicas)}"
+            )
+    return leftovers
 
 
-def _left_in_zookeeper(history: History, deleted: Mapping[str, int]) -> dict[str, str]:
-    """Configs of before the deletion. A later one may be that of a topic that could not be made again after all."""
-    made: dict[str, int] = {}
+def _leftover_configs(history: History, deleted: Mapping[str, int]) -> dict[str, str]:
+    """Finds configs older than their topic's deletion. A newer one may belong to a failed attempt to recreate the
+    topic.
+    """
+    created: dict[str, int] = {}
     for write in writes(history):
         if write.type == "delete":
-            made.pop(write.path, None)
+            created.pop(write.path, None)
         elif write.type != "set":
-            made[write.path] = write.zxid
+            created[write.path] = write.zxid
     return {
-        topic: f"{path} is left of {topic}"
+        topic: f"{path} remains after the deletion of {topic}"
         for topic, zxid in deleted.items()
-        if made.get(path := config_path(TOPIC_CONFIGS, topic), zxid) < zxid and topic_path(topic) not in made
+        if created.get(path := config_path(TOPIC_CONFIGS, topic), zxid) < zxid and topic_path(topic) not in created
     }
 
 
-def _left_on_nodes(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
-    """A replica that was not the topic's any more is what a reassignment has left: nobody waits until those are deleted."""
-    there, assigned = {now["topic"] for now in tree["partitions"]}, _assigned_last(history)
-    left: dict[str, str] = {}
+def _leftover_replicas(history: History, tree: Event, deleted: Mapping[str, int]) -> dict[str, str]:
+    """Finds hosted replicas. Those that a reassignment had removed are exempt, because no deletion waits for them."""
+    existing, assigned = {state["topic"] for state in tree["partitions"]}, _last_assignments(history)
+    leftovers: dict[str, str] = {}
     for (node, partition), role in sorted(hosted(history).items(), key=lambda entry: entry[0]):
         topic = role["topic"]
         if node not in assigned.get(partition, [node]):
             continue
-        if node in tree["brokers"] and topic in deleted and topic not in there:
-            left.setdefault(topic, f"node {node} still hosts {partition}, and ZooKeeper has no topic {topic}")
-    return left
+        if node in tree["brokers"] and topic in deleted and topic not in existing:
+            leftovers.setdefault(topic, f"node {node} still hosts {partition}, but ZooKeeper has no topic {topic}")
+    return leftovers
 
 
-def _assigned_last(history: History) -> dict[str, list[int]]:
-    """Partition -> its replicas by the last write of its topic, which may have been deleted since."""
+def _last_assignments(history: History) -> dict[str, list[int]]:
+    """Maps each partition to its replicas in the last write of its topic, even if the topic was deleted since."""
     return {
         f"{write.path.rpartition('/')[2]}-{number}": replicas
         for write in writes(history)

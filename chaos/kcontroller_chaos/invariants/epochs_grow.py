@@ -1,4 +1,4 @@
-"""The controller epoch only grows."""
+"""The controller epoch only increases."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class EpochsGrow(Invariant):
                 continue
             value = int_or_none(write.data) if write.type in WRITES else None
             if value is None and write.type in WRITES:
-                continue  # somebody else wrote it, and it is no epoch
+                continue  # another client wrote something that is not an epoch
             checks += 1
             if before is not None and (value is None or value <= before):
                 seen = f"{'deleted' if value is None else value} after {before}"

@@ -1,4 +1,4 @@
-"""A broker neither leads nor follows with a replica whose log directory has failed, as long as its process lives."""
+"""After a log directory fails, its replicas become neither leader nor follower until the broker restarts."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeL
 class FailedReplicasTakeNoRole(Invariant):
     name = "failed-replicas-take-no-role"
     kind = SAFETY
-    expected = "no process becomes leader or follower of what was in a log directory that it has said to have failed"
+    expected = "no replica becomes leader or follower after its process has reported its log directory as failed"
     source = "KIP-112; kafka.server.ReplicaManager (HostedPartition.Offline)"
 
     def check(self, history: History) -> Verdict:
@@ -23,8 +23,8 @@ class FailedReplicasTakeNoRole(Invariant):
             writer, name = str(event["writer"]), f"{event['topic']}-{event['partition']}"
             if int(event["seq"]) < failed.get((writer, name), int(event["seq"]) + 1):
                 continue
-            role = "leads" if event["kind"] == BrokerBecomeLeader.kind else "follows with"
-            seen = f"{writer} {role} {name}, whose log directory has failed"
+            role = "leader" if event["kind"] == BrokerBecomeLeader.kind else "follower"
+            seen = f"{writer} became {role} of {name}, whose log directory had failed"
             witness = {"writer": writer, "seq": event["seq"], "t_us": event["t_us"], "topic": event["topic"]}
             witness |= {"partition": event["partition"], "leader_epoch": event["leader_epoch"]}
             return Verdict.violated(len(failed), seen=seen, where=f"{writer}, {name}", witness=witness)

@@ -1,4 +1,4 @@
-"""The in-sync replica set of a partition never becomes empty: its last member stays in it, dead or not."""
+"""A partition's ISR never becomes empty: its last member stays in it even when that broker is dead."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from kcontroller_chaos.invariants import Invariant
 class IsrKeepsLastMember(Invariant):
     name = "isr-keeps-last-member"
     kind = SAFETY
-    expected = "at least one replica in every ISR that is written"
+    expected = "every ISR that is written has at least one member"
     source = "KAFKA-5083 (fixed in Kafka 1.1), KAFKA-708"
 
     def check(self, history: History) -> Verdict:

@@ -1,6 +1,6 @@
-"""A partition's leader is -1 or in the ISR, and nobody joins the ISR who is not in the assignment as of that write.
+"""A partition's leader is -1 or in the ISR, and only assigned replicas join the ISR.
 
-Whoever is taken out of the assignment leaves the ISR in a later write.
+A replica that is removed from the assignment may leave the ISR in a later write.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pytest_kcontroller.zookeeper.znodes import parse_state_path
 class LeaderInIsr(Invariant):
     name = "leader-in-isr"
     kind = SAFETY
-    expected = "leader -1 or in the ISR, and only replicas of the partition join the ISR"
+    expected = "the leader is -1 or in the ISR, and only assigned replicas join the ISR"
     source = "kafka.controller.PartitionLeaderElectionAlgorithms; KIP-497 for changes of the ISR"
 
     def check(self, history: History) -> Verdict:
@@ -33,7 +33,7 @@ class LeaderInIsr(Invariant):
                 continue
             checks += 1
             leader, isr = state["leader"], state["isr"]
-            known = assigned.get(tp.topic)  # empty: it could not be understood
+            known = assigned.get(tp.topic)  # empty if the topic znode is unreadable
             replicas = known.get(tp.partition, []) if known else isr
             before, in_sync[tp] = in_sync.get(tp, []), isr
             if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):

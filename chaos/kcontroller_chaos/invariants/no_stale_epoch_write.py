@@ -1,5 +1,7 @@
-"""After a newer controller epoch, no write by a session that was elected with an older one is accepted, or gets past the
-check of the epoch: what stops it behind that, a znode that is gone already, is only luck."""
+"""A controller cannot write once a newer controller epoch exists.
+
+Passing the epoch check is a violation even if the write then fails for another reason, such as a missing znode.
+"""
 
 from __future__ import annotations
 
@@ -13,15 +15,13 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, REASSIGN_PARTI
 class NoStaleEpochWrite(Invariant):
     name = "no-stale-epoch-write"
     kind = SAFETY
-    expected = (
-        "no accepted write or deletion of a state, topic, config or request by a session elected with an older epoch"
-    )
+    expected = "a session elected with an older epoch writes or deletes no state, topic, config or request znode"
     source = "KAFKA-6082 (fixed in Kafka 2.1)"
 
     def check(self, history: History) -> Verdict:
         checks = 0
         for write in writes(history):
-            if write.own is None or not _is_controllers(write):
+            if write.own is None or not _is_controller_write(write):
                 continue
             checks += 1
             if write.own < write.epoch:
@@ -29,21 +29,21 @@ class NoStaleEpochWrite(Invariant):
                 witness = write.witness(epoch=write.own, newest_epoch=write.epoch)
                 return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
         for txn, epoch, own in terms(history):
-            if own is not None and own < epoch and _has_passed(txn):
+            if own is not None and own < epoch and _passed_epoch_check(txn):
                 session, zxid = str(txn["session"]), hex(int(txn["zxid"]))
-                seen = f"{session}, elected with epoch {own}, got past the check of the epoch after epoch {epoch}"
+                seen = f"{session}, elected with epoch {own}, passed the epoch check after epoch {epoch}"
                 witness = {"zxid": zxid, "session": session, "path": CONTROLLER_EPOCH}
                 witness |= {"epoch": own, "newest_epoch": epoch}
                 return Verdict.violated(checks, seen=seen, where=f"zxid {zxid}, {CONTROLLER_EPOCH}", witness=witness)
         return Verdict.of(checks)
 
 
-def _is_controllers(write: Write) -> bool:
+def _is_controller_write(write: Write) -> bool:
     if write.type == "delete" and (is_request_znode(write.path) or write.path.startswith(f"{CONFIG}/{TOPIC_CONFIGS}/")):
         return True
     return is_state(write.path) or is_topic(write.path) or write.path == REASSIGN_PARTITIONS
 
 
-def _has_passed(txn: Event) -> bool:
-    """Also in a multi that was refused: what comes before the operation that failed is in ZooKeeper's log."""
+def _passed_epoch_check(txn: Event) -> bool:
+    """Also true for a rejected multi, because ZooKeeper's log has the operations before the one that failed."""
     return any(op["type"] == "check" and op["path"] == CONTROLLER_EPOCH for op in txn.get("ops") or ())

@@ -1,4 +1,4 @@
-"""A node ends only when a fault ends it, and at the end every node that runs is registered; a program of yours is ready."""
+"""A node exits only because of a fault. At the end, every running broker is registered and every user program is ready."""
 
 from __future__ import annotations
 
@@ -27,34 +27,32 @@ from pytest_kcontroller.model.text import printable
 
 SIGKILLED = -9
 KILL = "kill"
-"""The fault of a history that does not say whether a process may end by it, and how."""
+"""The only fault that ends a process in old histories, which lack `ends_process` and `statuses`."""
 
-HALTING = ("disk_full", "log_dir_failure")
-"""The faults by which a broker halts that has lost its last log directory."""
-HALTED = 1
-"""Its status then."""
+HALTING_FAULTS = ("disk_full", "log_dir_failure")
+"""The faults that halt a broker by taking its last log directory."""
+HALT_STATUS = 1
+"""The exit status of a broker that halts."""
 
 
 class NodesStayUp(Invariant):
     name = "nodes-stay-up"
     kind = LIVENESS
-    expected = (
-        "a node's process ends only by a fault that may end it; at the end every running node is registered, or ready"
-    )
+    expected = "a node exits only because of a fault, and every running node is registered or ready at the end"
     any_program = True
-    source = "this project: only a fault may end a node, else every other verdict is about something else"
+    source = "this project: an unexplained exit makes every other verdict unreliable"
 
     def check(self, history: History) -> Verdict:
         tree, ready = history.tree, history.of(NodeReady)
         if tree is None and not ready and not history.of(RunEnded):
-            return Verdict.unknown("the run did not reach its end: no zk.tree")
+            return Verdict.unknown("the run did not finish: no zk.tree event")
         checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)
         for event in unplanned_exits(history):
-            seen = f"node {event['node']} ended with status {event['status']}{_last_words(history, event)}"
-            where = f"logs/node-{event['node']}*.log, {event['t_us'] / 1e6:.3f} s into the run"
+            seen = f"node {event['node']} exited with status {event['status']}{_last_output(history, event)}"
+            where = f"{_files(history, event['node'])}, {event['t_us'] / 1e6:.3f} s into the run"
             witness = {"node": event["node"], "status": event["status"], "t_us": event["t_us"]}
             return Verdict.violated(checks, seen=seen, where=where, witness=witness)
-        last = {event["node"]: event for event in ready if _counts(history, event)}
+        last = {event["node"]: event for event in ready if _is_relevant(history, event)}
         if unready := [event for event in last.values() if event["why"]]:
             seen = "; ".join(_not_ready(history, event) for event in unready)
             where = ", ".join(f"logs/node-{event['node']}*.log" for event in unready)
@@ -69,108 +67,121 @@ class NodesStayUp(Invariant):
         return Verdict.of(checks)
 
 
-def _counts(history: History, ready: Event) -> bool:
-    """Whether it is the node's own: no test has ended it since, and no fault had ended it then."""
-    since = any(t_us > ready["t_us"] for t_us in ended_by_test(history, ready["node"]))
-    return not since and (ready["why"] != PROCESS_EXITED or not _in_a_fault(history, ready))
+def _files(history: History, node: int) -> str:
+    """Names the files that may explain an exit. A built-in node has a history on every backend, but no log on `sim`."""
+    log = f"logs/node-{node}*.log"
+    return f"history/node-{node}*.jsonl and, except on sim, {log}" if _is_builtin(history, node) else log
 
 
-def _in_a_fault(history: History, ready: Event) -> bool:
-    """Whether a fault that may have ended this node is not healed yet, as in the middle of a test."""
+def _is_builtin(history: History, node: int) -> bool:
+    return any(started["node"] == node for started in history.of(NodeStarted))
+
+
+def _is_relevant(history: History, ready: Event) -> bool:
+    """Whether a readiness result counts: no test has ended the node since, and no active fault had ended it."""
+    terminated = any(t_us > ready["t_us"] for t_us in ended_by_test(history, ready["node"]))
+    return not terminated and (ready["why"] != PROCESS_EXITED or not _fault_active(history, ready))
+
+
+def _fault_active(history: History, ready: Event) -> bool:
+    """Whether a fault that may have ended this node is still active, as in the middle of a test."""
     ended = history.of(FaultHealed, FaultNotHealed, FaultSkipped)
-    over = [event["fault"] for event in ended if event["t_us"] <= ready["t_us"]]
+    finished = [event["fault"] for event in ended if event["t_us"] <= ready["t_us"]]
     return any(
-        ready["node"] in asked.get("nodes", [asked["node"]]) and asked["fault"] not in over
-        for asked in _ending(history)
+        ready["node"] in request.get("nodes", [request["node"]]) and request["fault"] not in finished
+        for request in _terminating_faults(history)
     )
 
 
 def _not_ready(history: History, event: Event) -> str:
     if event["why"] == PROCESS_EXITED:
-        return f"node {event['node']} was started again, and has ended by itself{_last_words(history, event)}"
-    return f"node {event['node']} runs, and is not ready again: {event['why']}"
+        return f"node {event['node']} was restarted, then exited unexpectedly{_last_output(history, event)}"
+    return f"node {event['node']} is running but did not become ready again: {event['why']}"
 
 
-def _last_words(history: History, event: Event) -> str:
-    """What the newest process of the event's node printed before it ended, until then; empty: nothing, or nobody knows."""
+def _last_output(history: History, event: Event) -> str:
+    """Quotes the last output of the node's most recent process that exited before the event, if any was recorded."""
     ended = [e for e in history.of(ProgramEnded) if e["node"] == event["node"] and e["t_us"] <= event["t_us"]]
     lines = [printable(line) for line in ended[-1]["last"]] if ended else []
-    return f"; it printed last: {' | '.join(lines)}" if lines else ""
+    return f"; its last output: {' | '.join(lines)}" if lines else ""
 
 
 def unplanned_exits(history: History) -> list[Event]:
-    """Ends of processes before the run's own end that no fault on that node explains."""
-    looks = [int(event["t_us"]) for event in history.of(ZkTree, NodeReady)]
-    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=max(looks, default=None))
-    ending = _ending(history)
+    """Returns the process exits before the end of the run that no fault or test explains."""
+    snapshots = [int(event["t_us"]) for event in history.of(ZkTree, NodeReady)]
+    ended_us = min((int(event["t_us"]) for event in history.of(RunEnded)), default=max(snapshots, default=None))
+    faults = _terminating_faults(history)
 
     def planned(event: Event) -> bool:
         return (
-            _by_the_test(history, event)
+            _ended_by_test(history, event)
             or _respawned(history, event)
-            or any(_explains(history, asked, event) for asked in ending)
+            or any(_explains(history, request, event) for request in faults)
         )
 
     exits = history.of(ProcessExited)
     return [event for event in exits if (ended_us is None or event["t_us"] < ended_us) and not planned(event)]
 
 
-def _explains(history: History, asked: Event, exited: Event) -> bool:
-    """Whether the process may have ended like that by this fault. By one on its disk a broker halts while that is there, and
-    one that records what it does has said before that it has lost its last log directory."""
+def _explains(history: History, request: Event, exited: Event) -> bool:
+    """Whether this fault explains the exit.
+
+    A disk fault explains only a halt while it is active. A built-in broker must also have recorded the loss of its last
+    log directory.
+    """
     if (
-        exited["node"] not in asked.get("nodes", [asked["node"]])
-        or exited["t_us"] < asked["t_us"]
-        or exited["status"] not in (_statuses(asked) or [exited["status"]])
+        exited["node"] not in request.get("nodes", [request["node"]])
+        or exited["t_us"] < request["t_us"]
+        or exited["status"] not in (_statuses(request) or [exited["status"]])
     ):
         return False
-    if asked["fault_kind"] not in HALTING:
-        return not _over_before(history, asked, exited, FaultSkipped)
-    records = any(started["node"] == exited["node"] for started in history.of(NodeStarted))
-    if exited["status"] != HALTED or not records:
-        return not _over_before(history, asked, exited, FaultHealed, FaultSkipped)
-    began_us = _before(history, exited)
+    if request["fault_kind"] not in HALTING_FAULTS:
+        return not _reached_before(history, request, exited, FaultSkipped)
+    if exited["status"] != HALT_STATUS or not _is_builtin(history, exited["node"]):
+        return not _reached_before(history, request, exited, FaultHealed, FaultSkipped)
+    began_us = _previous_exit_us(history, exited)
     return any(
         began_us < failed["t_us"] <= exited["t_us"]
-        and not _over_before(history, asked, failed, FaultHealed, FaultSkipped)
+        and not _reached_before(history, request, failed, FaultHealed, FaultSkipped)
         for failed in history.of(BrokerLogDirFailed)
-        if node_of(failed) == exited["node"] and failed["t_us"] >= asked["t_us"]
+        if node_of(failed) == exited["node"] and failed["t_us"] >= request["t_us"]
     )
 
 
-def _over_before(history: History, asked: Event, event: Event, *steps: type[FaultEvent]) -> bool:
-    """Whether one of these steps of the fault came before the event."""
+def _reached_before(history: History, request: Event, event: Event, *steps: type[FaultEvent]) -> bool:
+    """Whether the fault reached one of these steps before the event."""
     return any(
-        over["fault"] == asked["fault"] and asked["t_us"] <= over["t_us"] < event["t_us"] for over in history.of(*steps)
+        step["fault"] == request["fault"] and request["t_us"] <= step["t_us"] < event["t_us"]
+        for step in history.of(*steps)
     )
 
 
-def _ending(history: History) -> list[Event]:
-    """The faults that may end a process."""
-    return [asked for asked in history.of(FaultAsked) if asked.get("ends_process", asked["fault_kind"] == KILL)]
+def _terminating_faults(history: History) -> list[Event]:
+    """Returns the requests of faults that may end a process."""
+    return [request for request in history.of(FaultAsked) if request.get("ends_process", request["fault_kind"] == KILL)]
 
 
 def _respawned(history: History, exited: Event) -> bool:
-    """Whether it was started again as whoever runs the program says that it is to be."""
+    """Whether the harness restarted the process because `[system]` configures that."""
     return any(
-        again["node"] == exited["node"] and again["t_us"] >= exited["t_us"] for again in history.of(NodeRespawned)
+        respawn["node"] == exited["node"] and respawn["t_us"] >= exited["t_us"] for respawn in history.of(NodeRespawned)
     )
 
 
-def _by_the_test(history: History, exited: Event) -> bool:
-    """Whether a test has ended this very process itself."""
-    began_us = _before(history, exited)
+def _ended_by_test(history: History, exited: Event) -> bool:
+    """Whether a test killed or stopped this process."""
+    began_us = _previous_exit_us(history, exited)
     return any(began_us <= t_us <= int(exited["t_us"]) for t_us in ended_by_test(history, exited["node"]))
 
 
-def _before(history: History, exited: Event) -> int:
-    """When the node's process before that one ended; -1: there was none."""
+def _previous_exit_us(history: History, exited: Event) -> int:
+    """Returns the time at which the node's previous process exited, or -1."""
     exits = history.of(ProcessExited)
     before = [int(e["t_us"]) for e in exits if e["node"] == exited["node"] and e["t_us"] < exited["t_us"]]
     return max(before, default=-1)
 
 
-def _statuses(asked: Event) -> Sequence[int]:
-    """How a process may end by this fault; empty: anyhow."""
-    statuses: Sequence[int] = asked.get("statuses", (SIGKILLED,) if asked["fault_kind"] == KILL else ())
+def _statuses(request: Event) -> Sequence[int]:
+    """Returns the exit statuses that this fault can cause. An empty result allows any status."""
+    statuses: Sequence[int] = request.get("statuses", (SIGKILLED,) if request["fault_kind"] == KILL else ())
     return statuses

@@ -1,7 +1,7 @@
-"""Every state write of a controller epoch comes from the session that was elected with it.
+"""Only the session that was elected with a controller epoch writes partition states with that epoch.
 
-A state znode keeps the epoch of the controller that wrote it last; in ZooKeeper mode with AlterPartition (KIP-497) only
-controllers write it.
+A state znode stores the epoch of the controller that last wrote it. With AlterPartition (KIP-497), only controllers
+write it.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH
 class OneWriterPerEpoch(Invariant):
     name = "one-writer-per-epoch"
     kind = SAFETY
-    expected = "the writer of a state with controller epoch e is the session whose election wrote e"
+    expected = "a partition state with controller epoch e is written only by the session that was elected with e"
     source = "KAFKA-6082; KIP-497: with AlterPartition only controllers write states"
 
     def check(self, history: History) -> Verdict:
@@ -29,7 +29,7 @@ class OneWriterPerEpoch(Invariant):
             checks += 1
             epoch = state["controller_epoch"]
             if owner.get(epoch) != write.session:
-                seen = f"epoch {epoch} belongs to {owner.get(epoch, 'nobody')}, {write.session} wrote with it"
+                seen = f"epoch {epoch} belongs to {owner.get(epoch, 'no session')}, but {write.session} wrote with it"
                 witness = write.witness(epoch=epoch, owner=owner.get(epoch))
                 return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
         return Verdict.of(checks)

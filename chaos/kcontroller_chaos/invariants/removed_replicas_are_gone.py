@@ -1,7 +1,6 @@
-"""A broker that is told to delete a replica does it, unless the order is older than the replica, by its leader epoch, or the
-replica's log directory has failed.
+"""A broker deletes a replica on request, unless the request has an older leader epoch or the log directory has failed.
 
-Nobody asks again after a reassignment: a replica that is not deleted then is there for ever, and nobody knows of it.
+A reassignment does not retry the request, so a replica that is not deleted stays forever, unknown to the controller.
 """
 
 from __future__ import annotations
@@ -25,7 +24,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 class RemovedReplicasAreGone(Invariant):
     name = "removed-replicas-are-gone"
     kind = SAFETY
-    expected = "no replica outlives an order to delete it that is as new as the replica"
+    expected = "a broker deletes a replica on request, unless the request has an older leader epoch"
     source = "KAFKA-13972 (fixed in Kafka 3.5)"
 
     def check(self, history: History) -> Verdict:
@@ -39,28 +38,31 @@ class RemovedReplicasAreGone(Invariant):
             replica, epoch = (str(event["writer"]), f"{event['topic']}-{event['partition']}"), event["leader_epoch"]
             if event["kind"] != BrokerStopReplica.kind:
                 hosted[replica] = epoch
-            elif event["delete"] and (known := hosted.get(replica)) is not None and not _out_of_reach(event, failed):
+            elif (
+                event["delete"] and (hosted_epoch := hosted.get(replica)) is not None and not _is_offline(event, failed)
+            ):
                 checks += 1
                 if event["refused"] == ErrorCode.NONE:
                     del hosted[replica]
-                elif epoch >= known or epoch == EPOCH_DURING_DELETE:
-                    return _violated(checks, event, known)
+                elif epoch >= hosted_epoch or epoch == EPOCH_DURING_DELETE:
+                    return _violated(checks, event, hosted_epoch)
         return Verdict.of(checks)
 
 
-def _out_of_reach(order: Event, failed: Mapping[str, int]) -> bool:
-    """Whether it was refused as a broker may that has said before that a log directory of its has failed; `failed`: writer
-    -> seq of that."""
-    since = failed.get(str(order["writer"]), int(order["seq"]))
-    return bool(order["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and since < int(order["seq"]))
+def _is_offline(request: Event, failed: Mapping[str, int]) -> bool:
+    """Whether the broker returned a storage error after reporting a failed log directory. `failed` has that report's
+    `seq`.
+    """
+    since = failed.get(str(request["writer"]), int(request["seq"]))
+    return bool(request["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and since < int(request["seq"]))
 
 
-def _violated(checks: int, order: Event, known: int) -> Verdict:
-    name = f"{order['topic']}-{order['partition']}"
+def _violated(checks: int, request: Event, hosted_epoch: int) -> Verdict:
+    name = f"{request['topic']}-{request['partition']}"
     seen = (
-        f"{order['writer']} keeps {name} (leader epoch {known}): it refused to delete it with leader epoch "
-        f"{order['leader_epoch']} (error {order['refused']})"
+        f"{request['writer']} keeps {name} (leader epoch {hosted_epoch}): it rejected a deletion request with leader epoch "
+        f"{request['leader_epoch']} (error {request['refused']})"
     )
-    witness = {"node": order["writer"], "topic": order["topic"], "partition": order["partition"]}
-    witness |= {"leader_epoch": order["leader_epoch"], "hosted": known, "error": order["refused"]}
-    return Verdict.violated(checks, seen=seen, where=f"{order['writer']}, {name}", witness=witness)
+    witness = {"node": request["writer"], "topic": request["topic"], "partition": request["partition"]}
+    witness |= {"leader_epoch": request["leader_epoch"], "hosted": hosted_epoch, "error": request["refused"]}
+    return Verdict.violated(checks, seen=seen, where=f"{request['writer']}, {name}", witness=witness)

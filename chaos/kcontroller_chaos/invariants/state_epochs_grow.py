@@ -1,4 +1,6 @@
-"""A partition's epochs never fall, every new leader has a greater leader epoch, and no epoch comes from the future."""
+"""A partition's epochs never decrease, each new leader has a higher leader epoch, and no state has a future controller
+epoch.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,7 @@ from kcontroller_chaos.invariants import Invariant
 class StateEpochsGrow(Invariant):
     name = "state-epochs-grow"
     kind = SAFETY
-    expected = "leader epoch and controller epoch never fall, a new leader has a greater leader epoch"
+    expected = "leader epoch and controller epoch never decrease, and a new leader has a higher leader epoch"
     source = "kafka.controller.PartitionStateMachine.doElectLeaderForPartitions, kafka.api.LeaderAndIsr"
 
     def check(self, history: History) -> Verdict:
@@ -22,21 +24,21 @@ class StateEpochsGrow(Invariant):
             if not is_state(write.path):
                 continue
             if write.type not in WRITES:
-                before.pop(write.path, None)  # deleted: it begins anew
+                before.pop(write.path, None)  # a recreated partition starts again
                 continue
             if (now := write.state) is None:
                 continue
             checks += 1
-            if (seen := _wrong(before.get(write.path), now, write.epoch)) is not None:
+            if (seen := _problem(before.get(write.path), now, write.epoch)) is not None:
                 witness = write.witness(before=before.get(write.path), now=now, newest_epoch=write.epoch)
                 return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
             before[write.path] = now
         return Verdict.of(checks)
 
 
-def _wrong(before: dict[str, Any] | None, now: dict[str, Any], newest_epoch: int) -> str | None:
+def _problem(before: dict[str, Any] | None, now: dict[str, Any], newest_epoch: int) -> str | None:
     if now["controller_epoch"] > newest_epoch:
-        return f"controller epoch {now['controller_epoch']}, but the newest election wrote {newest_epoch}"
+        return f"controller epoch {now['controller_epoch']}, but the latest election wrote {newest_epoch}"
     if before is None:
         return None
     for name in ("leader_epoch", "controller_epoch"):

@@ -1,4 +1,4 @@
-"""What the invariants of any system have in common: parameters, and a name that is made of them."""
+"""The base class of znode invariants, and helpers for their messages."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any, ClassVar
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.znode_invariants.znodes import why_no_path
+from kcontroller_chaos.znode_invariants.znodes import path_error
 from pytest_kcontroller.compat.imports import with_former_names
 
 
 def parameter(default: Any, help: str, *, unit: str = "", least: float | None = None) -> Any:
-    """A field of an invariant: a key of campaign files, and an argument. `default` `...`: it must be given."""
+    """Declares a field that is both an argument and a campaign key. A `default` of `...` makes it required."""
     metadata = {"help": help, "unit": unit, "least": least}
     return field(metadata=metadata) if default is ... else field(default=default, metadata=metadata)
 
@@ -21,11 +21,14 @@ def parameter(default: Any, help: str, *, unit: str = "", least: float | None = 
 @with_former_names
 @dataclass(kw_only=True, eq=False)
 class ZnodeInvariant(Invariant):
-    """One invariant over znodes of any system. Its fields are its parameters; those called `path`, or `..._path`, are paths
-    or patterns of znodes, and make its name."""
+    """An invariant over the znodes of any system.
+
+    Its dataclass fields are its parameters. Fields named `path` or `*_path` are znode paths or patterns, and become
+    part of the invariant's name.
+    """
 
     rule: ClassVar[str]
-    """The beginning of its name."""
+    """The first part of the name, as in `rule(/my/path)`."""
     any_program: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
@@ -37,32 +40,32 @@ class ZnodeInvariant(Invariant):
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """As they are recorded."""
+        """The parameter values, as run.json records them."""
         return asdict(self)
 
     def pending(self, history: History) -> bool:
-        """Of a liveness invariant, while a run goes on: whether it is worth waiting for, since it does not hold yet."""
+        """Whether a liveness invariant does not hold yet, so that the run should wait for it before it ends."""
         return False
 
     @property
     def min_wait_s(self) -> float:
-        """So long at least it is waited for, in times of the run."""
+        """The minimum time, in seconds of run time, that the run waits for a pending invariant."""
         return 0.0
 
     def parameter_error(self) -> tuple[str, str, str] | None:
-        """What cannot be: the parameter, a sentence, a hint."""
+        """Returns (parameter, message, hint) for the first invalid parameter, or None."""
         for name in self._paths:
-            if found := why_no_path(getattr(self, name)):
-                return name, *found
+            if error := path_error(getattr(self, name)):
+                return name, *error
         return None
 
 
-def of_nodes(history: History) -> dict[str, int] | None:
-    """Session -> node; None: nobody knows, so every session may be one of the system's."""
+def session_nodes(history: History) -> dict[str, int] | None:
+    """Maps sessions to nodes. Returns None if none is known, in which case any session may belong to the system."""
     return nodes_of_sessions(history) or None
 
 
-def who(session: str, nodes: dict[str, int] | None) -> str:
+def session_name(session: str, nodes: dict[str, int] | None) -> str:
     return f"node {nodes[session]} (session {session})" if nodes and session in nodes else f"session {session}"
 
 

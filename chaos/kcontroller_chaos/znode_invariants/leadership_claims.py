@@ -1,8 +1,8 @@
-"""Who believes to lead, and from when to when: by the lines that the program itself writes (`program.said`).
+"""Leadership claims: the periods in which a program reports on stdout that it leads (`program.said` events).
 
-`{"leads": "/my/leader", "epoch": 7}` begins a belief, `{"follows": "/my/leader"}` ends it, and so does the end of its
-process; that the process stands still does not. A line that names no time of its own (`at_ns`) was written somewhere between
-two looks of the harness: only what holds wherever that was is certain.
+`{"leads": "/my/leader", "epoch": 7}` starts a claim. `{"follows": "/my/leader"}` or the exit of the process ends it,
+but a pause does not. A line without `at_ns` was written at some time between two polls of the harness, so only the
+period that holds for any such time is certain.
 """
 
 from __future__ import annotations
@@ -19,98 +19,111 @@ from pytest_kcontroller.model.text import int_or_none, printable
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class Belief:
-    """`node` believes to own `lock`, certainly from `from_us` until `sure_us`; at `to_us` it has ended (None: it has not).
-    `epoch` None: it names none. `said_us`: when the line that began it was read."""
+class Claim:
+    """`node` certainly claims `lock` from `from_us` to `certain_until_us`.
+
+    The claim has ended by `to_us`, which is None if it never ends. `read_us` is when its first line was read.
+    """
 
     lock: str
     node: int
     epoch: int | None
-    said_us: int
+    read_us: int
     from_us: int
-    sure_us: int
+    certain_until_us: int
     to_us: int | None = None
 
 
-def beliefs(history: History, pattern: Pattern) -> tuple[Belief, ...]:
-    """Of what the pattern names, until the end, by the time from which. A lock is called by its directory, or by
-    the path of a znode in it."""
+def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
+    """Returns the claims on matching znodes, sorted by start. A program may name a lock by its directory or by a znode
+    in it.
+    """
     last_us = end_us(history)
-    now: dict[tuple[int, str], Belief] = {}
-    found: list[Belief] = []
+    active: dict[tuple[int, str], Claim] = {}
+    result: list[Claim] = []
 
     def end(key: tuple[int, str], at_us: int, sure_us: int) -> None:
-        if (belief := now.pop(key, None)) is not None:
-            belief.to_us, belief.sure_us = at_us, max(belief.from_us, sure_us)
+        if (claim := active.pop(key, None)) is not None:
+            claim.to_us, claim.certain_until_us = at_us, max(claim.from_us, sure_us)
 
     for event in history.of(ProgramSaid, ProcessExited):
         t_us, node = int(event["t_us"]), int(event["node"])
         if t_us > last_us:
             break
         if event["kind"] == ProcessExited.kind:
-            for key in [key for key in now if key[0] == node]:
+            for key in [key for key in active if key[0] == node]:
                 end(key, t_us, _alive_us(history, event))
             continue
-        said = event["said"] if isinstance(event["said"], Mapping) else {}
-        if (lock := _named(said.get("leads", said.get("follows")), pattern)) is None:
+        line = event["said"] if isinstance(event["said"], Mapping) else {}
+        if (lock := _matching_lock(line.get("leads", line.get("follows")), pattern)) is None:
             continue
-        if (held := now.get((node, lock))) is not None and "leads" in said and held.epoch == _epoch(said):
-            continue  # it says so again
+        if (current := active.get((node, lock))) is not None and "leads" in line and current.epoch == _epoch(line):
+            continue  # the same claim is repeated
         exact_us = event.get("at_us")
-        end((node, lock), _or(exact_us, t_us), _or(exact_us, event["since_us"]))
-        if "leads" in said:
-            belief = Belief(
-                lock=lock, node=node, epoch=_epoch(said), said_us=t_us, from_us=_or(exact_us, t_us), sure_us=last_us
+        end((node, lock), _exact_or(exact_us, t_us), _exact_or(exact_us, event["since_us"]))
+        if "leads" in line:
+            claim = Claim(
+                lock=lock,
+                node=node,
+                epoch=_epoch(line),
+                read_us=t_us,
+                from_us=_exact_or(exact_us, t_us),
+                certain_until_us=last_us,
             )
-            now[node, lock] = belief
-            found.append(belief)
-    return tuple(sorted(found, key=lambda belief: belief.from_us))
+            active[node, lock] = claim
+            result.append(claim)
+    return tuple(sorted(result, key=lambda claim: claim.from_us))
 
 
-def who_leads(history: History, but: Pattern) -> set[str]:
-    """The znodes that programs have said to lead, whichever they are, but those that this pattern names: of these it was
-    said after the end."""
-    said = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
-    return {printable(path, 100) for path in said if isinstance(path, str) and _named(path, but) is None}
+def claimed_paths(history: History, but: Pattern) -> set[str]:
+    """Returns the claimed znodes that do not match `but`. Matching ones are left out because they were claimed after
+    the end.
+    """
+    line = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
+    return {printable(path, 100) for path in line if isinstance(path, str) and _matching_lock(path, but) is None}
 
 
-def _or(exact_us: int | None, bound_us: int) -> int:
+def _exact_or(exact_us: int | None, bound_us: int) -> int:
     return int(bound_us if exact_us is None else exact_us)
 
 
 def _alive_us(history: History, exited: Event) -> int:
-    """The last moment at which the process was certainly there: a fault was asked to end it, or it wrote a line."""
+    """Returns the last time at which the process was certainly alive: a fault was requested to end it, or it wrote a
+    line.
+    """
     node, t_us = exited["node"], int(exited["t_us"])
-    seen = [int(event["t_us"]) for event in history.of(FaultAsked) if node in event["nodes"] and event["ends_process"]]
-    seen += [int(event["since_us"]) for event in history.of(ProgramSaid) if event["node"] == node]
-    return max((at_us for at_us in seen if at_us <= t_us), default=0)
+    alive_us = [
+        int(event["t_us"]) for event in history.of(FaultAsked) if node in event["nodes"] and event["ends_process"]
+    ]
+    alive_us += [int(event["since_us"]) for event in history.of(ProgramSaid) if event["node"] == node]
+    return max((at_us for at_us in alive_us if at_us <= t_us), default=0)
 
 
-def uncounted(history: History, pattern: Pattern) -> list[str]:
-    """Sentences, for people: what programs said of their beliefs that counts for nothing, the first of each kind."""
-    last_us, found = end_us(history), dict[str, str]()
+def ignored_values(history: History, pattern: Pattern) -> list[str]:
+    """Describes the first invalid `epoch` and the first invalid `at_ns` in the claims. Such values are ignored."""
+    last_us, result = end_us(history), dict[str, str]()
     for event in history.of(ProgramSaid):
-        said = event["said"] if isinstance(event["said"], Mapping) else {}
-        if int(event["t_us"]) > last_us or _named(said.get("leads", said.get("follows")), pattern) is None:
+        line = event["said"] if isinstance(event["said"], Mapping) else {}
+        if int(event["t_us"]) > last_us or _matching_lock(line.get("leads", line.get("follows")), pattern) is None:
             continue
-        if said.get("epoch") is not None and _epoch(said) is None:
-            found.setdefault("epoch", _does_not_count(event, "epoch", "no whole number"))
-        if said.get("at_ns") is not None and event.get("at_us") is None:
-            found.setdefault("at_ns", _does_not_count(event, "at_ns", "no time of this run by the monotonic clock"))
-    return list(found.values())
+        if line.get("epoch") is not None and _epoch(line) is None:
+            result.setdefault("epoch", _format_ignored(event, "epoch", "not an integer"))
+        if line.get("at_ns") is not None and event.get("at_us") is None:
+            result.setdefault("at_ns", _format_ignored(event, "at_ns", "not a monotonic clock time within this run"))
+    return list(result.values())
 
 
-def _does_not_count(event: Event, field: str, why: str) -> str:
+def _format_ignored(event: Event, field: str, why: str) -> str:
     value = printable(json.dumps(event["said"][field], ensure_ascii=False), 40)
-    return f"node {event['node']}'s {field} {value} is {why}, and does not count"
+    return f"node {event['node']}'s {field} {value} is {why}, so it is ignored"
 
 
-def _epoch(said: Mapping[str, Any]) -> int | None:
-    return int_or_none(said.get("epoch"))
+def _epoch(line: Mapping[str, Any]) -> int | None:
+    return int_or_none(line.get("epoch"))
 
 
-def _named(path: object, pattern: Pattern) -> str | None:
-    """The lock that a line is about, if the pattern means it."""
+def _matching_lock(path: object, pattern: Pattern) -> str | None:
+    """Returns the lock that a line names, if it matches the pattern."""
     if not isinstance(path, str):
         return None
     return lock_of(path) if pattern.owns(path) or pattern.owns(f"{path}/0000000000") else None

@@ -1,4 +1,4 @@
-"""One owner by ZooKeeper's log, one believer by the program's own lines, and nobody else who writes."""
+"""Invariants on the ownership of a znode: one owner, one claimant, and no writes by other sessions."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from typing import Any
 
 from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, of_nodes, parameter, seconds, who
-from kcontroller_chaos.znode_invariants.leadership_claims import Belief, beliefs, uncounted, who_leads
+from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter, seconds, session_name, session_nodes
+from kcontroller_chaos.znode_invariants.leadership_claims import Claim, claimed_paths, claims, ignored_values
 from kcontroller_chaos.znode_invariants.znodes import (
     DELETED,
-    Life,
+    Lifetime,
     Ownership,
     Pattern,
     end_us,
     has_ended,
-    lives,
+    lifetimes,
     lock_of,
     ownerships,
     txns,
@@ -25,108 +25,117 @@ from kcontroller_chaos.znode_invariants.znodes import (
 from pytest_kcontroller.model.history import ProgramPrinted
 from pytest_kcontroller.model.text import printable
 
-LEADER_PATH = (
-    "the znode that a session owns, as an ephemeral one; of a lock its directory, where the lowest number owns"
-)
-NOBODY = "nobody"
+LEADER_PATH = "the leader's ephemeral znode, or the directory of a lock, where the lowest sequence number is the owner"
 
 
 @dataclass(kw_only=True, eq=False)
 class OneOwner(ZnodeInvariant):
-    """At most one session owns the znode, by ZooKeeper's log: it is ephemeral, and nobody but its owner deletes it.
+    """At most one session owns the znode in ZooKeeper's log: the znode is ephemeral, and only its owner deletes it.
 
-    Who is no node of the system may: a fault, or an administrator.
+    Clients that are not nodes of the system, such as a fault or an administrator, may delete it.
     """
 
     rule = "one-owner"
     kind = SAFETY
-    expected = "an ephemeral znode that ends with its session, or by its owner's own hand"
+    expected = "the znode is ephemeral, and is removed only by its owner or with its owner's session"
     source = "ZooKeeper's transaction log: ephemeralOwner of the znode"
     path: str = parameter(..., LEADER_PATH)
 
     def check(self, history: History) -> Verdict:
-        pattern, nodes = Pattern(self.path), of_nodes(history)
-        queues, checks = {lock_of(life.path) for life in lives(history) if lock_of(life.path) != life.path}, 0
-        for life in lives(history):
-            if not pattern.owns(life.path) or (not life.ephemeral and life.path in queues):
+        pattern, nodes = Pattern(self.path), session_nodes(history)
+        queues, checks = {lock_of(znode.path) for znode in lifetimes(history) if lock_of(znode.path) != znode.path}, 0
+        for znode in lifetimes(history):
+            if not pattern.owns(znode.path) or (not znode.ephemeral and znode.path in queues):
                 continue
             checks += 1
-            if not life.ephemeral:
-                seen = f"{who(life.session, nodes)} made {life.path} a persistent znode: no session owns it"
-                return _violated(checks, seen, life.from_zxid, life, session=life.session)
+            if not znode.ephemeral:
+                seen = f"{session_name(znode.session, nodes)} created {znode.path} as a persistent znode, which has no owner"
+                return _violated(checks, seen, znode.from_zxid, znode, session=znode.session)
             if (
-                life.end == DELETED
-                and life.ended_by != life.session
-                and not (nodes is not None and life.ended_by not in nodes)
-                and not (nodes is not None and nodes.get(life.session) == nodes[life.ended_by])
+                znode.end == DELETED
+                and znode.ended_by != znode.session
+                and not (nodes is not None and znode.ended_by not in nodes)
+                and not (nodes is not None and nodes.get(znode.session) == nodes[znode.ended_by])
             ):
-                seen = f"{who(life.ended_by, nodes)} deleted {life.path} of {who(life.session, nodes)}"
-                return _violated(checks, seen, life.to_zxid, life, session=life.ended_by, owner=life.session)
-        return Verdict.of(checks, f"nobody made {self.path}")
+                seen = f"{session_name(znode.ended_by, nodes)} deleted {znode.path} of {session_name(znode.session, nodes)}"
+                return _violated(checks, seen, znode.to_zxid, znode, session=znode.ended_by, owner=znode.session)
+        return Verdict.of(checks, f"{self.path} was never created")
 
 
-def _violated(checks: int, seen: str, zxid: int | None, life: Life, **more: Any) -> Verdict:
+def _violated(checks: int, seen: str, zxid: int | None, znode: Lifetime, **more: Any) -> Verdict:
     at = hex(zxid or 0)
     return Verdict.violated(
-        checks, seen=seen, where=f"zxid {at}, {life.path}", witness={"zxid": at, "path": life.path, **more}
+        checks, seen=seen, where=f"zxid {at}, {znode.path}", witness={"zxid": at, "path": znode.path, **more}
     )
 
 
 @dataclass(kw_only=True, eq=False)
-class OneBeliever(ZnodeInvariant):
-    """At most one believes to lead, by the program's own lines: no two at once or, with epochs, no two in one of them.
+class OneClaimant(ZnodeInvariant):
+    """At most one node claims leadership in the program's output: no two at once or, with epochs, no two in the same
+    epoch.
 
-    That a process which stands still believes too long cannot be helped; that ZooKeeper refuses what it does then can, by an
-    epoch. So two who believe with different epochs are no violation here: `only_owner_writes` is about them.
+    A paused process cannot avoid holding its claim too long, but an epoch lets ZooKeeper reject its writes. Overlapping
+    claims with different epochs are therefore allowed; `only_owner_writes` checks the fencing.
     """
 
     rule = "one-believer"
     kind = SAFETY
-    expected = "no two that believe to lead at once with no epoch, or ever with the same one"
-    source = "the program's own lines: program.said"
+    expected = "no two nodes claim leadership at once without epochs, or ever with the same epoch"
+    source = "the program's output: program.said events"
     path: str = parameter(..., LEADER_PATH)
 
     def check(self, history: History) -> Verdict:
-        verdict = self._judged(history)
-        return replace(verdict, seen="; ".join(filter(None, (verdict.seen, *uncounted(history, Pattern(self.path))))))
+        verdict = self._check_claims(history)
+        return replace(
+            verdict, seen="; ".join(filter(None, (verdict.seen, *ignored_values(history, Pattern(self.path)))))
+        )
 
-    def _judged(self, history: History) -> Verdict:
-        found = beliefs(history, Pattern(self.path))
-        fenced, standing, of_epoch = 0, list[Belief](), dict[tuple[str, int], Belief]()
-        for second in found:
-            standing = [one for one in standing if one.sure_us > second.from_us]
-            at_once = [one for one in standing if one.lock == second.lock and one.node != second.node]
-            same = None if second.epoch is None else of_epoch.setdefault((second.lock, second.epoch), second)
-            bad = (
-                [one for one in at_once if None in (one.epoch, second.epoch)] if second.sure_us > second.from_us else []
+    def _check_claims(self, history: History) -> Verdict:
+        all_claims = claims(history, Pattern(self.path))
+        fenced, active, by_epoch = 0, list[Claim](), dict[tuple[str, int], Claim]()
+        for second in all_claims:
+            active = [one for one in active if one.certain_until_us > second.from_us]
+            overlapping = [one for one in active if one.lock == second.lock and one.node != second.node]
+            same = None if second.epoch is None else by_epoch.setdefault((second.lock, second.epoch), second)
+            conflicts = (
+                [one for one in overlapping if None in (one.epoch, second.epoch)]
+                if second.certain_until_us > second.from_us
+                else []
             )
-            bad += [same] if same is not None and same.node != second.node else []
-            if bad:
-                return self._two(history, len(found), bad[0], second)
-            fenced += any(None not in (one.epoch, second.epoch) for one in at_once)
-            standing.append(second)
+            conflicts += [same] if same is not None and same.node != second.node else []
+            if conflicts:
+                return self._violation(history, len(all_claims), conflicts[0], second)
+            fenced += any(None not in (one.epoch, second.epoch) for one in overlapping)
+            active.append(second)
         printed = [f"; node {one['node']}: {printable(one['otherwise'])}" for one in history.of(ProgramPrinted)][:1]
-        why = f"no program said who leads, in lines that are JSON objects{''.join(printed)}"
-        verdict = Verdict.of(len(found), why)
-        if not found and (others := sorted(who_leads(history, Pattern(self.path)))):
-            return Verdict.of(0, f"no program said who leads {self.path}, but only {', '.join(others[:3])}")
+        why = f"no program printed a leadership claim as a JSON line{''.join(printed)}"
+        verdict = Verdict.of(len(all_claims), why)
+        if not all_claims and (others := sorted(claimed_paths(history, Pattern(self.path)))):
+            return Verdict.of(0, f"no program claimed {self.path}; there are claims only for {', '.join(others[:3])}")
         if not fenced:
             return verdict
         times = "once" if fenced == 1 else f"{fenced} times"
-        return Verdict(verdict=verdict.verdict, checks=len(found), seen=f"{times} two at once, in different epochs")
+        return Verdict(
+            verdict=verdict.verdict, checks=len(all_claims), seen=f"claims overlapped {times}, in different epochs"
+        )
 
-    def _two(self, history: History, checks: int, first: Belief, second: Belief) -> Verdict:
+    def _violation(self, history: History, checks: int, first: Claim, second: Claim) -> Verdict:
         owned = ownerships(history, Pattern(self.path))
-        nodes = of_nodes(history)
-        owner = next((one for one in owned if one.lock == second.lock and _at(one, second.from_us)), None)
+        nodes = session_nodes(history)
+        owner = next((one for one in owned if one.lock == second.lock and _covers(one, second.from_us)), None)
         lost = [one for one in owned if nodes and nodes.get(one.session) == first.node and one.to_us is not None]
         lost = [one for one in lost if one.lock == first.lock and first.from_us <= (one.to_us or 0)]
         epochs = "" if None in (first.epoch, second.epoch) else f" in epoch {first.epoch}"
         until = "the end" if first.to_us is None else seconds(first.to_us)
-        seen = f"node {first.node} (from {seconds(first.from_us)} to {until}) and node {second.node}{epochs}; "
-        seen += f"ZooKeeper's owner then is {NOBODY if owner is None else who(owner.session, nodes)}"
+        seen = f"node {first.node} (from {seconds(first.from_us)} to {until}) and node {second.node} "
+        seen += f"both claim to lead{epochs}; "
+        seen += f"the owner in ZooKeeper was {'none' if owner is None else session_name(owner.session, nodes)}"
         witness: dict[str, Any] = {"node": second.node, "nodes": [first.node, second.node], "path": self.path}
-        witness |= {"t_us": second.said_us, "lock": second.lock, "believed": [_said(first), _said(second)]}
+        witness |= {
+            "t_us": second.read_us,
+            "lock": second.lock,
+            "believed": [_claim_witness(first), _claim_witness(second)],
+        }
         if owner is not None:
             witness |= {"zxid": hex(owner.from_zxid), "owner": owner.session, "owner_znode": owner.znode}
         if lost:
@@ -136,62 +145,65 @@ class OneBeliever(ZnodeInvariant):
 
 
 def owned_paths(entries: Iterable[InvariantEntry]) -> list[str]:
-    """What the verdicts of `one_owner` are about, by their names."""
-    begins = f"{OneOwner.rule}("
-    return [one["name"][len(begins) : -1] for one in entries if one["name"].startswith(begins)]
+    """Returns the paths of the `one-owner` invariants among these entries."""
+    prefix = f"{OneOwner.rule}("
+    return [one["name"][len(prefix) : -1] for one in entries if one["name"].startswith(prefix)]
 
 
-def _at(owned: Ownership, t_us: int) -> bool:
+def _covers(owned: Ownership, t_us: int) -> bool:
     return owned.from_us <= t_us and (owned.to_us is None or t_us < owned.to_us)
 
 
-def _said(belief: Belief) -> dict[str, Any]:
-    epoch = {} if belief.epoch is None else {"epoch": belief.epoch}
-    return {"node": belief.node, **epoch, "from_us": belief.from_us, "to_us": belief.to_us}
+def _claim_witness(claim: Claim) -> dict[str, Any]:
+    epoch = {} if claim.epoch is None else {"epoch": claim.epoch}
+    return {"node": claim.node, **epoch, "from_us": claim.from_us, "to_us": claim.to_us}
 
 
 @dataclass(kw_only=True, eq=False)
 class OnlyOwnerWrites(ZnodeInvariant):
-    """Only the session that owns one znode writes others: creates, sets and deletes, as ZooKeeper has accepted them.
+    """Only the session that owns the leader's znode creates, sets or deletes the protected znodes.
 
-    Who is no node of the system may: a fault, or an administrator. Before the first owner ever, anybody may: that is how a
-    system sets itself up. Of several such writes the one is shown that was made while another session owned.
+    Clients that are not nodes of the system, such as a fault or an administrator, are exempt. So are set-up writes
+    before the first owner. Of several violations, one that happened under another owner is reported first.
     """
 
     rule = "only-owner-writes"
     kind = SAFETY
-    expected = "every write is of the session that owns the leader's znode at that transaction"
-    source = "ZooKeeper's transaction log: the session of each write, and the owner just then"
+    expected = "every write comes from the session that owns the leader's znode at that transaction"
+    source = "ZooKeeper's transaction log: the session of each write, and the owner at that time"
     path: str = parameter(..., LEADER_PATH)
-    written_path: str = parameter(..., "what only the owner may write: /my/data/** is everything below")
+    written_path: str = parameter(..., "the znodes that only the owner may write, such as /my/data/**")
 
     def check(self, history: History) -> Verdict:
-        written, nodes = Pattern(self.written_path), of_nodes(history)
-        owned, checks, found = ownerships(history, Pattern(self.path)), 0, list[Verdict]()
-        first, nothing = min((one.from_zxid for one in owned), default=None), f"nobody wrote {self.written_path}"
+        written, nodes = Pattern(self.written_path), session_nodes(history)
+        owned, checks, violations = ownerships(history, Pattern(self.path)), 0, list[Verdict]()
+        first, idle_reason = (
+            min((one.from_zxid for one in owned), default=None),
+            f"{self.written_path} was never written",
+        )
         for txn, paths in _written(history, written):
             session, zxid = str(txn["session"]), int(txn["zxid"])
             if nodes is not None and session not in nodes:
-                nothing = f"no node wrote {self.written_path}"
+                idle_reason = f"no node wrote {self.written_path}"
                 continue
             if first is None or zxid < first:
-                nothing = f"{self.written_path} was written only before anybody owned {self.path}"
+                idle_reason = f"{self.written_path} was written only before {self.path} had an owner"
                 continue
             checks += 1
-            # A transaction may win, or give up, what it writes under.
-            then = [one for one in owned if one.from_zxid <= zxid and (one.to_zxid is None or zxid <= one.to_zxid)]
-            if any(one.session == session for one in then):
+            # The writing transaction may itself acquire or release the ownership.
+            owners = [one for one in owned if one.from_zxid <= zxid and (one.to_zxid is None or zxid <= one.to_zxid)]
+            if any(one.session == session for one in owners):
                 continue
-            owner = then[-1].session if then else None
-            said = NOBODY if owner is None else who(owner, nodes)
+            owner = owners[-1].session if owners else None
+            owner_name = "none" if owner is None else session_name(owner, nodes)
             if nodes is not None and owner is not None and nodes.get(owner) == nodes[session]:
-                said = f"another session of it, {owner}"
-            seen = f"{who(session, nodes)} wrote {paths[0]}, the owner was {said}"
+                owner_name = f"another session of the same node, {owner}"
+            seen = f"{session_name(session, nodes)} wrote {paths[0]}, but the owner was {owner_name}"
             witness = {"zxid": hex(zxid), "session": session, "path": paths[0], "owner": owner}
-            found.append(Verdict.violated(checks, seen=seen, where=f"zxid {zxid:#x}, {paths[0]}", witness=witness))
+            violations.append(Verdict.violated(checks, seen=seen, where=f"zxid {zxid:#x}, {paths[0]}", witness=witness))
             if owner is not None:
-                return found[-1]
-        return found[0] if found else Verdict.of(checks, nothing)
+                return violations[-1]
+        return violations[0] if violations else Verdict.of(checks, idle_reason)
 
 
 def _written(history: History, pattern: Pattern) -> Iterator[tuple[Event, list[str]]]:
@@ -202,29 +214,31 @@ def _written(history: History, pattern: Pattern) -> Iterator[tuple[Event, list[s
 
 @dataclass(kw_only=True, eq=False)
 class OwnedAfterHealing(ZnodeInvariant):
-    """In the end somebody owns the znode: the liveness beside `one_owner`."""
+    """Some session owns the znode at the end of the run. This is the liveness counterpart of `one_owner`."""
 
     rule = "owned-after-healing"
     kind = LIVENESS
-    expected = "an owner at the end, after everything was healed"
+    expected = "the znode has an owner at the end, after all faults are healed"
     source = "ZooKeeper's transaction log"
     path: str = parameter(..., LEADER_PATH)
 
     def check(self, history: History) -> Verdict:
-        return self._now(history) if has_ended(history) else Verdict.unknown("the run did not reach its end")
+        return self._check_now(history) if has_ended(history) else Verdict.unknown("the run did not finish")
 
     def pending(self, history: History) -> bool:
-        return self._now(history).verdict != Outcome.HELD
+        return self._check_now(history).verdict != Outcome.HELD
 
-    def _now(self, history: History) -> Verdict:
+    def _check_now(self, history: History) -> Verdict:
         last: dict[str, Ownership] = {one.lock: one for one in ownerships(history, Pattern(self.path))}
         for lock, one in last.items():
             if one.to_us is not None:
-                nodes, at_us = of_nodes(history), one.to_us
-                seen = f"{lock} is owned by {NOBODY} since {seconds(at_us)}, when {who(one.session, nodes)} lost it"
+                nodes, at_us = session_nodes(history), one.to_us
+                seen = (
+                    f"{lock} has had no owner since {seconds(at_us)}, when {session_name(one.session, nodes)} lost it"
+                )
                 witness = {"zxid": hex(one.to_zxid or 0), "session": one.session, "path": one.znode, "how": one.end}
                 return Verdict.violated(len(last), seen=seen, where=seconds(end_us(history)), witness=witness)
         if not last:
-            seen = f"{self.path} was never owned by anybody"
+            seen = f"{self.path} never had an owner"
             return Verdict.violated(1, seen=seen, where="the end", witness={"path": self.path})
         return Verdict.of(len(last))

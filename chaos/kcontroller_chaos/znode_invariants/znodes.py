@@ -1,8 +1,7 @@
-"""The lives of znodes and who owned what, by ZooKeeper's own log: values made from a history, for invariants and pictures.
+"""The lifetimes and owners of znodes, derived from ZooKeeper's transaction log.
 
-Owner of a znode is the session that made it, as an ephemeral one, until it is deleted or the session has ended. Of a lock,
-as the recipes of kazoo and Curator make it (a directory of znodes with ZooKeeper's sequence numbers), it is the session of
-the lowest number.
+An ephemeral znode is owned by the session that created it, until it is deleted or the session ends. A lock in the kazoo
+and Curator recipes is a directory of sequential znodes, and is owned by the session with the lowest sequence number.
 """
 
 from __future__ import annotations
@@ -18,13 +17,13 @@ from pytest_kcontroller.cluster.owners import SEQUENCE
 from pytest_kcontroller.model.history import NodeReady, RunEnded, ZkTree
 
 DELETED, CLOSED, EXPIRED = "deleted", "closed", "expired"
-"""How a life ends: by a request, or with its session, which its client has closed or ZooKeeper has given up."""
+"""How a znode ends: by a delete request, or because its client closed the session or ZooKeeper expired it."""
 _CREATES = ("create", "create2", "create-container", "create-ttl")
 
 
 @dataclass(frozen=True, slots=True)
 class Pattern:
-    """Znodes by their path: `*` stands for any text within one name, `**` at the end for everything below."""
+    """A znode path in which `*` matches within one name, and a final `**` matches everything below."""
 
     text: str
 
@@ -32,7 +31,7 @@ class Pattern:
         return _compiled(self.text).fullmatch(path) is not None
 
     def owns(self, path: str) -> bool:
-        """Whether who makes this znode owns what the pattern names: it matches, or is in the queue of a lock that does."""
+        """Whether the znode matches, or is a candidate in the queue of a lock that matches."""
         return self.matches(path) or (_sequence(path) is not None and self.matches(lock_of(path)))
 
 
@@ -42,22 +41,24 @@ def _compiled(text: str) -> re.Pattern[str]:
     return re.compile("".join({"**": ".+", "*": "[^/]*"}.get(part, re.escape(part)) for part in parts))
 
 
-def why_no_path(text: str) -> tuple[str, str] | None:
-    """What is wrong with a path or pattern, and a hint; None: nothing."""
-    hint = "as /my/leader, /my/members/* or /my/data/**"
+def path_error(text: str) -> tuple[str, str] | None:
+    """Returns a message and a hint if the path or pattern is invalid, otherwise None."""
+    hint = "use a path such as /my/leader, /my/members/* or /my/data/**"
     if not text.startswith("/") or text == "/":
-        return f"{text!r} is no path of a znode: it does not begin with `/`, or is the root", hint
+        return f"{text!r} is not a valid znode path: it must start with `/` and cannot be the root", hint
     if text.endswith("/") or "//" in text or not text.isprintable():
-        return f"{text!r} is no path of a znode: an empty name, or what cannot be printed", hint
+        return f"{text!r} is not a valid znode path: it has an empty name or an unprintable character", hint
     if "**" in text.removesuffix("/**"):
-        return f"{text!r}: `**` stands at the end only, as a name of its own", hint
+        return f"{text!r}: `**` is allowed only as the whole last name", hint
     return None
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
-class Life:
-    """One znode from its creation to its end; `to_zxid` None: it is there at the end of the history. `ended_by`: the session
-    that deleted it, or that has ended."""
+class Lifetime:
+    """One znode from its creation to its end. `to_zxid` is None if it still exists at the end of the history.
+
+    `ended_by` is the session that deleted it or that it ended with.
+    """
 
     path: str
     session: str
@@ -69,14 +70,10 @@ class Life:
     end: str = ""
     ended_by: str = ""
 
-    def spans(self, t_us: int) -> bool:
-        return self.from_us <= t_us and (self.to_us is None or t_us < self.to_us)
-
 
 @dataclass(slots=True, kw_only=True, eq=False)
 class Ownership:
-    """`lock` (a znode, or the directory of a lock) is owned by `session`, which has `znode`. `end` as of a Life; empty: it
-    owns still."""
+    """`session` owns `lock`, a znode or lock directory, through `znode`. `end` is how the znode ended, or empty."""
 
     lock: str
     znode: str
@@ -89,90 +86,95 @@ class Ownership:
 
 
 def end_us(history: History) -> int:
-    """When the run, or a test's check, looked at the end: how all is taken down afterwards is nobody's affair."""
-    looked = history.of(RunEnded) or history.of(ZkTree, NodeReady)[-1:]
-    return max((int(event["t_us"]) for event in looked or history.events), default=0)
+    """Returns the time of the final check of the run or test. Events after it belong to the teardown."""
+    checks = history.of(RunEnded) or history.of(ZkTree, NodeReady)[-1:]
+    return max((int(event["t_us"]) for event in checks or history.events), default=0)
 
 
 def has_ended(history: History) -> bool:
-    """Whether it was looked at in the end."""
+    """Whether the history includes a final check."""
     return bool(history.of(RunEnded, ZkTree, NodeReady))
 
 
 def txns(history: History) -> Iterator[Event]:
-    """ZooKeeper's transactions until the end, in zxid order."""
+    """Returns ZooKeeper's transactions up to the final check, in zxid order."""
     last_us = end_us(history)
     return (txn for txn in history.txns if int(txn["t_us"]) <= last_us)
 
 
 def lock_of(path: str) -> str:
-    """What is owned by whoever owns this znode: itself, or the directory of a lock."""
+    """Returns the directory of a sequential znode, or the path itself for any other znode."""
     return path.rpartition("/")[0] if _sequence(path) is not None else path
 
 
 def _sequence(path: str) -> int | None:
-    found = SEQUENCE.search(path.rpartition("/")[2])
-    return None if found is None else int(found[0])
+    result = SEQUENCE.search(path.rpartition("/")[2])
+    return None if result is None else int(result[0])
 
 
-@lru_cache(maxsize=1)  # all of a file's invariants ask for those of the run that is judged
-def lives(history: History) -> tuple[Life, ...]:
-    """Of every znode, by their creation."""
-    found: list[Life] = []
-    there: dict[str, Life] = {}
+@lru_cache(maxsize=1)  # every znode invariant of a run reads the same history
+def lifetimes(history: History) -> tuple[Lifetime, ...]:
+    """Returns the lifetime of every znode, in order of creation."""
+    result: list[Lifetime] = []
+    existing: dict[str, Lifetime] = {}
 
-    def end(life: Life, txn: Event, how: str) -> None:
-        life.to_zxid, life.to_us, life.end, life.ended_by = int(txn["zxid"]), int(txn["t_us"]), how, str(txn["session"])
+    def end(znode: Lifetime, txn: Event, how: str) -> None:
+        znode.to_zxid, znode.to_us, znode.end, znode.ended_by = (
+            int(txn["zxid"]),
+            int(txn["t_us"]),
+            how,
+            str(txn["session"]),
+        )
 
     for txn in txns(history):
         session = str(txn["session"])
         if txn["type"] == "close-session":
-            for path in [path for path, life in there.items() if life.ephemeral and life.session == session]:
-                end(there.pop(path), txn, CLOSED if txn.get("cxid") else EXPIRED)
+            for path in [path for path, znode in existing.items() if znode.ephemeral and znode.session == session]:
+                end(existing.pop(path), txn, CLOSED if txn.get("cxid") else EXPIRED)
         for op in accepted(txn):
-            if op["type"] == "delete" and op["path"] in there:
-                end(there.pop(op["path"]), txn, DELETED)
+            if op["type"] == "delete" and op["path"] in existing:
+                end(existing.pop(op["path"]), txn, DELETED)
             elif op["type"] in _CREATES:
-                life = Life(
+                znode = Lifetime(
                     path=op["path"], session=session, ephemeral=bool(op.get("ephemeral")),
                     from_zxid=int(txn["zxid"]), from_us=int(txn["t_us"]),
                 )  # fmt: skip
-                there[life.path] = life
-                found.append(life)
-    return tuple(found)
+                existing[znode.path] = znode
+                result.append(znode)
+    return tuple(result)
 
 
 def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
-    """Who owned what the pattern names, by the time from which."""
-    moments: list[tuple[int, bool, Life]] = []
-    for life in lives(history):
-        if life.ephemeral and pattern.owns(life.path):
-            moments.append((life.from_zxid, True, life))
-            if life.to_zxid is not None:
-                moments.append((life.to_zxid, False, life))
-    there: dict[str, list[Life]] = {}
-    now: dict[str, tuple[Life, Ownership]] = {}
-    found: list[Ownership] = []
-    for zxid, begins, life in sorted(moments, key=lambda moment: moment[:2]):
-        lock, at_us = lock_of(life.path), life.from_us if begins or life.to_us is None else life.to_us
-        standing = there.setdefault(lock, [])
-        standing.append(life) if begins else standing.remove(life)
-        owner = min(standing, key=lambda one: _sequence(one.path) or 0, default=None)
-        holder, owned = now.get(lock, (None, None))
+    """Returns the periods of ownership of the matching znodes and locks, sorted by start."""
+    changes: list[tuple[int, bool, Lifetime]] = []
+    for znode in lifetimes(history):
+        if znode.ephemeral and pattern.owns(znode.path):
+            changes.append((znode.from_zxid, True, znode))
+            if znode.to_zxid is not None:
+                changes.append((znode.to_zxid, False, znode))
+    existing: dict[str, list[Lifetime]] = {}
+    current: dict[str, tuple[Lifetime, Ownership]] = {}
+    result: list[Ownership] = []
+    for zxid, begins, znode in sorted(changes, key=lambda moment: moment[:2]):
+        lock, at_us = lock_of(znode.path), znode.from_us if begins or znode.to_us is None else znode.to_us
+        queue = existing.setdefault(lock, [])
+        queue.append(znode) if begins else queue.remove(znode)
+        owner = min(queue, key=lambda one: _sequence(one.path) or 0, default=None)
+        holder, owned = current.get(lock, (None, None))
         if holder is owner:
             continue
         if owned is not None:
-            owned.to_zxid, owned.to_us, owned.end = zxid, at_us, "" if begins else life.end
-            del now[lock]
+            owned.to_zxid, owned.to_us, owned.end = zxid, at_us, "" if begins else znode.end
+            del current[lock]
         if owner is not None:
             begun = Ownership(lock=lock, znode=owner.path, session=owner.session, from_zxid=zxid, from_us=at_us)
-            now[lock] = owner, begun
-            found.append(begun)
-    return tuple(found)
+            current[lock] = owner, begun
+            result.append(begun)
+    return tuple(result)
 
 
 def values(history: History, pattern: Pattern) -> Iterator[tuple[Event, str, object]]:
-    """(transaction, path, data) of every write of data."""
+    """Yields (transaction, path, data) for every write of data to a matching znode."""
     for txn in txns(history):
         for op in accepted(txn):
             if op["type"] in (*WRITES, *_CREATES) and pattern.matches(op["path"]):

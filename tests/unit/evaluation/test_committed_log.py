@@ -1,4 +1,4 @@
-"""What an ensemble has decided, from logs that are behind, ahead, cut off or have gaps."""
+"""An ensemble's committed transactions, read from logs that lag, run ahead, are truncated or have gaps."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ from kcontroller_chaos.history.txnlog import CorruptLogError
 HEADER = b"ZKLG" + struct.pack(">iq", 2, 0)
 CREATE_SESSION = -10
 OLD, NEW = 1 << 32, 2 << 32
-"""Epochs of two leaders, one after the other."""
+"""The epochs of two consecutive leaders."""
 
 
 def record(zxid: int) -> bytes:
-    """A session that is opened, as FileTxnLog writes it."""
+    """A create-session transaction, as FileTxnLog writes it."""
     body = struct.pack(">qiqqi", 7, 0, zxid, 0, CREATE_SESSION) + struct.pack(">i", 400)
     return struct.pack(">qi", zlib.adler32(body), len(body)) + body + b"B"
 
 
 class Server:
-    """One server's log: `starts` begins a file, as each start of a server does."""
+    """One server's log. The first write after each start begins a new file."""
 
     def __init__(self, directory: Path) -> None:
         self.directory, self._file = directory, Path()
@@ -38,107 +38,107 @@ class Server:
             file.write(b"".join(map(record, zxids)))
 
     def dies(self) -> None:
-        """Zeros stand behind what it has written, since files are made larger ahead."""
+        """Leaves zeros after the last record, as preallocation does."""
         with self._file.open("ab") as file:
             file.write(bytes(64))
         self._file = Path()
 
-    def cuts_off(self, *zxids: int) -> None:
-        """The newest, which it was not told that it was decided; then its next write begins a file."""
+    def truncates(self, *zxids: int) -> None:
+        """Truncates the latest, uncommitted transactions. The next write begins a new file."""
         (newest,) = self.directory.glob("log.*")
         data = newest.read_bytes().rstrip(b"\0")
         newest.write_bytes(data[: -len(b"".join(map(record, zxids)))])
         self._file = Path()
 
 
-class Three:
+class Ensemble:
     def __init__(self, directory: Path) -> None:
-        places = [directory / f"server-{number}" for number in (1, 2, 3)]
-        self.a, self.b, self.c = (Server(place / "version-2") for place in places)
-        self._directory, self._reader = directory, CommittedReader(places)
+        directories = [directory / f"server-{number}" for number in (1, 2, 3)]
+        self.a, self.b, self.c = (Server(place / "version-2") for place in directories)
+        self._directory, self._reader = directory, CommittedReader(directories)
 
     def polled(self) -> list[int]:
         return [txn.zxid for txn in self._reader.poll()]
 
-    def whole(self) -> list[int]:
+    def committed(self) -> list[int]:
         return [txn.zxid for txn in read_all(self._directory)]
 
 
 @pytest.fixture
-def three(tmp_path: Path) -> Three:
-    return Three(tmp_path)
+def ensemble(tmp_path: Path) -> Ensemble:
+    return Ensemble(tmp_path)
 
 
-def test_what_one_has_is_not_decided_until_another_has_it(three: Three) -> None:
-    three.a.writes(OLD + 1, OLD + 2)
-    assert three.polled() == []
-    three.b.writes(OLD + 1)
-    assert three.polled() == [OLD + 1]
-    three.c.writes(OLD + 1, OLD + 2)
-    assert three.polled() == [OLD + 2]
-    three.b.writes(OLD + 2)
-    assert three.polled() == []
-    assert three.whole() == [OLD + 1, OLD + 2]
+def test_commit_needs_a_majority(ensemble: Ensemble) -> None:
+    ensemble.a.writes(OLD + 1, OLD + 2)
+    assert ensemble.polled() == []
+    ensemble.b.writes(OLD + 1)
+    assert ensemble.polled() == [OLD + 1]
+    ensemble.c.writes(OLD + 1, OLD + 2)
+    assert ensemble.polled() == [OLD + 2]
+    ensemble.b.writes(OLD + 2)
+    assert ensemble.polled() == []
+    assert ensemble.committed() == [OLD + 1, OLD + 2]
 
 
-def test_what_a_leader_that_ended_had_told_nobody_was_never_decided(three: Three) -> None:
-    for server in (three.a, three.b, three.c):
+def test_drops_uncommitted_proposal_of_dead_leader(ensemble: Ensemble) -> None:
+    for server in (ensemble.a, ensemble.b, ensemble.c):
         server.writes(OLD + 1)
-    three.a.writes(OLD + 2)
-    assert three.polled() == [OLD + 1]
-    three.a.dies()
-    three.b.writes(NEW + 1)
-    three.c.writes(NEW + 1)
-    assert three.polled() == [NEW + 1]
-    assert three.whole() == [OLD + 1, NEW + 1], "it is in the log of one that did not come back"
-    three.a.cuts_off(OLD + 2)
-    three.a.writes(NEW + 1, NEW + 2)
-    three.b.writes(NEW + 2)
-    assert three.polled() == [NEW + 2]
-    assert three.whole() == [OLD + 1, NEW + 1, NEW + 2]
+    ensemble.a.writes(OLD + 2)
+    assert ensemble.polled() == [OLD + 1]
+    ensemble.a.dies()
+    ensemble.b.writes(NEW + 1)
+    ensemble.c.writes(NEW + 1)
+    assert ensemble.polled() == [NEW + 1]
+    assert ensemble.committed() == [OLD + 1, NEW + 1], "the uncommitted proposal is still in the dead server's log"
+    ensemble.a.truncates(OLD + 2)
+    ensemble.a.writes(NEW + 1, NEW + 2)
+    ensemble.b.writes(NEW + 2)
+    assert ensemble.polled() == [NEW + 2]
+    assert ensemble.committed() == [OLD + 1, NEW + 1, NEW + 2]
 
 
-def test_one_that_was_away_need_not_have_what_it_got_as_a_snapshot(three: Three) -> None:
-    three.a.writes(OLD + 1, OLD + 2, OLD + 3)
-    three.b.writes(OLD + 1, OLD + 2, OLD + 3)
-    three.c.writes(OLD + 1)
-    three.c.dies()
-    assert three.polled() == [OLD + 1, OLD + 2, OLD + 3]
-    three.c.writes(OLD + 4)
-    three.a.writes(OLD + 4)
-    three.b.dies()
-    assert three.polled() == [OLD + 4]
-    assert three.whole() == [OLD + 1, OLD + 2, OLD + 3, OLD + 4]
+def test_tolerates_gap_after_snapshot_sync(ensemble: Ensemble) -> None:
+    ensemble.a.writes(OLD + 1, OLD + 2, OLD + 3)
+    ensemble.b.writes(OLD + 1, OLD + 2, OLD + 3)
+    ensemble.c.writes(OLD + 1)
+    ensemble.c.dies()
+    assert ensemble.polled() == [OLD + 1, OLD + 2, OLD + 3]
+    ensemble.c.writes(OLD + 4)
+    ensemble.a.writes(OLD + 4)
+    ensemble.b.dies()
+    assert ensemble.polled() == [OLD + 4]
+    assert ensemble.committed() == [OLD + 1, OLD + 2, OLD + 3, OLD + 4]
 
 
-def test_within_an_epoch_what_came_before_is_decided_too(three: Three) -> None:
-    """B got the first as a snapshot, and C is not looked at yet."""
-    three.a.writes(OLD + 1, OLD + 2)
-    three.b.writes(OLD + 2)
-    assert three.polled() == [OLD + 1, OLD + 2]
+def test_commit_implies_earlier_proposals_of_its_epoch(ensemble: Ensemble) -> None:
+    """B received the first transaction in a snapshot, and C's log has not been read yet."""
+    ensemble.a.writes(OLD + 1, OLD + 2)
+    ensemble.b.writes(OLD + 2)
+    assert ensemble.polled() == [OLD + 1, OLD + 2]
 
 
-def test_a_record_that_a_kill_tore_is_the_end_of_its_file(three: Three) -> None:
-    three.a.writes(OLD + 1)
-    three.b.writes(OLD + 1)
-    (file,) = three.a.directory.glob("log.*")
+def test_torn_record_ends_its_file(ensemble: Ensemble) -> None:
+    ensemble.a.writes(OLD + 1)
+    ensemble.b.writes(OLD + 1)
+    (file,) = ensemble.a.directory.glob("log.*")
     file.write_bytes(file.read_bytes() + record(OLD + 2)[:20] + bytes(64))
-    three.a.dies()
-    three.a.writes(NEW + 1)
-    three.b.writes(NEW + 1)
-    assert three.polled() == three.whole() == [OLD + 1, NEW + 1]
+    ensemble.a.dies()
+    ensemble.a.writes(NEW + 1)
+    ensemble.b.writes(NEW + 1)
+    assert ensemble.polled() == ensemble.committed() == [OLD + 1, NEW + 1]
 
 
-def test_a_wrong_checksum_is_an_error_all_the_same(three: Three) -> None:
-    three.a.writes(OLD + 1)
-    (file,) = three.a.directory.glob("log.*")
+def test_rejects_bad_checksum(ensemble: Ensemble) -> None:
+    ensemble.a.writes(OLD + 1)
+    (file,) = ensemble.a.directory.glob("log.*")
     file.write_bytes(HEADER + bytes(8) + record(OLD + 1)[8:])
-    three.a.dies()
-    three.a.writes(OLD + 2)
+    ensemble.a.dies()
+    ensemble.a.writes(OLD + 2)
     with pytest.raises(CorruptLogError, match=r"log\.100000001 at byte 16"):
-        three.polled()
+        ensemble.polled()
 
 
-def test_no_log_at_all_is_an_error(tmp_path: Path) -> None:
+def test_rejects_missing_log(tmp_path: Path) -> None:
     with pytest.raises(CorruptLogError, match="there is no log file"):
         read_all(tmp_path)

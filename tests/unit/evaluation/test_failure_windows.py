@@ -51,9 +51,9 @@ def test_describes_rejected_transactions() -> None:
     one = {**txn(1, 2), "type": "error", "error": -110}
     both = {**txn(1, 2), "ops": [{"type": "error", "code": code} for code in (-2, -103)]}
     assert [parsed(event).describe() for event in (one, {**one, "error": -9}, both)] == [
-        "refuses a request of session 0xa: the znode is there already (-110); zxid 0x2",
-        "refuses a request of session 0xa: error -9; zxid 0x2",
-        "refuses a write of session 0xa: the version that it checks has moved on (-103); zxid 0x2",
+        "rejects a request from session 0xa: the znode already exists (-110); zxid 0x2",
+        "rejects a request from session 0xa: error -9; zxid 0x2",
+        "rejects a write from session 0xa: bad version (-103); zxid 0x2",
     ]
 
 

@@ -1,4 +1,4 @@
-"""Transactions have times of the run's own clock, however often the wall clock that stamped them is set."""
+"""Transactions get times on the run's clock, however often the wall clock that stamped them is stepped."""
 
 from __future__ import annotations
 
@@ -13,19 +13,19 @@ from hypothesis import strategies as st
 
 from kcontroller_chaos.history.clocks import read_clock_steps
 from kcontroller_chaos.history.read import import_txn_log, read_history
-from kcontroller_chaos.history.tailing import LOOK_US, SETTLE_US, STEP_US, TxnLogFollower
+from kcontroller_chaos.history.tailing import MIN_STEP_US, POLL_INTERVAL_US, SETTLE_US, TxnLogFollower
 from pytest_kcontroller.model.history import HistoryEvent, encoded, line_of
 from pytest_kcontroller.runtime.real import RunStart
 from tests.tools.zookeeper_log import LogWriter
 
 START = RunStart(1_700_000_000_000_000_000, 0)
-EXACT_US = 1_000 + STEP_US
-"""What whole milliseconds, and steps too small to be noted, may cost."""
+TOLERANCE_US = 1_000 + MIN_STEP_US
+"""The error allowed for millisecond timestamps and for steps too small to be recorded."""
 
 
 @dataclass
 class Machine:
-    """Its wall clock, which is set by `steps` ((run time, by how much), in microseconds), and the time of the run."""
+    """A run clock, and a wall clock that jumps at each (run time, amount) in `steps`, both in microseconds."""
 
     steps: list[tuple[int, int]]
     now: int = 0
@@ -57,15 +57,15 @@ amounts = st.integers(min_value=-3_600_000_000, max_value=3_600_000_000) | st.in
 )
 
 
-def all_are_seen(steps: list[tuple[int, int]]) -> bool:
-    """None was taken back before anybody looked."""
-    by_look: dict[int, list[int]] = {}
+def all_detectable(steps: list[tuple[int, int]]) -> bool:
+    """Whether no step is undone before the next poll."""
+    by_poll: dict[int, list[int]] = {}
     for at_us, by_us in steps:
-        by_look.setdefault(-(-at_us // LOOK_US), []).append(by_us)
-    return all(len(those) == 1 or abs(sum(those)) > 2 * STEP_US for those in by_look.values())
+        by_poll.setdefault(-(-at_us // POLL_INTERVAL_US), []).append(by_us)
+    return all(len(sizes) == 1 or abs(sum(sizes)) > 2 * MIN_STEP_US for sizes in by_poll.values())
 
 
-steps = st.lists(st.tuples(moments, amounts), max_size=4).map(sorted).filter(all_are_seen)
+steps = st.lists(st.tuples(moments, amounts), max_size=4).map(sorted).filter(all_detectable)
 stamps = st.lists(moments, min_size=1, max_size=12).map(sorted)
 
 
@@ -73,43 +73,43 @@ stamps = st.lists(moments, min_size=1, max_size=12).map(sorted)
 @example(steps=[(1_000_000, -1_000_000)], stamps=[999_000, 1_001_000, 1_500_000, 1_999_500], late_us=2_000)
 @example(steps=[(1_000_000, 1_000_000)], stamps=[999_000, 1_001_000, 1_500_000, 1_999_500], late_us=40_000)
 @example(steps=[(1_000_000, -50_000), (1_030_000, 3_600_000_000)], stamps=[999_000, 1_015_000, 1_040_000], late_us=0)
-def test_times_keep_the_order_of_zxids_and_are_near_the_truth(steps, stamps, late_us):
-    """Zxids are 1, 2, ... at the times `stamps`; each is in the log `late_us` later."""
+def test_times_follow_zxid_order_within_error_bound(steps, stamps, late_us):
+    """Transactions 1, 2, ... happen at the times `stamps`, and each reaches the log `late_us` later."""
     machine = Machine(steps)
     with tempfile.TemporaryDirectory() as directory:
         run = Path(directory)
         writer = LogWriter(run / "zookeeper")
         log = TxnLogFollower(START, machine, machine.record)
         log.open([run / "zookeeper"])
-        coming = list(enumerate(stamps, start=1))
-        while coming or machine.now < (SECONDS + 1) * 1_000_000:
-            while coming and coming[0][1] + late_us <= machine.now:
-                zxid, at_us = coming.pop(0)
+        pending = list(enumerate(stamps, start=1))
+        while pending or machine.now < (SECONDS + 1) * 1_000_000:
+            while pending and pending[0][1] + late_us <= machine.now:
+                zxid, at_us = pending.pop(0)
                 writer.append(zxid, machine.stamp_ms(at_us))
-            log.look()
-            machine.now += LOOK_US
+            log.poll()
+            machine.now += POLL_INTERVAL_US
         log.record_step()
         (run / "history").mkdir()
         (run / "history" / "engine.jsonl").write_text("".join(map(encoded, machine.recorded)), encoding="utf-8")
         import_txn_log(run, START)
         imported = read_history(run / "history").txns
-        noted = read_clock_steps(run / "history")
+        recorded = read_clock_steps(run / "history")
     assert [event["zxid"] for event in imported] == list(range(1, len(stamps) + 1))
     for found in (imported, log.events):
         times = [event["t_us"] for event in found]
         assert times == sorted(times)
-        for at_us, said_us in zip(stamps, times, strict=True):
-            around = [step for step in noted if step["since_us"] - late_us <= at_us <= step["until_us"]]
+        for at_us, converted_us in zip(stamps, times, strict=True):
+            around = [step for step in recorded if step["since_us"] - late_us <= at_us <= step["until_us"]]
             apart_us = max((step["until_us"] - step["since_us"] for step in around), default=0)
-            assert abs(said_us - at_us) <= EXACT_US + len(around) * (apart_us + late_us)
-    assert abs(sum(step["step_us"] for step in noted) - sum(by_us for _, by_us in steps)) <= STEP_US
-    assert all(0 <= step["since_us"] < step["until_us"] for step in noted)
+            assert abs(converted_us - at_us) <= TOLERANCE_US + len(around) * (apart_us + late_us)
+    assert abs(sum(step["step_us"] for step in recorded) - sum(by_us for _, by_us in steps)) <= MIN_STEP_US
+    assert all(0 <= step["since_us"] < step["until_us"] for step in recorded)
 
 
-def test_a_line_that_its_writer_has_not_finished_is_no_step(tmp_path):
+def test_ignores_half_written_clock_step(tmp_path):
     line = {"kind": "clock.stepped", "step_us": 1, "since_us": 1, "until_us": 2, "after_zxid": 1, "until_zxid": 1}
     line |= {"writer": "engine", "seq": 0, "t_us": 2}
-    told = {"kind": "test.action", "arguments": "clock.stepped"}
-    text = f"{json.dumps(line)}\n{json.dumps(told)}\n{json.dumps(line)[:-9]}"
+    other = {"kind": "test.action", "arguments": "clock.stepped"}
+    text = f"{json.dumps(line)}\n{json.dumps(other)}\n{json.dumps(line)[:-9]}"
     (tmp_path / "engine.jsonl").write_text(text)
     assert read_clock_steps(tmp_path) == [line]

@@ -60,10 +60,10 @@ def test_the_format_changes_only_with_the_schema_number(tmp_path):
         "the format of stored runs has changed: raise SCHEMA in history/upgrade.py, add the upgrade there, and run "
         "`python -m tests.tools.stored_runs` (docs/formats.md, Schema versions)"
     )
-    made = new_run(tmp_path)
-    assert format_of(made) == FORMAT.read_text().splitlines(), advice
+    created = new_run(tmp_path)
+    assert format_of(created) == FORMAT.read_text().splitlines(), advice
     for name in ("run.json", "verdicts.json", "timeline.json"):
-        assert load(made / name)["schema"] == SCHEMA
+        assert load(created / name)["schema"] == SCHEMA
 
 
 def test_each_schema_has_a_stored_run():
@@ -81,9 +81,9 @@ def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(ru
 
 def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, capsys):
     assert main(["replay", str(run)]) == 1
-    said = capsys.readouterr()
-    assert f"the verdict came back 1 of 1 times: violated {VIOLATED}" in said.out
-    assert said.err == ""
+    output = capsys.readouterr()
+    assert f"the verdict came back 1 of 1 times: violated {VIOLATED}" in output.out
+    assert output.err == ""
     assert by_name(replayed()) == by_name(load(run / "verdicts.json"))
     assert [fault["kind"] for fault in replayed()["faults"]] == ["kill", "graceful_stop"]
 

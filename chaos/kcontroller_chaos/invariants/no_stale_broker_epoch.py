@@ -1,7 +1,7 @@
-"""A broker never becomes leader or follower by an order that was meant for an earlier process of it.
+"""A broker never becomes leader or follower through a request that was meant for its previous incarnation.
 
-An order names the broker's registration that the controller knew (the broker epoch, its czxid). ZooKeeper's log says which
-registration was the first one of the process that carried the order out.
+A controller request carries the broker epoch, the czxid of the registration that the controller knew. ZooKeeper's log
+shows the first registration of the process that applied the request.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeL
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS
 
 
-class OrdersOfThisLife(Invariant):
+class NoStaleBrokerEpoch(Invariant):
     name = "orders-of-this-life"
     kind = SAFETY
-    expected = "the broker epoch of every order that is carried out belongs to the process that does it"
+    expected = "a broker applies only controller requests whose broker epoch belongs to its current process"
     source = "KIP-380, KAFKA-7235 (fixed in Kafka 2.2)"
 
     def check(self, history: History) -> Verdict:
@@ -25,20 +25,20 @@ class OrdersOfThisLife(Invariant):
         checks = 0
         for event in history.rows(BrokerBecomeLeader, BrokerBecomeFollower):
             checks += 1
-            meant, born = int(event["broker_epoch"]), first.get(str(event["writer"]))
-            if meant == UNKNOWN_EPOCH or (born is not None and meant >= born):
+            broker_epoch, registered = int(event["broker_epoch"]), first.get(str(event["writer"]))
+            if broker_epoch == UNKNOWN_EPOCH or (registered is not None and broker_epoch >= registered):
                 continue
-            own = "not registered yet" if born is None else f"registered at {born:#x}"
-            seen = f"{event['writer']}, {own}, carried out an order for the registration {meant:#x}"
+            status = "not registered yet" if registered is None else f"registered at {registered:#x}"
+            seen = f"{event['writer']}, {status}, applied a request for broker epoch {broker_epoch:#x}"
             where = f"{event['writer']}, {event['topic']}-{event['partition']}"
             witness = {"writer": event["writer"], "seq": event["seq"], "t_us": event["t_us"]}
-            witness |= {"broker_epoch": meant, "registered": born}
+            witness |= {"broker_epoch": broker_epoch, "registered": registered}
             return Verdict.violated(checks, seen=seen, where=where, witness=witness)
         return Verdict.of(checks)
 
 
 def _first_registrations(history: History) -> dict[str, int]:
-    """Process (as the writer of its history) -> the zxid at which it registered first."""
+    """Maps each process, by its writer name, to the zxid of its first registration."""
     process = {str(event["session"]): str(event["writer"]) for event in history.of(ZkState)}
     first: dict[str, int] = {}
     for txn in history.txns:

@@ -1,7 +1,7 @@
-"""When a new controller's failover is done, brokers that were dead all the time lead nothing and are in no ISR.
+"""After a controller failover, a broker that was dead throughout leads no partition and is in no ISR.
 
-The last member of an ISR stays in it, without being the leader. Who is dead is what ZooKeeper's log says: not registered
-from the election until the failover was done, which is the newest transaction that the controller knew of then.
+The last member of an ISR stays in it, but not as the leader. A broker is dead if ZooKeeper's log shows it as
+unregistered from the election up to the latest transaction that the controller had seen when the failover completed.
 """
 
 from __future__ import annotations
@@ -18,44 +18,44 @@ from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, broker_of, parse_state_path
 
 
-class DeadLeaveIsrAtFailover(Invariant):
+class DeadBrokersLeaveIsr(Invariant):
     name = "dead-leave-isr-at-failover"
     kind = SAFETY
-    expected = "no dead broker leads or is in an ISR of more than one when a failover is done"
+    expected = "after a failover, no dead broker is a leader or is in an ISR with more than one member"
     source = "KAFKA-3143, KAFKA-8152 (fixed in Kafka 2.3)"
 
     def check(self, history: History) -> Verdict:
-        done = {int(event["epoch"]): event for event in history.of(ControllerFailover)}
+        failovers = {int(event["epoch"]): event for event in history.of(ControllerFailover)}
         checks = 0
-        for epoch, tree in _at_failovers(history, done):
+        for epoch, tree in _at_failovers(history, failovers):
             checks += len(tree.dead)
             for path, state in sorted(tree.states.items()):
                 isr = [broker for broker in state["isr"] if broker in tree.dead]
                 if state["leader"] not in tree.dead and (not isr or len(state["isr"]) == 1):
                     continue
                 tp = parse_state_path(path)
-                seen = f"{tp}: leader {state['leader']}, ISR {state['isr']}, dead were {sorted(tree.dead)}"
-                where = f"{path}, when the failover of epoch {epoch} was done"
+                seen = f"{tp}: leader {state['leader']}, ISR {state['isr']}, dead brokers {sorted(tree.dead)}"
+                where = f"{path}, at the end of the failover of epoch {epoch}"
                 witness = {"zxid": hex(tree.zxid), "path": path, "epoch": epoch, "dead": sorted(tree.dead), **state}
-                witness |= {"t_us": int(done[epoch]["t_us"])}
+                witness |= {"t_us": int(failovers[epoch]["t_us"])}
                 return Verdict.violated(checks, seen=seen, where=where, witness=witness)
         return Verdict.of(checks)
 
 
 @dataclass(slots=True)
 class _Tree:
-    """What the log says until some transaction."""
+    """The state of ZooKeeper after transaction `zxid`."""
 
     zxid: int = 0
     live: dict[int, str] = field(default_factory=dict)
-    """Broker -> the session that owns its registration."""
+    """Maps each broker to the session that owns its registration."""
     assigned: dict[int, None] = field(default_factory=dict)
-    """Every broker that a topic names."""
+    """Every broker that appears in a topic's assignment."""
     states: dict[str, dict[str, Any]] = field(default_factory=dict)
     elected: int | None = None
-    """The epoch of the last election, as long as nobody else has been elected."""
+    """The epoch of the latest election, until its failover has been checked."""
     dead: set[int] = field(default_factory=set)
-    """Not registered at that election, nor since."""
+    """The brokers that have not been registered at any time since that election."""
 
     def apply(self, txn: Event) -> None:
         self.zxid = int(txn["zxid"])
@@ -90,13 +90,13 @@ class _Tree:
             self.dead.discard(broker)
 
 
-def _at_failovers(history: History, done: dict[int, Event]) -> Iterator[tuple[int, _Tree]]:
-    """The tree at the end of each failover during which nobody else was elected."""
+def _at_failovers(history: History, failovers: dict[int, Event]) -> Iterator[tuple[int, _Tree]]:
+    """Yields the tree at the end of each failover that no other election interrupted."""
     tree, txns = _Tree(), history.txns
     for number, txn in enumerate(txns):
         tree.apply(txn)
-        if tree.elected not in done:
+        if tree.elected not in failovers:
             continue
-        if number + 1 == len(txns) or int(txns[number + 1]["zxid"]) > int(done[tree.elected]["zxid"]):
+        if number + 1 == len(txns) or int(txns[number + 1]["zxid"]) > int(failovers[tree.elected]["zxid"]):
             yield tree.elected, tree
             tree.elected = None

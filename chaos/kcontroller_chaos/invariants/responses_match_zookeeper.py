@@ -1,6 +1,6 @@
-"""What a request was answered is in ZooKeeper: the ISR that a leader was granted, and what a client asked for.
+"""Every successful response matches a write in ZooKeeper, both for ISR changes and for admin requests.
 
-A leader that believes in an ISR that nobody wrote counts on replicas that may not be elected, and the other way round.
+A leader whose ISR differs from the stored one relies on replicas that cannot be elected, and ignores some that can.
 """
 
 from __future__ import annotations
@@ -17,32 +17,30 @@ from pytest_kcontroller.model.text import format_value
 from pytest_kcontroller.zookeeper.znodes import state_path
 
 
-class AnswersAreTrue(Invariant):
+class ResponsesMatchZooKeeper(Invariant):
     name = "answers-are-true"
     kind = SAFETY
-    expected = "an answer without an error says what has been written"
-    source = (
-        "kafka.controller.KafkaController.processAlterPartition, kafka.server.ZkAdminManager: answered after the write"
-    )
+    expected = "every successful response matches a write in ZooKeeper"
+    source = "kafka.controller.KafkaController.processAlterPartition, kafka.server.ZkAdminManager"
 
     def check(self, history: History) -> Verdict:
-        """By content, not by time: nodes and ZooKeeper have clocks of their own."""
+        """Compares contents, not times, because the nodes and ZooKeeper have separate clocks."""
         written: dict[str, list[Write]] = {}
         for write in writes(history):
             if write.type in WRITES:
                 written.setdefault(write.path, []).append(write)
         checks = 0
-        for event, path, what, holds in _answers(history):
+        for event, path, api, holds in _responses(history):
             checks += 1
-            if not any(_holds(write, holds) for write in written.get(path, ())):
-                seen = f"{event['writer']} says that {what} was done, and no write of {path} has {format_value(holds)}"
+            if not any(_matches(write, holds) for write in written.get(path, ())):
+                seen = f"{event['writer']} recorded a successful {api}, but no write of {path} has {format_value(holds)}"
                 witness = {"writer": event["writer"], "t_us": event["t_us"], "path": path, "holds": dict(holds)}
                 return Verdict.violated(checks, seen=seen, where=path, witness=witness)
         return Verdict.of(checks)
 
 
-def _answers(history: History) -> Iterator[tuple[Event, str, str, Mapping[str, Any]]]:
-    """Who was told, the znode, what was asked, and what the znode must have had."""
+def _responses(history: History) -> Iterator[tuple[Event, str, str, Mapping[str, Any]]]:
+    """Yields the event of each response, its znode, its API, and the values that the znode must have had."""
     for row in history.rows(BrokerIsrChanged):
         path = state_path(TopicPartition(row["topic"], row["partition"]))
         yield row, path, "AlterPartition", {"version": row["partition_epoch"], "isr": row["isr"]}
@@ -50,12 +48,12 @@ def _answers(history: History) -> Iterator[tuple[Event, str, str, Mapping[str, A
         yield event, event["znode"], event["api"], event["holds"]
 
 
-def _holds(write: Write, holds: Mapping[str, Any]) -> bool:
-    return all(_value(write, name) == wanted for name, wanted in holds.items())
+def _matches(write: Write, holds: Mapping[str, Any]) -> bool:
+    return all(_value(write, name) == expected for name, expected in holds.items())
 
 
 def _value(write: Write, name: str) -> Any:
-    """`version` is the znode's; `partitions` are counted; what is configured is below `config`."""
+    """`version` is the znode's version, `partitions` is a count, and config znodes nest their values under `config`."""
     if name == "version":
         return write.version
     value = write.json

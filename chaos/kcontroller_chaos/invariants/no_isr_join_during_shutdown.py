@@ -1,7 +1,7 @@
-"""Who has been relieved by a controlled shutdown is not taken back into an ISR before its registration has gone.
+"""A broker in controlled shutdown does not rejoin an ISR while it is still registered.
 
-The controller's own record says of which partitions, and at which partition epoch; the rest is in ZooKeeper's log. No clock
-is compared.
+The controller records the affected partitions and their partition epochs. The rest comes from ZooKeeper's log, so no
+clocks are compared.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from pytest_kcontroller.model.history import ControllerControlledShutdown
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, broker_of, parse_state_path
 
 
-class RelievedStayOutOfIsr(Invariant):
+class NoIsrJoinDuringShutdown(Invariant):
     name = "relieved-stay-out-of-isr"
     kind = SAFETY
     expected = "no broker joins an ISR between its controlled shutdown and the end of its registration"
@@ -27,22 +27,21 @@ class RelievedStayOutOfIsr(Invariant):
         checks = sum(len(shutdown["relieved"]) for shutdown in shutdowns)
         for joined in _changes(history):
             for shutdown in shutdowns:
-                relieved_at = shutdown["relieved"].get(joined.partition)
+                removed_at = shutdown["relieved"].get(joined.partition)
                 broker = int(shutdown["broker"])
                 if (
-                    relieved_at is None
-                    or joined.zxid
-                    <= shutdown.get("zxid", 0)  # of a topic of this name that was deleted before, perhaps
-                    or joined.version <= relieved_at
+                    removed_at is None
+                    or joined.zxid <= shutdown.get("zxid", 0)  # may be an earlier topic with the same name
+                    or joined.version <= removed_at
                     or joined.controller_epoch != shutdown["epoch"]
                     or joined.registered.get(broker) != shutdown["broker_epoch"]
                     or broker not in joined.brokers
                 ):
                     continue
-                relieved = f"broker {broker}, relieved at partition epoch {relieved_at}"
-                seen = f"{joined.partition}: {relieved}, joined the ISR again"
+                seen = f"{joined.partition}: broker {broker} rejoined the ISR after controlled shutdown "
+                seen += f"had removed it at partition epoch {removed_at}"
                 witness = {"zxid": hex(joined.zxid), "path": joined.path, "isr": joined.isr, "broker": broker}
-                witness |= {"version": joined.version, "relieved_at": relieved_at, "epoch": shutdown["epoch"]}
+                witness |= {"version": joined.version, "relieved_at": removed_at, "epoch": shutdown["epoch"]}
                 where = f"zxid {joined.zxid:#x}, {joined.path}"
                 return Verdict.violated(checks, seen=seen, where=where, witness=witness)
         return Verdict.of(checks)
@@ -50,7 +49,7 @@ class RelievedStayOutOfIsr(Invariant):
 
 @dataclass(slots=True, kw_only=True)
 class _Change:
-    """One write of a partition's state; `brokers` are those that were not in its ISR before."""
+    """One write of a partition's state. `brokers` are those that it adds to the ISR."""
 
     zxid: int
     path: str
@@ -60,7 +59,7 @@ class _Change:
     isr: list[int]
     brokers: list[int]
     registered: dict[int, int] = field(default_factory=dict)
-    """Broker -> broker epoch, of those that were registered then."""
+    """The broker epoch of each broker that was registered at the time."""
 
 
 def _changes(history: History) -> Iterator[_Change]:
@@ -68,7 +67,7 @@ def _changes(history: History) -> Iterator[_Change]:
     owners: dict[int, tuple[int, str]] = {}
     for txn in history.txns:
         if txn["type"] == "close-session":
-            owners = {broker: there for broker, there in owners.items() if there[1] != txn["session"]}
+            owners = {broker: owner for broker, owner in owners.items() if owner[1] != txn["session"]}
         for op in accepted(txn):
             _register(owners, txn, op)
             if (tp := parse_state_path(op["path"])) is None:

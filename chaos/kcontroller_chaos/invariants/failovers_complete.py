@@ -1,6 +1,7 @@
-"""Of three controllers in a row one at least ends its failover, unless it is replaced or loses its session over it.
+"""Three controller failovers in a row never fail. Being replaced or losing the session does not count as failing.
 
-What fails each of them alike is in ZooKeeper, and stays there: then there is no controller any more, whoever is elected.
+Repeated failures mean that the cause is stored in ZooKeeper. The cluster then has no working controller, whichever node
+is elected.
 """
 
 from __future__ import annotations
@@ -10,15 +11,15 @@ from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned
 
-MOST = 2
-FAILED = "its failover failed"
-"""How the reason of a resignation begins that nobody else is the cause of (Controller.elect)."""
+MAX_CONSECUTIVE_FAILURES = 2
+FAILOVER_FAILED = "its failover failed"
+"""The start of the reason that `Controller.elect` records when it resigns because its failover raised."""
 
 
-class FailoversEnd(Invariant):
+class FailoversComplete(Invariant):
     name = "failovers-end"
     kind = SAFETY
-    expected = "no three failovers in a row fail"
+    expected = "failover never fails three times in a row"
     source = "kafka.controller.KafkaController.onControllerFailover; seen in Kafka 2.8.2 and 3.9.1"
 
     def check(self, history: History) -> Verdict:
@@ -27,11 +28,11 @@ class FailoversEnd(Invariant):
         for term in terms:
             if term["kind"] == ControllerFailover.kind:
                 checks, failed = checks + 1, []
-            elif str(term["reason"]).startswith(FAILED):
+            elif str(term["reason"]).startswith(FAILOVER_FAILED):
                 failed.append(term)
-            if len(failed) > MOST:
+            if len(failed) > MAX_CONSECUTIVE_FAILURES:
                 epochs = [event["epoch"] for event in failed]
-                seen = f"the controllers of the epochs {epochs} resigned: {term['reason']}"
+                seen = f"the controllers of epochs {epochs} resigned: {term['reason']}"
                 witness = {"epochs": epochs, "reason": term["reason"]}
                 return Verdict.violated(checks + 1, seen=seen, where=f"epoch {epochs[0]}", witness=witness)
         return Verdict.of(checks)

@@ -1,4 +1,4 @@
-"""After healing every partition that has a live in-sync replica is led by a live broker."""
+"""After healing, every partition that has a live in-sync replica has a live leader."""
 
 from __future__ import annotations
 
@@ -8,26 +8,26 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.text import format_item, format_value
 
 
-class AllLedAfterHealing(Invariant):
+class PartitionsOnlineAfterHealing(Invariant):
     name = "all-led-after-healing"
     kind = LIVENESS
-    expected = "every partition with a live in-sync replica is led by a live broker"
+    expected = "every partition with a live in-sync replica has a live leader"
     source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange (failover, broker start)"
 
     def check(self, history: History) -> Verdict:
         if (tree := history.tree) is None:
-            return Verdict.unknown("the run did not reach its end: no zk.tree")
+            return Verdict.unknown("the run did not finish: no zk.tree event")
         live, checks = tree["brokers"], 0
         for partition in tree["partitions"]:
             if partition["topic"] in tree["deleting"]:
-                continue  # nobody leads it any more
+                continue  # a topic that is being deleted has no leaders
             checks += 1
             leader, isr = partition["leader"], partition["isr"]
             candidates = partition["replicas"] if isr is None else isr
             if leader in live or not any(broker in live for broker in candidates):
                 continue
             name = f"{partition['topic']}-{partition['partition']}"
-            seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, live {format_item(live)}"
+            seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, live brokers {format_item(live)}"
             witness = {"topic": partition["topic"], "partition": partition["partition"], "leader": leader, "live": live}
             return Verdict.violated(checks, seen=seen, where=name, witness=witness)
         return Verdict.of(checks)

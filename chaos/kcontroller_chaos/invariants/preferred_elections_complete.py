@@ -1,0 +1,23 @@
+"""After healing, no preferred leader election is pending in ZooKeeper, whether the election succeeded or not."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+
+
+class PreferredElectionsComplete(Invariant):
+    name = "preferred-elections-end"
+    kind = LIVENESS
+    expected = "/admin/preferred_replica_election does not exist at the end"
+    source = "kafka.controller.KafkaController.removePartitionsFromPreferredReplicaElection"
+
+    def check(self, history: History) -> Verdict:
+        if (tree := history.tree) is None:
+            return Verdict.unknown("the run did not finish: no zk.tree event")
+        if pending := tree["electing"]:
+            more = f" and {len(pending) - 1} others" if len(pending) > 1 else ""
+            seen = f"an election is still pending for {pending[0]}{more}"
+            return Verdict.violated(1, seen=seen, where=pending[0], witness={"partitions": pending})
+        return Verdict.of(1)

@@ -1,0 +1,142 @@
+"""After healing, every partition has the replicas that were last requested, and no reassignment is in progress.
+
+A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
+recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
+wait for a target broker that is down.
+"""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, is_topic, writes
+from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
+from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, CorruptZnodeError, decode_reassignments
+
+Targets = dict[str, list[int]]
+
+UNCERTAINTY_US = 50_000
+"""Events of two processes that are closer than this may have happened in the opposite order."""
+
+
+class ReassignmentsComplete(Invariant):
+    name = "reassignments-end-in-target"
+    kind = LIVENESS
+    expected = "no reassignment is in progress at the end, and each partition has the replicas that were last requested"
+    source = "KIP-455; KAFKA-6193, KAFKA-5310, KAFKA-9478 and KAFKA-9672"
+
+    def check(self, history: History) -> Verdict:
+        if (tree := history.tree) is None:
+            return Verdict.unknown("the run did not finish: no zk.tree event")
+        targets, requested = _requested_targets(history), tree.get("requested", {})
+        checks = 0
+        for partition in tree["partitions"]:
+            name = f"{partition['topic']}-{partition['partition']}"
+            in_progress = bool(partition.get("adding") or partition.get("removing") or name in requested)
+            if not in_progress and name not in targets:
+                continue
+            checks += 1
+            if (seen := _problem(partition, targets.get(name), in_progress, tree["brokers"])) is not None:
+                witness = {
+                    "topic": partition["topic"],
+                    "partition": partition["partition"],
+                    "asked": targets.get(name),
+                    "now": partition,
+                }
+                return Verdict.violated(checks, seen=f"{name} {seen}", where=name, witness=witness)
+        return Verdict.of(checks)
+
+
+def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:
+    replicas, leader, isr = partition["replicas"], partition["leader"], partition["isr"] or []
+    if in_progress:
+        wanted = [replica for replica in replicas if replica not in partition["removing"]]
+        wanted += target or []
+        if leader not in live or any(replica not in live for replica in wanted):
+            return None
+        adding, removing = partition["adding"], partition["removing"]
+        return f"is still being reassigned: replicas {replicas}, adding {adding}, removing {removing}"
+    if target is not None and replicas != target:
+        return f"is assigned to {replicas}, but the target was {target}"
+    if unassigned := [member for member in isr if member not in replicas]:
+        return f"is assigned to {replicas}, but has {unassigned} in its ISR {isr}"
+    return None
+
+
+def _requested_targets(history: History) -> Targets:
+    """Maps each partition to its last requested replicas, if that request is unambiguous and was not rejected."""
+    rejected = [(f"{e['topic']}-{e['partition']}", e["target"]) for e in history.of(ReassignmentFailed)]
+    written = _znode_requests(history)
+    deleted_us = _deletion_times(history)
+    requests: dict[str, Event] = {
+        f"{e['topic']}-{e['partition']}": e
+        for e in history.of(ReassignmentRequested)
+        if e["topic"] not in deleted_us or deleted_us[e["topic"]] < e["t_us"] - UNCERTAINTY_US
+    }
+    targets = {name: target for name, (t_us, target) in written.items() if name not in requests}
+    for name, request in requests.items():
+        between_us = int(request["t_us"]) - written.get(name, (0, []))[0]
+        if between_us < -UNCERTAINTY_US:
+            targets[name] = written[name][1]
+        elif between_us > UNCERTAINTY_US and _started(history, request):
+            targets[name] = request["target"]
+            if name in written and _started_after(history, request, *written[name]):
+                targets[name] = written[name][1]
+    return {name: target for name, target in targets.items() if (name, target) not in rejected}
+
+
+def _deletion_times(history: History) -> dict[str, int]:
+    """Maps each deleted topic to the time of its last deletion, which voids all earlier requests."""
+    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
+    deleted = [write for write in writes(history) if is_topic(write.path) and write.type == "delete"]
+    return {write.path.rpartition("/")[2]: times[write.zxid] for write in deleted}
+
+
+def _started(history: History, request: Event) -> bool:
+    """Whether the controller started this request. A fenced controller records a request but cannot start it."""
+    return any(
+        (event["topic"], event["partition"], event["writer"])
+        == (request["topic"], request["partition"], request["writer"])
+        and event["t_us"] >= request["t_us"]
+        and [replica for replica in event["replicas"] if replica not in event["removing"]] == request["target"]
+        for event in history.of(ReplicasReassigned)
+    )
+
+
+def _started_after(history: History, request: Event, written_us: int, target: list[int]) -> bool:
+    """Whether the znode's entry started only after a request that had been waiting, and so replaced that request."""
+    starts = [
+        event["t_us"]
+        for event in history.of(ReplicasReassigned)
+        if (event["topic"], event["partition"]) == (request["topic"], request["partition"])
+        and event["t_us"] >= written_us
+        and [replica for replica in event["replicas"] if replica not in event["removing"]] == target
+    ]
+    return bool(starts) and min(starts) >= request["t_us"]
+
+
+def _znode_requests(history: History) -> dict[str, tuple[int, list[int]]]:
+    """Maps each partition to the time and target of its last entry written by a client other than a controller."""
+    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
+    plan: Targets = {}
+    targets: dict[str, tuple[int, list[int]]] = {}
+    for write in writes(history):
+        if write.path == REASSIGN_PARTITIONS:
+            before, plan = plan, _decode_plan(write.data) if write.type in WRITES else {}
+            if write.own is None:
+                new = {name: target for name, target in plan.items() if before.get(name) != target}
+                targets |= {name: (times[write.zxid], target) for name, target in new.items()}
+        elif is_topic(write.path) and write.type != "set":
+            topic = write.path.rpartition("/")[2]
+            targets = {name: entry for name, entry in targets.items() if name.rpartition("-")[0] != topic}
+    return targets
+
+
+def _decode_plan(data: object) -> Targets:
+    """Decodes a plan as the controller does. An unreadable plan requests nothing, not even its valid entries."""
+    if not isinstance(data, str):
+        return {}
+    try:
+        return {str(tp): list(target) for tp, target in decode_reassignments(data.encode()).items()}
+    except CorruptZnodeError:
+        return {}

@@ -1,0 +1,27 @@
+"""Every result of a leader selector is valid. A plugin that raises or elects an ineligible broker fails the run."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict, is_state, writes
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.history import SelectorBadAnswer
+
+
+class SelectorResultsValid(Invariant):
+    name = "selectors-answer"
+    kind = SAFETY
+    expected = "every leader selector result is valid: the leader is live and in the returned ISR"
+    source = "this project: LeaderSelector.select; the built-in rule replaces an invalid result"
+
+    def check(self, history: History) -> Verdict:
+        invalid = history.of(SelectorBadAnswer)
+        checks = sum(1 for write in writes(history) if is_state(write.path)) + len(invalid)
+        if not invalid:
+            return Verdict.of(checks)
+        first = invalid[0]
+        count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
+        where = f"{first['topic']}-{first['partition']}, on {first['writer']}"
+        witness = {key: first[key] for key in ("plugin", "topic", "partition", "t_us")} | {"writer": first["writer"]}
+        seen = f"{first['plugin']} gave {count}, so the built-in rule decided; the first: {first['why']}"
+        return Verdict.violated(checks, seen=seen, where=where, witness=witness)

@@ -1,0 +1,26 @@
+"""Every result of an assignment strategy is valid. A plugin that raises or names an unknown broker fails the run."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict, is_topic, writes
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.history import StrategyBadAnswer
+
+
+class StrategyResultsValid(Invariant):
+    name = "strategies-answer"
+    kind = SAFETY
+    expected = "every assignment strategy result places all replicas on existing brokers"
+    source = "this project: AssignmentStrategy.assign; the striped strategy replaces an invalid result"
+
+    def check(self, history: History) -> Verdict:
+        invalid = history.of(StrategyBadAnswer)
+        checks = sum(1 for write in writes(history) if is_topic(write.path)) + len(invalid)
+        if not invalid:
+            return Verdict.of(checks)
+        first = invalid[0]
+        count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
+        seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"
+        witness = {key: first[key] for key in ("plugin", "topic", "t_us")}
+        return Verdict.violated(checks, seen=seen, where=f"the topic {first['topic']}", witness=witness)
