@@ -1,19 +1,19 @@
-"""pytest fixtures, plugins and chaos campaigns around a ZooKeeper-based controller like Apache Kafka's.
+"""pytest fixtures, plugins and chaos campaigns for a ZooKeeper-based controller like Apache Kafka's.
 
-What is public, and stays where it is:
+The public modules are:
 
-    pytest_kcontroller              the types of the fixtures, for annotations (`__all__` below)
-    pytest_kcontroller.errors       what can be raised, and what pytest warns of
-    pytest_kcontroller.hookspecs    what plugins implement
-    pytest_kcontroller.seams        what mutants are made of
-    pytest_kcontroller.model        the values that plugins get and give
-    pytest_kcontroller.wire.messages        Kafka's requests and answers
-    pytest_kcontroller.zookeeper.session    what is asked of ZooKeeper, and what it says
-    pytest_kcontroller.zookeeper.znodes     the paths and the data of Kafka's znodes
-    kcontroller_chaos               what faults and invariants are made of: its docstring says what of it
+- `pytest_kcontroller`: the fixtures' types, for annotations
+- `pytest_kcontroller.errors`: exceptions and warnings
+- `pytest_kcontroller.hookspecs`: the hooks that plugins implement
+- `pytest_kcontroller.seams`: the building blocks of mutants
+- `pytest_kcontroller.model`: the values that plugins receive and return
+- `pytest_kcontroller.wire.messages`: Kafka's requests and responses
+- `pytest_kcontroller.zookeeper.session`: ZooKeeper operations, results and errors
+- `pytest_kcontroller.zookeeper.znodes`: the paths and data of Kafka's znodes
+- `kcontroller_chaos`: the building blocks of faults and invariants; its docstring lists the public parts
 
-docs/compatibility.md has the full list and the aliases. All else may move.
-Importing this package imports nothing heavy: a type is loaded when it is asked for.
+docs/compatibility.md has the full list and the aliases. Everything else may move. Importing this package is cheap: each
+type is loaded on first access.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ __all__ = [
     "__version__",
 ]
 
-_HOMES = {
+_MODULES = {
     "Chaos": "cluster.chaos",
     "InvalidProxy": "proxy.ktoxiproxy",
     "KCluster": "cluster.kcluster",
@@ -88,13 +88,13 @@ _HOMES = {
     "ToxicExists": "proxy.ktoxiproxy",
     "ZkProxy": "proxy.zk_proxy",
 }
-"""Type -> its module in `fixtures`."""
+"""Maps each public type to its module in `fixtures`."""
 
 
 def __getattr__(name: str) -> type:
-    if (home := _HOMES.get(name)) is None:
+    if (module := _MODULES.get(name)) is None:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    value: type = getattr(importlib.import_module(f"{__name__}.fixtures.{home}"), name)
+    value: type = getattr(importlib.import_module(f"{__name__}.fixtures.{module}"), name)
     globals()[name] = value
     return value
 

@@ -1,6 +1,6 @@
-"""Stub brokers: what makes any controller that speaks Kafka's protocol believe in brokers, without a broker.
+"""Stub brokers: they look like brokers to any controller that speaks Kafka's protocol, but only record and respond.
 
-requests  what was received: versions of 0.10.2 to 3.9, taken apart by partition
-answers   what is answered: success, or what a test has asked for
-broker    one stub broker: its registration, its socket, what it asks of the controller
+- `requests`: received requests of Kafka 0.10.2 to 3.9, split by partition
+- `responses`: success responses, and the rules with which a test overrides them
+- `broker`: one stub broker's registration, listener and requests to the controller
 """

@@ -1,7 +1,7 @@
-"""What a stub broker has received, and how requests of all versions are taken apart by partition.
+"""Requests that a stub broker has received, split by partition in the same way for all versions.
 
-Early versions have one list of partitions with their topics' names, later ones a list for each topic (KIP-380), StopReplica
-says whether to delete of all at once until version 2 and of each partition from 3 on (KIP-570).
+Early versions have a flat list of partitions, and later ones a list per topic (KIP-380). StopReplica has one delete
+flag for the whole request up to version 2, and one per partition from version 3 (KIP-570).
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ from pytest_kcontroller.wire.messages import (
 )
 
 State = LeaderAndIsrPartitionState | UpdateMetadataPartitionState | StopReplicaPartitionState
-"""What a request says of one partition."""
+"""A request's entry for one partition."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReceivedRequest:
-    """One request of a controller. `at_us`: when it had been read, in microseconds of the run; `message`: as it came."""
+    """One controller request. `at_us` is the run time of its arrival in microseconds; `message` is the decoded request."""
 
     api: ApiKey
     version: int
@@ -36,12 +36,12 @@ class ReceivedRequest:
 
     @property
     def states(self) -> list[tuple[TopicPartition, State]]:
-        """What it says of each partition, in the order of the request, in the newest version's form."""
+        """The per-partition entries in request order, in the form of the newest version."""
         return states_of(self.message)
 
     @property
     def topic_ids(self) -> dict[str, bytes]:
-        """Topic -> id, of the topics that it has any partitions of; 16 zeros in versions without ids."""
+        """The id of each topic that has partitions in the request. Versions without ids give 16 zero bytes."""
         topics: list[Any] = getattr(self.message, "topic_states", [])
         return {topic.topic_name: getattr(topic, "topic_id", bytes(16)) for topic in topics}
 
@@ -55,16 +55,18 @@ class ReceivedRequest:
 
     @property
     def broker_epoch(self) -> int:
-        """Whom it is meant for; -1 in versions that do not say it."""
+        """The broker epoch that the request is meant for, or -1 in versions without that field."""
         return int(getattr(self.message, "broker_epoch", -1))
 
     def __str__(self) -> str:
-        told = ", ".join(str(tp) for tp, _ in self.states[:3]) + (", ..." if len(self.states) > 3 else "")
-        return f"{self.api.name} v{self.version} of controller {self.controller}, epoch {self.controller_epoch}: {told}"
+        names = ", ".join(str(tp) for tp, _ in self.states[:3]) + (", ..." if len(self.states) > 3 else "")
+        return (
+            f"{self.api.name} v{self.version} from controller {self.controller}, epoch {self.controller_epoch}: {names}"
+        )
 
 
 def states_of(message: Request[Any]) -> list[tuple[TopicPartition, State]]:
-    """See ReceivedRequest.states."""
+    """Returns the per-partition entries of a request; see `ReceivedRequest.states`."""
     if isinstance(message, StopReplicaRequest):
         return [*_old_stops(message), *_grouped(message.topic_states)]
     if isinstance(message, LeaderAndIsrRequest | UpdateMetadataRequest):

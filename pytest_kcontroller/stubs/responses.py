@@ -1,4 +1,4 @@
-"""What a stub broker answers: success for each partition, unless a rule of the test says otherwise."""
+"""A stub broker's responses: success for every partition, unless one of the test's rules applies."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from pytest_kcontroller.wire.messages import (
 )
 
 LEADER_AND_ISR_BY_ID = 5
-"""From this version on its answer has topics by their ids (KIP-516)."""
+"""From this version on, a LeaderAndIsr response identifies topics by id (KIP-516)."""
 
 
 @dataclass(slots=True, kw_only=True)
 class Rule:
-    """How requests are answered that it fits: those of `api` (None: of any) that have such a partition (no `topic`: all).
+    """Overrides the response to requests of type `api` that contain the given topic or partition. None matches any.
 
-    `times`: so many requests, None: until the stub behaves again.
+    `times` is the number of requests that the rule still applies to; None means until the rules are cleared.
     """
 
     api: ApiKey | None = None
@@ -38,17 +38,17 @@ class Rule:
     hold: bool = False
     hang_up: bool = False
 
-    def fits(self, request: ReceivedRequest) -> bool:
+    def matches(self, request: ReceivedRequest) -> bool:
         if self.times == 0 or self.api not in (None, request.api):
             return False
-        return self.topic is None or any(self.names(tp) for tp, _ in request.states)
+        return self.topic is None or any(self.covers(tp) for tp, _ in request.states)
 
-    def names(self, tp: TopicPartition) -> bool:
+    def covers(self, tp: TopicPartition) -> bool:
         return tp.topic == self.topic and self.partition in (None, tp.partition)
 
 
 class Rules:
-    """All that a stub was told, newest last."""
+    """A stub's active rules, newest last."""
 
     def __init__(self) -> None:
         self._rules: list[Rule] = []
@@ -59,35 +59,35 @@ class Rules:
     def clear(self) -> None:
         self._rules.clear()
 
-    def take(self, request: ReceivedRequest) -> list[Rule]:
-        """Those that hold for this request, which counts for them."""
-        fitting = [rule for rule in self._rules if rule.fits(request)]
-        for rule in fitting:
+    def consume(self, request: ReceivedRequest) -> list[Rule]:
+        """Returns the rules that match the request, and counts it against their `times`."""
+        matching = [rule for rule in self._rules if rule.matches(request)]
+        for rule in matching:
             if rule.times is not None:
                 rule.times -= 1
-        return fitting
+        return matching
 
 
-def answer(request: ReceivedRequest, rules: list[Rule]) -> Response:
-    """In the form of the request's version. The error of a rule without a topic is that of the whole request."""
-    whole = next((rule.error for rule in rules if rule.topic is None and rule.error), 0)
+def build_response(request: ReceivedRequest, rules: list[Rule]) -> Response:
+    """Builds the response in the request's version. A rule without a topic sets the top-level error code."""
+    request_error = next((rule.error for rule in rules if rule.topic is None and rule.error), 0)
     errors = {tp: _error(tp, rules) for tp, _ in request.states}
-    return _RESPONSES[request.api](request, whole, errors)
+    return _RESPONSES[request.api](request, request_error, errors)
 
 
 def _error(tp: TopicPartition, rules: list[Rule]) -> int:
-    return next((rule.error for rule in reversed(rules) if rule.error and rule.names(tp)), 0)
+    return next((rule.error for rule in reversed(rules) if rule.error and rule.covers(tp)), 0)
 
 
-def _leader_and_isr(request: ReceivedRequest, whole: int, errors: Mapping[TopicPartition, int]) -> Response:
-    if whole:
-        return LeaderAndIsrResponse(error_code=whole)
+def _leader_and_isr(request: ReceivedRequest, request_error: int, errors: Mapping[TopicPartition, int]) -> Response:
+    if request_error:
+        return LeaderAndIsrResponse(error_code=request_error)
     if request.version < LEADER_AND_ISR_BY_ID:
-        named = [
+        entries = [
             LeaderAndIsrPartitionError(topic_name=tp.topic, partition_index=tp.partition, error_code=error)
             for tp, error in errors.items()
         ]
-        return LeaderAndIsrResponse(error_code=0, partition_errors=named)
+        return LeaderAndIsrResponse(error_code=0, partition_errors=entries)
     topics = {topic: LeaderAndIsrTopicError(topic_id=id_) for topic, id_ in request.topic_ids.items()}
     for tp, error in errors.items():
         entry = LeaderAndIsrPartitionError(partition_index=tp.partition, error_code=error)
@@ -95,18 +95,18 @@ def _leader_and_isr(request: ReceivedRequest, whole: int, errors: Mapping[TopicP
     return LeaderAndIsrResponse(error_code=0, topics=list(topics.values()))
 
 
-def _stop_replica(request: ReceivedRequest, whole: int, errors: Mapping[TopicPartition, int]) -> Response:
-    """A partition that is missing in the answer has not been deleted, for Kafka's controller."""
-    named = [
+def _stop_replica(request: ReceivedRequest, request_error: int, errors: Mapping[TopicPartition, int]) -> Response:
+    """Lists every partition, because Kafka's controller treats a missing one as not deleted."""
+    entries = [
         StopReplicaPartitionError(topic_name=tp.topic, partition_index=tp.partition, error_code=error)
         for tp, error in errors.items()
     ]
-    return StopReplicaResponse(error_code=whole, partition_errors=[] if whole else named)
+    return StopReplicaResponse(error_code=request_error, partition_errors=[] if request_error else entries)
 
 
-def _update_metadata(request: ReceivedRequest, whole: int, errors: Mapping[TopicPartition, int]) -> Response:
-    """It has no error for a partition: the first one is that of the request."""
-    return UpdateMetadataResponse(error_code=whole or next((error for error in errors.values() if error), 0))
+def _update_metadata(request: ReceivedRequest, request_error: int, errors: Mapping[TopicPartition, int]) -> Response:
+    """UpdateMetadata has no per-partition errors, so the first one becomes the top-level error."""
+    return UpdateMetadataResponse(error_code=request_error or next((error for error in errors.values() if error), 0))
 
 
 _RESPONSES: Mapping[ApiKey, Callable[[ReceivedRequest, int, Mapping[TopicPartition, int]], Response]] = {
@@ -115,4 +115,4 @@ _RESPONSES: Mapping[ApiKey, Callable[[ReceivedRequest, int, Mapping[TopicPartiti
     ApiKey.UPDATE_METADATA: _update_metadata,
 }
 SERVED = tuple(_RESPONSES)
-"""What a controller asks of a broker."""
+"""The request types that a controller sends to a broker."""
