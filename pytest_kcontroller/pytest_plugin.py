@@ -257,10 +257,10 @@ def _cluster_sections(item: pytest.Item, cluster: ClusterHandle, failure: BaseEx
     if isinstance(failure, UsageError):
         return []
     sections = [_rerun_section(item, cluster.directory)]
+    if isinstance(failure, InvariantError):  # its message already shows the events
+        return sections
     try:
-        return (
-            sections if isinstance(failure, InvariantError) else [*cluster.last_moments(), *sections]
-        )  # an InvariantError already shows the events
+        return [*cluster.last_moments(), *sections]
     except Exception as error:  # noqa: BLE001
         return [("history", f"cannot be read: {error}"), *sections]
 

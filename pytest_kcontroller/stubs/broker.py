@@ -220,32 +220,8 @@ class StubBroker:
 
     # --- Response rules
 
-    def reject(
-        self,
-        error: int,
-        *,
-        topic: str | None = None,
-        partition: int | None = None,
-        api: ApiKey | None = None,
-        times: int | None = None,
-    ) -> None:
-        """Responds with the Kafka error code `error` for a partition, a topic or, without `topic`, the whole request."""
-        if partition is not None and topic is None:
-            raise UsageError(
-                f"partition={partition} needs a topic", hint="call reject(error, topic=..., partition=...)"
-            )
-        self._rules.add(Rule(error=int(error), topic=topic, partition=partition, api=api, times=times))
-
-    def delay(self, delay_s: float, *, api: ApiKey | None = None, times: int | None = None) -> None:
-        self._rules.add(Rule(delay_us=round(delay_s * 1e6), api=api, times=times))
-
-    def hold(self, *, api: ApiKey | None = None, times: int | None = None) -> None:
-        """Withholds responses until `respond_normally` is called."""
-        self._rules.add(Rule(hold=True, api=api, times=times))
-
-    def hang_up(self, *, api: ApiKey | None = None, times: int | None = None) -> None:
-        """Closes the connection instead of responding."""
-        self._rules.add(Rule(hang_up=True, api=api, times=times))
+    def add_rule(self, rule: Rule) -> None:
+        self._rules.add(rule)
 
     def respond_normally(self) -> None:
         """Clears all rules and sends the withheld responses."""
