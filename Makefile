@@ -12,7 +12,7 @@ RANGES ?= 1
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALLED := $(VENV)/.kcontroller-installed
-WORKBENCH := $(VENV)/.kcontroller-workbench
+DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
 SIM_TESTS := tests/unit/sim tests/integration/broker tests/integration/node/test_kafka_settings.py \
   tests/integration/chaos/test_simulated_runs.py tests/integration/chaos/test_hunt.py \
   tests/integration/fixtures/test_kcluster_sim.py tests/integration/cluster/test_converging.py \
@@ -28,12 +28,12 @@ help:
 	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions"
 	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
-	@echo "make twin    what Kafka's controller did, recorded: every scenario on ours, in simulated time and for real"
-	@echo "make bench   what benchmarks/ measures: speed, in CPU seconds"
-	@echo "make generated  write the schemas, tables and modules that come from the code; tests compare them"
-	@echo "make sim-proof  one seed is one history in four processes (simulated time), and the real code ran"
+	@echo "make twin    run every recorded Kafka scenario on the built-in controller, simulated and on real processes"
+	@echo "make bench   run the benchmarks"
+	@echo "make generated  regenerate schemas, docs tables and wire modules"
+	@echo "make sim-proof  check that simulation is deterministic and runs the real controller code"
 	@echo "make setup   only the environment, in $(VENV)"
-	@echo "make hunt    hunts for every known bug on explore.toml: found or not, in how many schedules, by what"
+	@echo "make hunt    hunt for every mutant with explore.toml, and print the schedules needed"
 	@echo "make lint    only the style and the types"
 	@echo "make docs    the documentation as a site, in site/"
 	@echo "make clean   remove $(RUNS)/, $(REPORT)/ and caches (not $(VENV))"
@@ -45,7 +45,7 @@ $(BIN)/python:
 	  echo "$(PYTHON) is missing or older than 3.11" >&2; \
 	  echo "  -> install Python 3.11 or newer, or name one: make PYTHON=/path/to/python3.12" >&2; exit 2; }
 	@$(PYTHON) -c 'import venv, ensurepip' 2>/dev/null || { \
-	  echo "$(PYTHON) cannot make virtual environments: its module venv or ensurepip is missing" >&2; \
+	  echo "$(PYTHON) cannot create virtual environments: the venv or ensurepip module is missing" >&2; \
 	  echo "  -> on Debian and Ubuntu: apt-get install python3-venv" >&2; exit 2; }
 	$(PYTHON) -m venv $(VENV)
 
@@ -55,13 +55,13 @@ $(INSTALLED): pyproject.toml | $(BIN)/python
 	$(PIP) -e ".[all]"
 	@touch $@
 
-# What `make test` installs into tox's environments for the tests, here beside the package itself.
-$(WORKBENCH): $(INSTALLED)
+# The test dependencies, installed beside the editable package.
+$(DEV_TOOLS): $(INSTALLED)
 	$(PIP) "pip>=25.1"
 	$(PIP) --group test --group lint --group benchmark
 	@touch $@
 
-# tox makes its own environments: it needs nothing else here.
+# tox creates its own environments.
 $(TOX): | $(BIN)/python
 	$(PIP) "tox>=4.25"
 	@touch $@
@@ -82,20 +82,20 @@ test-all:
 	$(MAKE) test
 	$(MAKE) test-slow
 
-# What a person runs while working: one environment, no wheel, no Java, no sockets beyond this machine.
-unit: $(WORKBENCH)
+# For quick feedback: one environment, no wheel and no Java.
+unit: $(DEV_TOOLS)
 	$(BIN)/pytest tests/unit tests/meta -m "not slow" -q -n 2 --dist loadfile
 
-sim: $(WORKBENCH)
+sim: $(DEV_TOOLS)
 	$(BIN)/pytest $(SIM_TESTS) -q -n 2 --dist loadfile
 
-hunt: $(WORKBENCH)
+hunt: $(DEV_TOOLS)
 	$(BIN)/python benchmarks/mutants.py --ranges $(RANGES) --limit-s 60 --jobs 2
 
-twin: $(WORKBENCH)
+twin: $(DEV_TOOLS)
 	$(BIN)/pytest tests/fidelity --kc-scenarios tests/data/twin -q -n 2
 
-bench: $(WORKBENCH)
+bench: $(DEV_TOOLS)
 	@failed=; for benchmark in benchmarks/*.py; do \
 	  echo "== $$benchmark"; $(BIN)/python "$$benchmark" || failed+=" $$benchmark"; done; \
 	  test -z "$$failed" || { echo "not measured, for the reasons above:$$failed" >&2; exit 1; }

@@ -1,6 +1,6 @@
-"""What the site does to a page's tables: a cell knows the name of its column, and a long name may go on in the next line.
+"""MkDocs hook: labels each table cell with its column and lets long names wrap.
 
-So a small screen shows each row as a block of its own and no column is lost (extra.css).
+On a small screen, extra.css then shows each row as a block, so no column is cut off.
 """
 
 from __future__ import annotations
@@ -31,5 +31,5 @@ def _cells(row: str, heads: list[str]) -> str:
 
 
 def _breakable(code: str) -> str:
-    """A name may be broken after a sign that joins its parts."""
+    """Allows a line break after each separator in a name."""
     return re.sub(r"(?<=\w)([/._:-])(?=\w)", r"\1<wbr>", code)

@@ -1,4 +1,4 @@
-"""Shared by all tests. Fixtures of one topic belong into its test file."""
+"""Configuration and fixtures for all tests. A fixture for one topic belongs in its test file."""
 
 from __future__ import annotations
 
@@ -16,15 +16,15 @@ from tests.tools.required import not_here
 
 pytest_plugins = ["pytester"]
 
-# How long an example takes says how busy the machine is: speed is measured in benchmarks/.
+# No Hypothesis deadline: it would only measure the machine's load.
 settings.register_profile("kcontroller", deadline=None)
 settings.load_profile("kcontroller")
 
-# A suite in the background of a shell has SIGINT ignored, and so would have what its tests start and interrupt.
+# A shell's background job ignores SIGINT, and so would the processes that tests interrupt.
 if signal.getsignal(signal.SIGINT) == signal.SIG_IGN:
     signal.signal(signal.SIGINT, signal.default_int_handler)
 
-KEPT = str(cache_directory() or "")
+CACHE_DIRECTORY = str(cache_directory() or "")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "zookeeper_image"})
 """Fixtures that need more than Python and Java."""
@@ -42,12 +42,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 @pytest.fixture
 def pytester(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pytest.Pytester:
-    """It has a home of its own, where each JVM would write its classes anew: that takes as long as ten starts."""
-    monkeypatch.setenv(CACHE_VARIABLE, KEPT)
+    """Keeps the real JVM class cache. In pytester's own HOME each JVM would rebuild it, at the cost of ten starts."""
+    monkeypatch.setenv(CACHE_VARIABLE, CACHE_DIRECTORY)
     return pytester
 
 
-@pytest.fixture(scope="module")  # while it is open no other event loop runs in this process
+@pytest.fixture(scope="module")  # no other event loop can run while Playwright is open
 def browser() -> Iterator[Any]:
     program = next((found for name in BROWSERS if (found := shutil.which(name))), None)
     if program is None:

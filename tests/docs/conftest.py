@@ -1,4 +1,4 @@
-"""What the tests of the docs share: a project that is made of a page's blocks."""
+"""Builds a project from the code blocks of a docs page."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.tools.programs import run_kcontroller, run_pytest
 
 Project = Callable[..., "DocsProject"]
 LIMIT_S = 600
-"""Of all of a page's examples."""
+"""Timeout for all examples of one page."""
 
 KAFKA_PYTHON = """
 
@@ -29,11 +29,11 @@ from left_sockets import IGNORED, left_sockets
 
 pytestmark = pytest.mark.filterwarnings(IGNORED)
 """
-"""For a page that uses kafka-python."""
+"""Preamble for a page that uses kafka-python."""
 
 
 class DocsProject:
-    """A folder with the files that titled blocks name and one test module per page."""
+    """A folder with a file for each titled block and a test module for each page."""
 
     def __init__(self, path: Path, blocks: list[Block]) -> None:
         self.path = path
@@ -55,7 +55,7 @@ class DocsProject:
         rest = (
             "--rootdir",
             str(self.path),
-            # What a page says holds without them, and one warns of settings of its own.
+            # The examples do not need these plugins, and one of them warns about its own settings.
             *(word for name in ("cacheprovider", "asyncio", "anyio", "rerunfailures") for word in ("-p", f"no:{name}")),
             "-W",
             "error",
@@ -74,7 +74,7 @@ class DocsProject:
 
 
 def _module(blocks: list[Block]) -> str:
-    """All blocks of a page as one module, each on the lines that it has there: a traceback names the page's line."""
+    """Joins a page's blocks into one module, keeping their line numbers so that tracebacks point into the page."""
     lines: list[str] = []
     for block in blocks:
         lines += [""] * (block.line - 1 - len(lines))

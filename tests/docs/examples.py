@@ -9,7 +9,7 @@ from pages import ROOT, Block, blocks
 
 EXTENDING = ROOT / "docs/extending.md"
 OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
-"""Campaign files that examples name."""
+"""Campaign files that the fixture examples use."""
 
 
 def of(language: str, *, extending: bool = False) -> list[Block]:
@@ -28,5 +28,5 @@ def without_numbers(text: str) -> str:
 
 
 def without_times(text: str) -> str:
-    """How long it took, and when it was, is never the same."""
+    """Masks durations and timestamps."""
     return re.sub(r"\d{8}T\d{6}", "WHEN", re.sub(r"in [\d.]+ s", "in N s", text))

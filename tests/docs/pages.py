@@ -1,4 +1,4 @@
-"""README and docs/ as what is in them: fenced blocks, and the command lines of indented and console blocks."""
+"""Extracts fenced blocks and command lines from the README and docs/."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ ROOT = Path(__file__).parents[2]
 PAGES = (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
 
 _FENCE = re.compile(r'^```(?P<language>\w*)(?:.*?title="(?P<title>[^"]+)")?')
-_EXCUSE = re.compile(r"^<!-- not executed: (?P<reason>\S.*\S) -->$")
+_NOT_EXECUTED = re.compile(r"^<!-- not executed: (?P<reason>\S.*\S) -->$")
 _INCLUDE = '--8<-- "'
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """A fenced block; `line` is where its text begins. One with a title is a file of that name."""
+    """A fenced block whose text starts at `line`. A block with a title is a file of that name."""
 
     page: Path
     line: int
@@ -47,7 +47,7 @@ class Command:
 
 
 def blocks(*pages: Path) -> list[Block]:
-    """All fenced blocks, but those that a comment right before excuses: `<!-- not executed: REASON -->`."""
+    """All fenced blocks, except those directly after `<!-- not executed: REASON -->`."""
     return [block for page in pages or PAGES for block, _ in _parsed(page) if block is not None]
 
 
@@ -58,14 +58,14 @@ def commands(program: str, *pages: Path) -> list[Command]:
         for block, line in _parsed(page):
             lines = enumerate(block.text.splitlines(), block.line) if block and block.language == "console" else ()
             for number, text in [line] if line else lines:
-                said = text.strip().removeprefix("$ ")
-                if said.split(" ", 1)[0] == program:
-                    found.append(Command(page, number, said))
+                command = text.strip().removeprefix("$ ")
+                if command.split(" ", 1)[0] == program:
+                    found.append(Command(page, number, command))
     return found
 
 
 def section(page: Path, title: str) -> str:
-    """The text below `## title`, up to the next heading of that level; empty: there is none."""
+    """The text from `## title` to the next heading of that level, or "" if there is no such heading."""
     found = re.search(rf"^## {re.escape(title)}$(.*?)(?=^## |\Z)", page.read_text(), re.MULTILINE | re.DOTALL)
     return found[1] if found else ""
 
@@ -75,7 +75,7 @@ def sections(page: Path) -> list[str]:
 
 
 def _parsed(page: Path) -> Iterator[tuple[Block | None, tuple[int, str] | None]]:
-    """Fenced blocks, and single lines of indented ones."""
+    """Yields fenced blocks and the individual lines of indented blocks."""
     lines = page.read_text().splitlines()
     number, before = 0, ""
     while number < len(lines):
@@ -87,7 +87,7 @@ def _parsed(page: Path) -> Iterator[tuple[Block | None, tuple[int, str] | None]]
                 number += 1
             text = "\n".join(lines[start:number]) + "\n"
             number += 1
-            if not _EXCUSE.match(before) and not text.startswith(_INCLUDE):
+            if not _NOT_EXECUTED.match(before) and not text.startswith(_INCLUDE):
                 yield Block(page, start + 1, fence["language"], fence["title"], text), None
         elif line.startswith("    "):
             yield None, (number, line)

@@ -16,7 +16,7 @@ from kcontroller_chaos.history.read import read_history
 GUIDE = ROOT / "docs/guides/campaigns.md"
 
 
-def test_the_campaigns_of_their_page_are_played_and_say_what_stands_there(docs_project: Callable[..., Any]) -> None:
+def test_reference_campaigns_run_and_print_what_the_page_shows(docs_project: Callable[..., Any]) -> None:
     page = ROOT / "docs/campaigns.md"
     project = docs_project([block for block in blocks(page) if block.title])
     said = ""
@@ -29,7 +29,7 @@ def test_the_campaigns_of_their_page_are_played_and_say_what_stands_there(docs_p
         assert line.startswith("$ ") or without_times(line) in without_times(said).splitlines(), line
 
 
-def test_requests_that_are_held_over_a_change_of_controllers_are_refused(docs_project: Callable[..., Any]) -> None:
+def test_requests_held_across_a_controller_change_are_rejected(docs_project: Callable[..., Any]) -> None:
     project = docs_project([block for block in blocks() if block.title == "late-orders.toml"])
     ran = project.kcontroller("campaign", "run", "late-orders.toml", "--backend", "sim", "--seeds", "1..10")
     assert ran.returncode == 0, ran.stdout + ran.stderr

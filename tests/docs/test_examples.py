@@ -37,8 +37,8 @@ def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
 
-def test_every_file_that_a_page_includes_is_there() -> None:
-    """A formatter of Python takes the scissors for a comparison."""
+def test_every_included_file_exists() -> None:
+    """A Python formatter would mangle the include marker `--8<--` as a comparison."""
     lines = [(page, line) for page in PAGES for line in page.read_text().splitlines() if re.match(r"-*\s*8\s*<", line)]
     included = [(page, re.fullmatch(r'--8<-- "(.+)"', line)) for page, line in lines]
     assert included and all(found and (ROOT / found[1].partition(":")[0]).is_file() for _, found in included), lines
@@ -65,7 +65,7 @@ def test_an_ini_file_has_keys_and_values_that_exist(block: Block) -> None:
 
 
 @pytest.mark.parametrize("command", commands("kcontroller"), ids=named)
-def test_a_command_line_is_understood(command: Command, capsys: pytest.CaptureFixture[str]) -> None:
+def test_kcontroller_command_line_parses(command: Command, capsys: pytest.CaptureFixture[str]) -> None:
     try:
         PARSER.parse_args(command.words[1:])
     except SystemExit as ended:
@@ -73,7 +73,7 @@ def test_a_command_line_is_understood(command: Command, capsys: pytest.CaptureFi
 
 
 @pytest.mark.parametrize("command", commands("pytest"), ids=named)
-def test_a_pytest_line_is_understood(command: Command, tmp_path: Path) -> None:
+def test_pytest_command_line_parses(command: Command, tmp_path: Path) -> None:
     options = [word for word in command.words[1:] if word.startswith("-")]
     ran = run_pytest("-c", "/dev/null", *options, "--help", cwd=tmp_path)
     assert ran.returncode == 0, ran.stderr
@@ -86,7 +86,7 @@ def test_commands_that_are_only_mentioned_exist() -> None:
             assert name in known, f"{page.relative_to(ROOT)}: there is no `kcontroller {name}`"
 
 
-def test_the_readmes_two_commands_are_real(tmp_path: Path) -> None:
+def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
     targets = [command.words[1] for command in commands("make", ROOT / "README.md")]
     assert {"demo", "test"} <= set(targets)
     ran = subprocess.run(
@@ -98,17 +98,17 @@ def test_the_readmes_two_commands_are_real(tmp_path: Path) -> None:
 
 
 def test_every_kind_of_block_is_known() -> None:
-    """A language that nothing here checks would be an example that nobody runs; Mermaid is generated, and text is output."""
+    """A block in another language would never be checked. Mermaid blocks are generated, and text blocks are output."""
     seen = Counter(block.language for block in blocks())
     assert set(seen) <= {"python", "toml", "ini", "json", "console", "text", "mermaid"}, seen
 
 
-def test_what_is_json_can_be_read() -> None:
+def test_json_blocks_parse() -> None:
     for block in blocks():
         if block.language == "json" and _INCLUDED not in block.text:
             json.loads(block.text)
 
 
-def test_no_formatter_has_taken_an_include_for_code() -> None:
-    """`<!-- fmt: off -->` before it says that it is none."""
+def test_no_include_marker_was_reformatted() -> None:
+    """`<!-- fmt: off -->` before the block protects it."""
     assert [page.name for page in PAGES if re.search(r"^--8 ?< ", page.read_text(), re.MULTILINE)] == []

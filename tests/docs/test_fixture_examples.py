@@ -12,8 +12,8 @@ from examples import OF_TESTS, of, passed
 from pages import ROOT, blocks
 
 
-def test_the_examples_of_fixtures_pass_in_a_simulated_world(docs_project: Callable[..., Any]) -> None:
-    """But for those that use a real server, and the two that say that they are not for it."""
+def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
+    """Except those that use a real server, and the two that declare other backends."""
     fixtures = ROOT / "docs/fixtures.md"
     examples = [
         block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)

@@ -25,7 +25,7 @@ selectors = { offline = "least-loaded" }
 
 
 def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[..., Any]) -> None:
-    """Without a checkout: the folder has nothing but the files of the page."""
+    """The project has only the page's files, and no checkout."""
     project = docs_project([block for block in blocks() if block.page == EXTENDING])
     passed(project.pytest(), tests=5)
     for command in commands("kcontroller", EXTENDING):

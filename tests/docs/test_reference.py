@@ -39,7 +39,7 @@ from pytest_kcontroller.fixtures.zk.zookeeper import EXPIRE_MODES, TestZooKeeper
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.stubs.requests import ReceivedRequest
 
-STOCK = load_catalogue(installed=False)
+CATALOGUE = load_catalogue(installed=False)
 FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/{name}.md" for name in ("faults", "invariants", "fixtures"))
 
 
@@ -48,10 +48,10 @@ def titled(page: object) -> list[str]:
 
 
 def test_every_fault_has_its_section() -> None:
-    assert titled(FAULTS) == list(STOCK.kinds)
+    assert titled(FAULTS) == list(CATALOGUE.kinds)
 
 
-@pytest.mark.parametrize("kind", STOCK.kinds.values(), ids=STOCK.kinds)
+@pytest.mark.parametrize("kind", CATALOGUE.kinds.values(), ids=CATALOGUE.kinds)
 def test_a_faults_section_names_its_modes_and_keys(kind: Kind) -> None:
     text = section(FAULTS, f"`{kind.name}`")
     for key in kind.keys:
@@ -78,8 +78,8 @@ def quoted(text: str) -> list[str]:
 def test_the_faults_page_lists_the_backends_of_every_fault() -> None:
     table = rows(section(FAULTS, "Backend support"))
     listed = {name: quoted(backends) for names, (backends,) in table.items() for name in quoted(names)}
-    assert listed.keys() <= set(STOCK.fault_names)
-    for kind in STOCK.kinds.values():
+    assert listed.keys() <= set(CATALOGUE.fault_names)
+    for kind in CATALOGUE.kinds.values():
         for fault in kind.classes:
             documented = listed.get(f"{kind.name}:{fault.mode}") or listed.get(kind.name) or list(NAMES)
             assert documented == [backend.name for backend in with_all(fault.needs)], (kind.name, fault.mode)
@@ -142,19 +142,21 @@ def test_the_environment_page_has_real_options_and_the_default_release() -> None
     assert rows(text)["`KCONTROLLER_KAFKA_RELEASE`"][0] == f"`{RELEASE}`"
 
 
-def test_the_page_of_a_service_names_the_faults_that_it_can_have(tmp_path: Path) -> None:
+def test_service_page_lists_the_faults_that_apply_to_a_program(tmp_path: Path) -> None:
     named = set(re.findall(r"`(\w+)`", section(ROOT / "docs/your-service.md", "Which faults")))
-    possible = {name.partition(":")[0] for name in STOCK.fault_names if _is_for_a_program(name, tmp_path / "c.toml")}
-    assert named & STOCK.kinds.keys() == possible
+    possible = {
+        name.partition(":")[0] for name in CATALOGUE.fault_names if _is_for_a_program(name, tmp_path / "c.toml")
+    }
+    assert named & CATALOGUE.kinds.keys() == possible
 
 
 def _is_for_a_program(name: str, file: Path) -> bool:
     kind, _, mode = name.partition(":")
-    said = [f'kind = "{kind}"', "at_s = 1", "duration_s = 1", *([f'mode = "{mode}"'] if mode else [])]
-    said += [] if kind.startswith("zookeeper") else ['target = "random"']
+    listed = [f'kind = "{kind}"', "at_s = 1", "duration_s = 1", *([f'mode = "{mode}"'] if mode else [])]
+    listed += [] if kind.startswith("zookeeper") else ['target = "random"']
     servers = 3 if kind.startswith("zookeeper") else 1
     system = f"[cluster]\nzookeeper = {servers}\n[system]\nimage = 'x'\ncommand = '{{zk}}'\n"
-    file.write_text(f"[campaign]\nname = 'x'\nduration_s = 5\n{system}[[faults]]\n" + "\n".join(said))
+    file.write_text(f"[campaign]\nname = 'x'\nduration_s = 5\n{system}[[faults]]\n" + "\n".join(listed))
     try:
         load_campaign(file)
     except UsageError:
@@ -163,11 +165,11 @@ def _is_for_a_program(name: str, file: Path) -> bool:
 
 
 def test_every_invariant_has_its_section() -> None:
-    assert titled(INVARIANTS) == [one.name for one in STOCK.invariants]
+    assert titled(INVARIANTS) == [one.name for one in CATALOGUE.invariants]
 
 
-@pytest.mark.parametrize("one", STOCK.invariants, ids=lambda one: one.name)
-def test_an_invariants_section_says_what_is_expected(one: Invariant) -> None:
+@pytest.mark.parametrize("one", CATALOGUE.invariants, ids=lambda one: one.name)
+def test_invariant_section_quotes_its_rule(one: Invariant) -> None:
     text = section(INVARIANTS, f"`{one.name}`")
     assert f"*{one.kind.capitalize()}.* Expected: {one.expected}.\nSource: {one.source}." in text
     assert f"| [`{one.name}`](#{one.name}) | {one.kind} |" in INVARIANTS.read_text(), "the table at the top"
@@ -179,15 +181,15 @@ def test_the_fixtures_page_has_every_option(option: object) -> None:
     assert f"`{option.flag}={option.metavar.replace('MODULES', 'MODULE')}`" in text  # type: ignore[attr-defined]
 
 
-def test_the_fixtures_page_has_all_that_can_be_raised() -> None:
+def test_fixtures_page_lists_every_exception() -> None:
     named = re.findall(r"(?m)^\| `(\w+)` \|", section(FIXTURES, "What can be raised"))
     assert named == [
         name for name, kind in vars(errors).items() if inspect.isclass(kind) and issubclass(kind, Exception)
     ]
 
 
-def test_every_warning_is_where_the_page_says() -> None:
-    """A project names them in its `filterwarnings`."""
+def test_warnings_can_be_imported_from_the_documented_module() -> None:
+    """Users name them in `filterwarnings`."""
     others = [path for path in (ROOT / "pytest_kcontroller").rglob("*.py") if path.name != "errors.py"]
     assert [path for path in others if re.search(r"(?m)^class \w+\(\w*Warning\)", path.read_text())] == []
 
@@ -201,7 +203,7 @@ def test_every_warning_is_where_the_page_says() -> None:
         ("your-service", "", KSystem),
     ],
 )
-def test_a_page_has_everything_that_they_give(page: str, prefix: str, kind: Kind) -> None:
+def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: Kind) -> None:
     text = (ROOT / f"docs/{page}.md").read_text()
     of_the_fixture_itself = {"start", "begin_test", "close", "check_zookeeper"}
     of_the_fixture_itself |= {"heal_faults", "last_moments", "cut_links", "heal_links"}
@@ -210,7 +212,7 @@ def test_a_page_has_everything_that_they_give(page: str, prefix: str, kind: Kind
             assert re.search(rf"`{prefix}{name}\b", text), name
 
 
-def test_the_fixtures_page_says_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fixtures_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
     text = section(FIXTURES, "Which Java, and which ZooKeeper")
     monkeypatch.setenv(java.NAMED, "java")
     monkeypatch.setenv("JAVA_HOME", "home")
@@ -220,7 +222,7 @@ def test_the_fixtures_page_says_where_java_and_zookeeper_come_from(monkeypatch: 
     assert f"`{java.ZOOKEEPER_HOME}`" in text
 
 
-def test_the_page_of_the_proxy_has_everything_that_it_gives() -> None:
+def test_proxy_page_lists_every_member() -> None:
     text = (ROOT / "docs/zk-proxy.md").read_text()
     for kind in (ZkProxy, ProxySession):
         for name, _ in inspect.getmembers(
@@ -230,7 +232,7 @@ def test_the_page_of_the_proxy_has_everything_that_it_gives() -> None:
                 assert f"`{name}`" in text or f"`{name}(" in text, name
 
 
-def test_the_page_of_stub_brokers_has_everything_that_they_give() -> None:
+def test_stub_brokers_page_lists_every_member() -> None:
     text = (ROOT / "docs/stub-brokers.md").read_text()
     for kind in (KStub, KStubs, ReceivedRequest):
         for name, member in inspect.getmembers(kind):
@@ -239,7 +241,7 @@ def test_the_page_of_stub_brokers_has_everything_that_they_give() -> None:
 
 
 @pytest.mark.parametrize("kind", [KafkaRelease, ReleaseBroker])
-def test_the_page_of_releases_has_everything_that_they_give(kind: type) -> None:
+def test_releases_page_lists_every_member(kind: type) -> None:
     text = (ROOT / "docs/kafka-releases.md").read_text()
     for name, _ in inspect.getmembers(kind):
         if not name.startswith("_"):
@@ -248,9 +250,9 @@ def test_the_page_of_releases_has_everything_that_they_give(kind: type) -> None:
 
 def test_the_fixtures_page_has_the_markers_arguments_and_modes() -> None:
     text = FIXTURES.read_text()
-    ours = {"plugins", "mutant", "seed", "zookeeper_image", "program"}  # come from options, or from kc_system
+    from_options = {"plugins", "mutant", "seed", "zookeeper_image", "program"}  # come from options, or from kc_system
     for field in dataclasses.fields(ClusterSettings):
-        if field.name not in ours:
+        if field.name not in from_options:
             assert f"`{field.name}`" in text, field.name
     for mode in EXPIRE_MODES:
         assert f"- `{mode}`:" in text
@@ -266,7 +268,7 @@ def test_the_schemas_are_published(source: str) -> None:
 
 
 def keys_of(block: str) -> list[str]:
-    """Those of the outermost object of what looks like JSON."""
+    """The keys of the outermost object in a JSON-like block."""
     depth, found = 0, []
     for text, key in re.findall(r'("[^"]*"|[{}\[\]])(\s*:)?', block):
         depth += (text in "{[") - (text in "}]")
@@ -283,20 +285,20 @@ def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path) -> None:
     assert sorted(keys_of(block)) == sorted(json.loads(run.read_text()))
 
 
-def test_the_page_for_plugins_says_what_the_class_of_a_fault_can_say() -> None:
+def test_plugins_page_lists_every_attribute_of_fault() -> None:
     text = section(ROOT / "docs/extending.md", "A fault")
-    said = [name for name, kind in inspect.get_annotations(Fault).items() if kind.startswith("ClassVar")]
-    assert len(said) > 10
-    assert [name for name in said if f"`{name}`" not in text] == []
+    listed = [name for name, kind in inspect.get_annotations(Fault).items() if kind.startswith("ClassVar")]
+    assert len(listed) > 10
+    assert [name for name in listed if f"`{name}`" not in text] == []
 
 
 def test_the_options_are_fields_of_the_settings() -> None:
     plurals = {"plugin": "plugins"}
-    said = {plurals.get(option.name, option.name.replace("-", "_")) for option in OPTIONS}
-    assert {field.name for field in dataclasses.fields(KcSettings)} == said | {"campaigns", "rootpath"}
+    listed = {plurals.get(option.name, option.name.replace("-", "_")) for option in OPTIONS}
+    assert {field.name for field in dataclasses.fields(KcSettings)} == listed | {"campaigns", "rootpath"}
 
 
-def test_the_page_of_the_command_has_every_option_of_gc() -> None:
+def test_cli_page_lists_every_option_of_gc() -> None:
     parser = argparse.ArgumentParser()
     gc.add_arguments(parser)
     text = section(ROOT / "docs/cli.md", "`gc`")
@@ -312,12 +314,12 @@ def test_the_architecture_names_seven_files_to_read() -> None:
 
 
 ARCHITECTURE, CONTRIBUTING = ROOT / "ARCHITECTURE.md", ROOT / "CONTRIBUTING.md"
-ROOMS = (ROOT, ROOT / "pytest_kcontroller", ROOT / "pytest_kcontroller/controller")
-"""Where a path may begin that one of these pages names."""
+PATH_ROOTS = (ROOT, ROOT / "pytest_kcontroller", ROOT / "pytest_kcontroller/controller")
+"""Directories that paths in these pages may be relative to."""
 
 
 def paths(page: Path) -> list[str]:
-    """What stands between backticks and looks like a file or a folder of ours."""
+    """The text in backticks that looks like a path in this repository."""
     words = re.findall(r"`([^`\n]+)`", page.read_text())
     return [
         word
@@ -327,17 +329,17 @@ def paths(page: Path) -> list[str]:
 
 
 @pytest.mark.parametrize("page", [ARCHITECTURE, CONTRIBUTING], ids=lambda page: page.name)
-def test_the_files_and_rooms_that_a_page_names_are_there(page: Path) -> None:
+def test_paths_named_in_the_page_exist(page: Path) -> None:
     named = paths(page)
     assert len(named) > 20
     left_by_runs = {"history/*.jsonl", "tests/", "changes/", "benchmarks/", "docs/"}
     assert [
-        name for name in named if name not in left_by_runs and not any((room / name).exists() for room in ROOMS)
+        name for name in named if name not in left_by_runs and not any((root / name).exists() for root in PATH_ROOTS)
     ] == []
 
 
-def test_the_architecture_has_every_room() -> None:
-    text = section(ARCHITECTURE, "Rooms")
+def test_architecture_lists_every_package() -> None:
+    text = section(ARCHITECTURE, "Packages")
     packages = [init.parent for init in sorted((ROOT / "pytest_kcontroller").glob("*/__init__.py"))]
     assert [package.name for package in packages if f"`pytest_kcontroller/{package.name}`" not in text] == []
     engine = [init.parent.name for init in sorted((ROOT / "chaos/kcontroller_chaos").glob("*/__init__.py"))]
@@ -345,27 +347,29 @@ def test_the_architecture_has_every_room() -> None:
 
 
 def imported() -> set[str]:
-    """The modules of ours that the pages' examples import."""
+    """The project's modules that the examples import."""
     trees = [ast.parse(block.text) for block in blocks() if block.language == "python"]
     froms = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
     return {node.module for node in froms if node.module and node.module.startswith(("pytest_kc", "kcontroller_"))}
 
 
-def test_what_the_pages_import_is_said_to_be_public() -> None:
-    said = re.findall(r"^    ([\w.]+) ", pytest_kcontroller.__doc__ or "", re.MULTILINE)
-    said += [f"kcontroller_chaos.{name}" for name in re.findall(r"`(\w+)`", kcontroller_chaos.__doc__ or "")]
-    assert [name for name in imported() if name not in said and not name.startswith("pytest_kcontroller.model.")] == []
+def test_examples_import_only_public_modules() -> None:
+    listed = re.findall(r"^    ([\w.]+) ", pytest_kcontroller.__doc__ or "", re.MULTILINE)
+    listed += [f"kcontroller_chaos.{name}" for name in re.findall(r"`(\w+)`", kcontroller_chaos.__doc__ or "")]
+    assert [
+        name for name in imported() if name not in listed and not name.startswith("pytest_kcontroller.model.")
+    ] == []
 
 
-def test_the_glossary_knows_every_backend() -> None:
+def test_glossary_lists_every_backend() -> None:
     (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/glossary.md").read_text(), re.MULTILINE)
     assert re.findall(r"`(\w+)`", row) == list(NAMES)
 
 
-def test_the_page_of_mutants_says_which_need_simulated_time() -> None:
+def test_mutants_page_lists_the_mutants_that_need_sim() -> None:
     files = (ROOT / "chaos/campaigns/mutants").glob("*.toml")
-    needing = {file.stem for file in files if load_campaign(file, STOCK).crash_points}
-    (said,) = re.findall(
+    needing = {file.stem for file in files if load_campaign(file, CATALOGUE).crash_points}
+    (listed,) = re.findall(
         r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/mutants.md").read_text(), re.MULTILINE
     )
-    assert set(re.findall(r"KAFKA-\d+", said)) == needing
+    assert set(re.findall(r"KAFKA-\d+", listed)) == needing

@@ -1,4 +1,4 @@
-"""What a page's tables say that a fixture is called with, it takes: by these names, by place or by name alone."""
+"""The signatures in the docs' tables match the code: parameter names, order and keyword-only parameters."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ CALLED = {
     "your-service": (KSystem, Net),
     "zk-proxy": (ZkProxy,),
 }
-BY_PLACE = Parameter.POSITIONAL_OR_KEYWORD
+POSITIONAL = Parameter.POSITIONAL_OR_KEYWORD
 
 
 def signatures(page: str) -> Iterator[tuple[str, str, inspect.Signature]]:
-    """As written, the name, and what Python reads; an example of a call (`net.cut(0, 1)`) is none."""
+    """Yields each signature's text, name and parsed form. Example calls such as `net.cut(0, 1)` are skipped."""
     rows = re.findall(r"^\| (`.*?`) \|", (ROOT / f"docs/{page}.md").read_text(), re.MULTILINE)
     for row in rows:
         for written, name, arguments in re.findall(r"`((?:net\.|stubs\.)?(\w+)\((.*?)\))`", row):
@@ -39,30 +39,32 @@ def signatures(page: str) -> Iterator[tuple[str, str, inspect.Signature]]:
                 continue
 
 
-def agree(said: inspect.Signature, member: object) -> bool:
-    """Whether all that is said is so, and nothing is left out without which it cannot be called."""
+def agree(documented: inspect.Signature, member: object) -> bool:
+    """True if every documented parameter matches the code and no required one is missing."""
     assert callable(member)
     takes = inspect.signature(member).parameters
-    by_place = [name for name, one in said.parameters.items() if one.kind is BY_PLACE]
+    by_place = [name for name, one in documented.parameters.items() if one.kind is POSITIONAL]
     return (
         by_place == list(takes)[: len(by_place)]
         and all(
             (real := takes.get(name)) is not None and real.kind is one.kind and one.default in (one.empty, real.default)
-            for name, one in said.parameters.items()
+            for name, one in documented.parameters.items()
         )
         and all(
-            name in said.parameters
+            name in documented.parameters
             for name, real in takes.items()
-            if real.kind is BY_PLACE and real.default is real.empty
+            if real.kind is POSITIONAL and real.default is real.empty
         )
     )
 
 
 @pytest.mark.parametrize("page", CALLED)
-def test_the_tables_say_how_it_is_called(page: str) -> None:
+def test_documented_signatures_match_the_code(page: str) -> None:
     found = [
-        (written, said, [member for kind in CALLED[page] if (member := getattr(kind, name, None)) is not None])
-        for written, name, said in signatures(page)
+        (written, documented, [member for kind in CALLED[page] if (member := getattr(kind, name, None)) is not None])
+        for written, name, documented in signatures(page)
     ]
     assert len(found) >= 5
-    assert [written for written, said, members in found if not any(agree(said, member) for member in members)] == []
+    assert [
+        written for written, documented, members in found if not any(agree(documented, member) for member in members)
+    ] == []

@@ -1,4 +1,4 @@
-"""The site as a reader has it: from a folder, without a network, on a desk and on a phone."""
+"""The built site works from a folder, offline, at desktop and phone widths."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
     pytest.importorskip("material")
     out = tmp_path_factory.mktemp("site")
     build = [sys.executable, "-m", "mkdocs", "build", "--strict", "--quiet", "--site-dir", str(out)]
-    done = subprocess.run(
+    result = subprocess.run(
         build,
         cwd=ROOT,
         capture_output=True,
@@ -32,27 +32,27 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
         timeout=scaled(300),
         env={**os.environ, "NO_MKDOCS_2_WARNING": "1"},
     )
-    assert done.returncode == 0, done.stderr
+    assert result.returncode == 0, result.stderr
     return out
 
 
-def test_search_works_from_a_folder_and_asks_nobody_else(site: Path, browser: Any) -> None:
+def test_search_works_from_a_folder_without_network_requests(site: Path, browser: Any) -> None:
     page = browser.new_page(viewport={"width": 1400, "height": 900})
-    asked: list[str] = []
-    page.on("request", lambda request: asked.append(request.url))
+    requests: list[str] = []
+    page.on("request", lambda request: requests.append(request.url))
     page.goto((site / "index.html").as_uri())
     page.click(".md-search__input")
     page.keyboard.type("session_expiry")
     page.wait_for_selector(".md-search-result__item a[href*='faults.html']", state="attached", timeout=scaled(60_000))
     page.close()
-    assert [url for url in asked if not url.startswith(("file:", "data:"))] == []
+    assert [url for url in requests if not url.startswith(("file:", "data:"))] == []
 
 
 def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any) -> None:
-    """To open a page costs more than to look at it: as one that is turned from a desk's to a phone's."""
+    """Each page is opened once and then resized, because opening is the slow part."""
     page = browser.new_page()
     wide = {}
-    for file in sorted(site.glob("*.html")):
+    for file in sorted(site.rglob("*.html")):
         page.set_viewport_size({"width": 1400, "height": 900})
         page.goto(file.as_uri())
         for width in (1400, 390):
@@ -65,7 +65,7 @@ def test_no_table_and_no_page_is_wider_than_the_screen(site: Path, browser: Any)
 
 
 @pytest.mark.slow
-def test_a_cell_says_its_column_and_no_brace_is_eaten(site: Path) -> None:
+def test_table_cells_are_labelled_and_braces_are_kept(site: Path) -> None:
     campaigns = (site / "campaigns.html").read_text(encoding="utf-8")
     assert '<td data-label="default"><code>&quot;striped&quot;</code></td>' in campaigns or (
         '<td data-label="default"><code>"striped"</code></td>' in campaigns

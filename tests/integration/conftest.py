@@ -1,4 +1,4 @@
-"""Fixtures of several test files: a proxy in front of ZooKeeper that knows its frames, and the image of containers."""
+"""Fixtures that several integration tests share: a frame-aware ZooKeeper proxy and the Docker images."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pytest_kcontroller.model.cluster import Address
 
 
 class CuttingProxy:
-    """Passes whole frames. Session ids of all handshakes of the client are in `handshakes` (0: a new session)."""
+    """Forwards whole ZooKeeper frames. `handshakes` has the session id of each connect request (0 for a new session)."""
 
     def __init__(self, server: Address) -> None:
         self._server = server
@@ -33,16 +33,16 @@ class CuttingProxy:
         self.cuts = 0
         self.address = server
         self._rule: tuple[str, int, int] | None = None
-        self._refused = 0
+        self._handshakes_to_drop = 0
         self._flowing = asyncio.Event()
         self._flowing.set()
         self._tasks: list[asyncio.Task[None]] = []
         self._writers: list[asyncio.StreamWriter] = []
 
     def cut_at(self, phase: str, opcode: int, *, skip: int = 0) -> None:
-        """Once: when the next frame of `opcode` comes (after `skip` of them), it is swallowed and the connection closed.
+        """Drops the next frame with `opcode`, after `skip` of them, and closes the connection. Fires once.
 
-        `phase`: `request` (it never has an effect) or `reply` (it had its effect, the client never hears).
+        With `phase` "request" the operation has no effect. With "reply" it does, but the client never learns of it.
         """
         self._rule = (phase, opcode, skip)
 
@@ -53,11 +53,11 @@ class CuttingProxy:
             writer.close()
 
     def refuse(self, times: int) -> None:
-        """The next handshakes are swallowed and their connections closed."""
-        self._refused = times
+        """Drops the next `times` handshakes and closes their connections."""
+        self._handshakes_to_drop = times
 
     def hold(self) -> None:
-        """Nothing passes any more, connections stay."""
+        """Stops forwarding but keeps the connections open."""
         self._flowing.clear()
 
     def release(self) -> None:
@@ -71,50 +71,50 @@ class CuttingProxy:
         try:
             handshake = await _frame(reader)
             self.handshakes.append(struct.unpack_from(">q", handshake, 16)[0])
-            if self._refused:
-                self._refused -= 1
+            if self._handshakes_to_drop:
+                self._handshakes_to_drop -= 1
                 return
             await self._flowing.wait()
-            far_reader, far_writer = await asyncio.open_connection(self._server.host, self._server.port)
-            self._writers.append(far_writer)
-            far_writer.write(struct.pack(">i", len(handshake)) + handshake)
-            asked: dict[int, int] = {}
+            upstream_reader, upstream_writer = await asyncio.open_connection(self._server.host, self._server.port)
+            self._writers.append(upstream_writer)
+            upstream_writer.write(struct.pack(">i", len(handshake)) + handshake)
+            opcodes: dict[int, int] = {}
             both = [
-                asyncio.ensure_future(self._pump("request", reader, far_writer, asked)),
-                asyncio.ensure_future(self._pump("reply", far_reader, writer, asked)),
+                asyncio.ensure_future(self._pump("request", reader, upstream_writer, opcodes)),
+                asyncio.ensure_future(self._pump("reply", upstream_reader, writer, opcodes)),
             ]
             try:
                 await asyncio.gather(*both)
             finally:
                 for one in both:
                     one.cancel()
-                far_writer.close()
+                upstream_writer.close()
         except (OSError, EOFError, asyncio.CancelledError):
             pass
         finally:
             writer.close()
 
     async def _pump(
-        self, way: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, asked: dict[int, int]
+        self, phase: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, opcodes: dict[int, int]
     ) -> None:
-        first = way == "reply"
+        first = phase == "reply"
         while True:
             frame = await _frame(reader)
             await self._flowing.wait()
-            if not first and self._is_cut(way, frame, asked):
+            if not first and self._is_cut(phase, frame, opcodes):
                 self.cuts += 1
                 raise EOFError
             first = False
             writer.write(struct.pack(">i", len(frame)) + frame)
             await writer.drain()
 
-    def _is_cut(self, way: str, frame: bytes, asked: dict[int, int]) -> bool:
-        if way == "request":
+    def _is_cut(self, direction: str, frame: bytes, opcodes: dict[int, int]) -> bool:
+        if direction == "request":
             xid, opcode = struct.unpack_from(">ii", frame)
-            asked[xid] = opcode
+            opcodes[xid] = opcode
         else:
-            opcode = asked.get(struct.unpack_from(">i", frame)[0], 0)
-        if self._rule is None or self._rule[:2] != (way, opcode):
+            opcode = opcodes.get(struct.unpack_from(">i", frame)[0], 0)
+        if self._rule is None or self._rule[:2] != (direction, opcode):
             return False
         phase, _, skip = self._rule
         self._rule = (phase, opcode, skip - 1) if skip else None
@@ -145,60 +145,62 @@ async def _proxy(server: Address) -> AsyncIterator[CuttingProxy]:
 
 @pytest.fixture
 def cutting_proxy() -> Callable[[Address], Any]:
-    """`async with cutting_proxy(server) as proxy:` see CuttingProxy."""
+    """Use as `async with cutting_proxy(server) as proxy:` to get a CuttingProxy."""
     return _proxy
 
 
 @pytest.fixture(scope="session")
 def zookeeper_image(kc_settings: KcSettings) -> str:
-    """The image of ZooKeeper containers (--kc-zookeeper-image). A test never pulls one: skipped, or with
-    --kc-require=docker an error, where there is no engine or the engine does not have it."""
+    """The ZooKeeper image (--kc-zookeeper-image). Tests never pull it.
+
+    Without a Docker engine or the image, the test is skipped, or fails under --kc-require=docker.
+    """
     return _image(kc_settings, kc_settings.zookeeper_image or DEFAULT_IMAGE, "tests/tools/zookeeper_image/build")
 
 
 @pytest.fixture(scope="session")
 def in_containers(kc_settings: KcSettings, zookeeper_image: str) -> str:
-    """That nodes can be containers here: the image of their ZooKeeper. As `zookeeper_image`, if it is not so."""
-    _image(kc_settings, base(), "tests/tools/node_base/build", _other_python)
+    """Like `zookeeper_image`, but also requires the base image for node containers."""
+    _image(kc_settings, base(), "tests/tools/node_base/build", _python_mismatch)
     return zookeeper_image
 
 
-def _other_python(client: Any) -> str:
-    """Why nothing can be made of the base that runs what is installed here."""
+def _python_mismatch(client: Any) -> str:
+    """Returns why the base image cannot run this interpreter's packages, or "" if it can."""
     from docker.errors import APIError
 
     labels = {SESSION_LABEL: session_id(), HOST_LABEL: host()}
     version = "import sys; print('%d.%d' % sys.version_info[:2])"
-    asked = client.containers.create(base(), ["-c", version], entrypoint=["python3"], labels=labels)
+    container = client.containers.create(base(), ["-c", version], entrypoint=["python3"], labels=labels)
     try:
-        asked.start()
-        asked.wait()
-        said = asked.logs().decode().strip()
-    except APIError as refused:
-        return f"the image {base()} runs no python3: {refused.explanation}"
+        container.start()
+        container.wait()
+        output = container.logs().decode().strip()
+    except APIError as error:
+        return f"the image {base()} runs no python3: {error.explanation}"
     finally:
-        asked.remove(force=True)
-    return "" if said == PYTHON else f"the image {base()} has Python {said}, and the tests run with {PYTHON}"
+        container.remove(force=True)
+    return "" if output == PYTHON else f"the image {base()} has Python {output}, and the tests run with {PYTHON}"
 
 
-def _image(kc_settings: KcSettings, image: str, made_by: str, unfit: Callable[[Any], str] = lambda _: "") -> str:
-    why = ""
+def _image(kc_settings: KcSettings, image: str, build_script: str, check: Callable[[Any], str] = lambda _: "") -> str:
+    reason = ""
     try:
         with engine() as client:
-            there = client.images.list(name=image)
-            why = unfit(client) if there else f"the Docker engine has no image {image}: {made_by} makes one"
+            images = client.images.list(name=image)
+            reason = check(client) if images else f"the Docker engine has no image {image}: {build_script} makes one"
     except KControllerError as missing:
-        why = str(missing)
-    if why and "docker" in kc_settings.require:
-        pytest.fail(f"--kc-require=docker: {why}", pytrace=False)
-    if why:
-        pytest.skip(why)
+        reason = str(missing)
+    if reason and "docker" in kc_settings.require:
+        pytest.fail(f"--kc-require=docker: {reason}", pytrace=False)
+    if reason:
+        pytest.skip(reason)
     return image
 
 
 @pytest.fixture
 def hangups() -> Iterator[None]:
-    """What the test starts can be hung up, also under nohup, which has that ignored in all that it starts."""
+    """Lets child processes receive SIGHUP even under nohup, where they would inherit it as ignored."""
     before = signal.signal(signal.SIGHUP, lambda *_: None)
     yield
     signal.signal(signal.SIGHUP, before)
@@ -206,14 +208,14 @@ def hangups() -> Iterator[None]:
 
 @pytest.fixture
 def many_open_files() -> Iterator[None]:
-    """Whatever is opened now has a number that `select` does not take: pytest itself has so many files open."""
-    most = 1024
+    """Opens so many files that new descriptors are beyond the limit of `select`."""
+    fd_setsize = 1024
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if hard < 2 * most:
+    if hard < 2 * fd_setsize:
         pytest.skip(f"this process may have no more than {hard} files open")
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2 * most), hard))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, 2 * fd_setsize), hard))
     with contextlib.ExitStack() as opened:
-        while opened.enter_context(Path(os.devnull).open("rb")).fileno() < most:
+        while opened.enter_context(Path(os.devnull).open("rb")).fileno() < fd_setsize:
             pass
         yield
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))

@@ -11,15 +11,15 @@ from pytest_kcontroller.infra.timing import scaled
 PROJECT = Path(__file__).parents[1] / "data/stranger"
 
 
-def test_its_fixtures_its_selector_and_its_campaign_pass(tmp_path):
+def test_fixtures_selector_and_campaign_of_a_user_project_pass(tmp_path):
     project = shutil.copytree(PROJECT, tmp_path / "stranger")
-    outside = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
-    done = subprocess.run(
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    result = subprocess.run(
         [Path(sys.executable).with_name("pytest"), "-p", "no:asyncio", "--kc-require=java,toxiproxy"],
         cwd=project,
-        env=outside | {"PYTHONPATH": str(project)},
+        env=environment | {"PYTHONPATH": str(project)},
         capture_output=True,
         text=True,
         timeout=scaled(300),
     )
-    assert (done.returncode, "10 passed" in done.stdout) == (0, True), done.stdout + done.stderr
+    assert (result.returncode, "10 passed" in result.stdout) == (0, True), result.stdout + result.stderr

@@ -1,4 +1,4 @@
-"""What the rules are made of is importable: tests/tools/generated.py, and rules.py and set_iteration.py here."""
+"""Puts this directory and tests/tools on the import path."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The rules of the code base that a reader of source can check (CONTRIBUTING.md): each returns what breaks it."""
+"""Static checks of the code base's rules (CONTRIBUTING.md). Each function returns the violations."""
 
 from __future__ import annotations
 
@@ -14,30 +14,17 @@ PACKAGES = (
     ROOT / "reports/kcontroller_reports",
 )
 DETERMINISTIC = ("model", "controller", "broker", "stubs", "zookeeper", "wire", "sim")
-"""Packages of pytest_kcontroller in which a run is a function of its seed; so is all of kcontroller_chaos."""
+"""Packages of pytest_kcontroller that must be deterministic for a seed, like all of kcontroller_chaos."""
 
-DOORS = {
-    "pytest_kcontroller": {
-        "__init__.py": "what a test imports for its annotations",
-        "errors.py": "what can be raised",
-        "hookspecs.py": "what plugins implement",
-        "pytest_plugin.py": "what pytest loads",
-        "seams.py": "what mutants are made of",
-        "py.typed": "",
-    },
-    "kcontroller_chaos": {
-        "__init__.py": "",
-        "checking.py": "what an invariant is made of",
-        "injection.py": "what a fault is made of",
-        "feed.py": "the history as it grows: what a fault observes",
-        "py.typed": "",
-    },
+TOP_LEVEL_FILES = {
+    "pytest_kcontroller": ("__init__.py", "errors.py", "hookspecs.py", "pytest_plugin.py", "seams.py", "py.typed"),
+    "kcontroller_chaos": ("__init__.py", "checking.py", "injection.py", "feed.py", "py.typed"),
 }
-"""Package -> the files at its top: public doors, and nothing else."""
+"""Only these public modules may be at the top level of each package."""
 
 
 def sources(*folders: Path) -> dict[str, str]:
-    """File name, relative to the repository -> source; generated modules are not read by people."""
+    """Repository-relative file name -> source, without generated modules."""
     files = sorted(file for folder in folders for file in folder.rglob("*.py"))
     texts = {str(file.relative_to(ROOT)): file.read_text(encoding="utf-8") for file in files}
     return {name: text for name, text in texts.items() if not text.startswith("# Generated")}
@@ -48,25 +35,22 @@ def deterministic_sources() -> dict[str, str]:
     return sources(*folders, ROOT / "chaos/kcontroller_chaos", ROOT / "plugins/kcontroller_plugins")
 
 
-def unsigned(texts: Mapping[str, str]) -> list[str]:
-    """Modules and packages that do not say what they are for."""
+def modules_without_docstring(texts: Mapping[str, str]) -> list[str]:
     return [name for name, text in texts.items() if not ast.get_docstring(ast.parse(text))]
 
 
-def packages_without_a_sign(roots: Iterable[Path]) -> list[str]:
-    """Folders with modules and no `__init__.py`."""
+def folders_without_init(roots: Iterable[Path]) -> list[str]:
     folders = {file.parent for root in roots for file in root.rglob("*.py")}
     return sorted(str(folder) for folder in folders if not (folder / "__init__.py").exists())
 
 
-def beside_the_doors(package: Path, doors: Iterable[str]) -> list[str]:
-    """Files at the top of `package` that are no public doors."""
+def unexpected_top_level_files(package: Path, allowed: Iterable[str]) -> list[str]:
     files = {file.name for file in package.iterdir() if file.is_file()}
-    return sorted(files - set(doors))
+    return sorted(files - set(allowed))
 
 
 def premature_fragments(root: Path) -> list[str]:
-    """News fragments of a project that has released nothing: all of it is new, and told in one entry of CHANGELOG.md."""
+    """Changelog fragments that exist before the first release, when changes go directly into CHANGELOG.md."""
     text = (root / "CHANGELOG.md").read_text(encoding="utf-8")
     released = [line for line in text.splitlines() if line.startswith("## ") and "(not released yet)" not in line]
     return [] if released else sorted(path.name for path in (root / "changes").glob("*.md") if path.name != "README.md")

@@ -1,11 +1,11 @@
-"""Finds iteration over sets: its order is the order of hashes, which differ from process to process.
+"""Finds iteration over sets, whose order depends on hashes and differs between processes.
 
-What counts as a set is read from the source alone: displays, comprehensions, `set(...)`, `frozenset(...)`, set operators,
-names and attributes with such a value or annotation, functions and properties with such a return annotation. Names are
-followed within a function, attributes and functions over all files that are looked at.
+Sets are recognised statically: literals, comprehensions, `set(...)`, `frozenset(...)`, set operators, and names,
+attributes, functions and properties with such a value or annotation. Names are tracked within a function; attributes
+and functions across all given files.
 
-Allowed is what does not depend on the order: `sorted`, `len`, `any`, `all`, `sum`, `set`, `frozenset`, `min` and `max`
-without a key, membership, set comprehensions.
+Order-independent uses are allowed: `sorted`, `len`, `any`, `all`, `sum`, `set`, `frozenset`, `min` and `max` without a
+key, membership tests and set comprehensions.
 """
 
 from __future__ import annotations
@@ -47,7 +47,7 @@ class Found:
 
 
 def find(sources: Mapping[str, str]) -> list[Found]:
-    """`sources`: file name -> Python source. In the order of the files and lines."""
+    """Returns the findings in `sources` (file name -> Python source), ordered by file and line."""
     trees = {name: ast.parse(text) for name, text in sources.items()}
     attributes = {name for tree in trees.values() for name in _set_attributes(tree)}
     functions = {name for tree in trees.values() for name in _set_functions(tree)}
@@ -108,7 +108,7 @@ def _scopes(tree: ast.Module) -> Iterator[Scope]:
 
 
 class _Scope:
-    """A function (or the module) with the names in it that are sets."""
+    """A function or module, and which of its names are sets."""
 
     def __init__(self, scope: Scope, attributes: Iterable[str], functions: Iterable[str]) -> None:
         self._attributes, self._functions = attributes, functions
@@ -155,7 +155,7 @@ class _Scope:
         return False
 
     def iterations(self) -> Iterator[ast.expr]:
-        """The sets over which is iterated so that their order matters."""
+        """Yields the sets whose iteration order matters."""
         harmless = {id(part) for node in self._nodes for part in _orderless(node)}
         for node in self._nodes:
             match node:
@@ -186,7 +186,7 @@ class _Scope:
 
 
 def _own(scope: Scope) -> Iterator[ast.AST]:
-    """The nodes of a scope without those of the functions in it."""
+    """The nodes of a scope, without those of nested functions."""
     stack: list[ast.AST] = list(ast.iter_child_nodes(scope))
     while stack:
         node = stack.pop()
@@ -196,7 +196,7 @@ def _own(scope: Scope) -> Iterator[ast.AST]:
 
 
 def _orderless(node: ast.AST) -> Iterator[ast.expr]:
-    """What in `node` may come in any order: arguments of `sorted` and the like, parts of a set display."""
+    """Yields the parts of `node` whose order does not matter, such as the arguments of `sorted`."""
     if isinstance(node, ast.Call) and isinstance(node.func, ast.Name) and node.func.id in ORDERLESS:
         by_key = node.func.id in {"min", "max"} and bool(node.keywords)
         for argument in () if by_key else node.args:

@@ -1,4 +1,4 @@
-"""Nothing tells a user to install this project by its name: on a package index, that name is not ours."""
+"""No message or page tells users to install the project by name, because it is not on a package index."""
 
 import re
 from pathlib import Path

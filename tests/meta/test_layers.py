@@ -1,4 +1,4 @@
-"""Who may import whom: the contracts of pyproject.toml hold, and each of them can fail."""
+"""The import contracts in pyproject.toml hold, and each of them can fail."""
 
 from __future__ import annotations
 
@@ -32,17 +32,20 @@ BAD_IMPORTS = {
         "pytest_kcontroller/wire/frames.py",
         "import pytest_kcontroller.wire.server",
     ),
-    "Time, randomness and the outside come from the runtime alone": (
+    "Time, randomness and I/O come only from the runtime": (
         "pytest_kcontroller/broker/replicas.py",
         "import time",
     ),
-    "Only the report imports Spark and what draws": ("kcontroller_chaos/evaluation/verdict.py", "import matplotlib"),
+    "Only the report imports Spark and the plotting libraries": (
+        "kcontroller_chaos/evaluation/verdict.py",
+        "import matplotlib",
+    ),
 }
-"""A contract's name -> a module, and an import there that breaks the contract."""
+"""Contract name -> a module and an import in it that breaks the contract."""
 
 
 def lint(directory: Path) -> subprocess.CompletedProcess[str]:
-    """Looks at the packages below `directory` by the contracts of this repository."""
+    """Checks the packages in `directory` against this repository's contracts."""
     folders = {str(directory / folder) for folder in PACKAGES.values()} if directory == ROOT else {str(directory)}
     return subprocess.run(
         [sys.executable, "-c", LINT, "--no-cache", "--no-logo", str(ROOT / "pyproject.toml")],
@@ -58,8 +61,8 @@ def broken(printed: str) -> set[str]:
 
 
 def test_every_contract_is_kept() -> None:
-    done = lint(ROOT)
-    assert done.returncode == 0, done.stdout + done.stderr
+    result = lint(ROOT)
+    assert result.returncode == 0, result.stdout + result.stderr
 
 
 @pytest.fixture
@@ -73,6 +76,6 @@ def test_each_contract_can_be_broken(copy: Path) -> None:
     for module, line in BAD_IMPORTS.values():
         with (copy / module).open("a", encoding="utf-8") as file:
             file.write(f"\n{line}\n")
-    done = lint(copy)
-    assert done.returncode == 1, done.stdout + done.stderr
-    assert broken(done.stdout) == set(BAD_IMPORTS), done.stdout
+    result = lint(copy)
+    assert result.returncode == 1, result.stdout + result.stderr
+    assert broken(result.stdout) == set(BAD_IMPORTS), result.stdout

@@ -7,29 +7,29 @@ from pathlib import Path
 import pytest
 import rules
 import set_iteration
-from rules import DOORS, PACKAGES, ROOT
+from rules import TOP_LEVEL_FILES, PACKAGES, ROOT
 
 
-def test_every_module_and_package_says_what_it_is_for(tmp_path: Path) -> None:
-    assert rules.unsigned(rules.sources(*PACKAGES)) == []
-    assert rules.packages_without_a_sign(PACKAGES) == []
-    assert rules.unsigned({"a.py": "", "b.py": "'for b'\n"}) == ["a.py"]
+def test_every_module_and_package_has_a_docstring(tmp_path: Path) -> None:
+    assert rules.modules_without_docstring(rules.sources(*PACKAGES)) == []
+    assert rules.folders_without_init(PACKAGES) == []
+    assert rules.modules_without_docstring({"a.py": "", "b.py": "'for b'\n"}) == ["a.py"]
     (tmp_path / "a.py").touch()
-    assert rules.packages_without_a_sign([tmp_path]) == [str(tmp_path)]
+    assert rules.folders_without_init([tmp_path]) == [str(tmp_path)]
 
 
-@pytest.mark.parametrize("package", [one for one in PACKAGES if one.name in DOORS], ids=lambda one: one.name)
-def test_the_top_of_a_package_holds_its_public_doors(package: Path) -> None:
-    assert rules.beside_the_doors(package, DOORS[package.name]) == []
+@pytest.mark.parametrize("package", [one for one in PACKAGES if one.name in TOP_LEVEL_FILES], ids=lambda one: one.name)
+def test_top_level_of_a_package_has_only_public_modules(package: Path) -> None:
+    assert rules.unexpected_top_level_files(package, TOP_LEVEL_FILES[package.name]) == []
 
 
-def test_a_file_beside_the_doors_is_found(tmp_path: Path) -> None:
+def test_a_file_unexpected_top_level_files_is_found(tmp_path: Path) -> None:
     for name in ("errors.py", "relay.py"):
         (tmp_path / name).touch()
-    assert rules.beside_the_doors(tmp_path, DOORS["pytest_kcontroller"]) == ["relay.py"]
+    assert rules.unexpected_top_level_files(tmp_path, TOP_LEVEL_FILES["pytest_kcontroller"]) == ["relay.py"]
 
 
-def test_what_was_never_released_has_no_news_fragments(tmp_path: Path) -> None:
+def test_no_changelog_fragments_before_the_first_release(tmp_path: Path) -> None:
     assert rules.premature_fragments(ROOT) == []
     (tmp_path / "changes").mkdir()
     (tmp_path / "changes/+links.fix.md").touch()
@@ -39,7 +39,7 @@ def test_what_was_never_released_has_no_news_fragments(tmp_path: Path) -> None:
     assert rules.premature_fragments(tmp_path) == []
 
 
-def test_no_set_is_iterated_where_a_run_is_a_function_of_its_seed() -> None:
+def test_deterministic_code_iterates_over_no_set() -> None:
     assert [str(one) for one in set_iteration.find(rules.deterministic_sources())] == []
 
 
@@ -86,11 +86,11 @@ def test_iteration_over_a_set_is_found() -> None:
     assert found == list(range(10, 16)) + list(range(17, 25))
 
 
-def test_what_does_not_depend_on_the_order_is_no_iteration() -> None:
+def test_order_independent_uses_of_a_set_are_allowed() -> None:
     assert set_iteration.find({"good.py": GOOD}) == []
 
 
-def test_the_rules_read_all_of_the_code() -> None:
-    """A renamed folder would be a rule that looks at nothing."""
+def test_checked_folders_exist() -> None:
+    """After a folder is renamed, its rule would otherwise pass without checking anything."""
     assert all((ROOT / "pytest_kcontroller" / name).is_dir() for name in rules.DETERMINISTIC)
     assert all(package.is_dir() for package in PACKAGES)

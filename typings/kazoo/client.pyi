@@ -24,7 +24,7 @@ class KazooClient:
     state: str
     retry: KazooRetry
 
-    # what kazoo_session.py and sim_kazoo.py build upon
+    # Internals that kazoo_session.py and sim_kazoo.py use
     _state: str
     _live: threading.Event
     _session_id: int | None
@@ -34,7 +34,7 @@ class KazooClient:
     _conn_retry: KazooRetry
     _stopped: threading.Event
     last_zxid: int
-    # a request and what is completed with its answer, or with nothing (a close)
+    # A request and its pending result (None for a close)
     _queue: deque[tuple[Any, Any]]
     _pending: deque[tuple[Any, Any, int]]
 

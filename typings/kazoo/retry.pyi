@@ -1,7 +1,7 @@
 from collections.abc import Callable
 
 class KazooRetry:
-    # kazoo has a whole number as the default of `backoff`, and multiplies by any number
+    # kazoo's default for `backoff` is an int, but it accepts a float
     def __init__(
         self,
         max_tries: int | None = ...,

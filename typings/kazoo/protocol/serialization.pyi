@@ -13,7 +13,7 @@ int_int_struct: Struct
 long_struct: Struct
 stat_struct: Struct
 multiheader_struct: Struct
-# kazoo/exceptions.py's, by the code of the wire
+# The exceptions of kazoo/exceptions.py, by error code
 EXCEPTIONS: dict[int, type[ZookeeperError]]
 # The type CloseInstance has no fields: it is a request by itself.
 CloseInstance: Any
@@ -32,7 +32,7 @@ class _Connect(NamedTuple):
 class Connect(_Connect):
     type: ClassVar[None]
     def serialize(self) -> bytearray: ...
-    # of ZooKeeper's answer, which has no zxid
+    # ZooKeeper's response has no zxid
     @classmethod
     def deserialize(cls, bytes: bytes, offset: int) -> tuple[Connect, int]: ...
 

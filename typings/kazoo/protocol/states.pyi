@@ -1,7 +1,7 @@
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple
 
-# Their members are texts, and what kazoo hands out is such a text.
+# The members are strings, and kazoo passes them as strings.
 class KazooState:
     SUSPENDED: Final = "SUSPENDED"
     CONNECTED: Final = "CONNECTED"

@@ -1,7 +1,7 @@
 """A service whose leader counts in /my/data/count: python election.py HOST:PORT ID SESSION_TIMEOUT_MS [fenced]
 
-The leader is elected by kazoo's recipe. What the recipe does not tell its leader is that the session is gone: without
-`fenced` it goes on, in the session that the client gets next. With `fenced` ZooKeeper refuses it.
+kazoo's election recipe does not notify the leader when its session expires. Without `fenced`, the old leader keeps
+writing in the client's next session. With `fenced`, ZooKeeper rejects those writes.
 """
 
 import json
@@ -25,7 +25,7 @@ def count_on(client):
 
 
 def lead(client):
-    """Until the process ends."""
+    """Counts until the process exits."""
     say(leads=ELECTION)
     client.ensure_path(COUNT)
     while True:
@@ -34,7 +34,7 @@ def lead(client):
 
 
 def count_on_if(client, mine):
-    """False: the znode that made us the leader is gone. ZooKeeper checks that, and writes, in one transaction."""
+    """Increments the counter if our election znode still exists, in one transaction. Returns False if it does not."""
     value = int(client.get(COUNT)[0] or b"0")
     transaction = client.transaction()
     transaction.check(mine, version=0)
@@ -43,7 +43,7 @@ def count_on_if(client, mine):
 
 
 def lead_fenced(client, election):
-    """Until somebody else may lead. The epoch is the number that ZooKeeper gave to our znode."""
+    """Counts until leadership is lost. The epoch is the sequence number of our election znode."""
     mine = f"{ELECTION}/{election.lock.node}"
     say(leads=ELECTION, epoch=int(mine[-10:]))
     client.ensure_path(COUNT)
