@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import rules
 import set_iteration
-from rules import TOP_LEVEL_FILES, PACKAGES, ROOT
+from rules import PACKAGES, ROOT, TOP_LEVEL_FILES
 
 
 def test_every_module_and_package_has_a_docstring(tmp_path: Path) -> None:

@@ -75,7 +75,7 @@ public final class Counter {
       client.setData().forPath(COUNT, number(value + 1));
       return;
     }
-    try { // the znode that made us the leader is there still: ZooKeeper checks that and writes in one transaction
+    try { // one transaction checks that our latch znode still exists and writes
       client
           .transaction()
           .forOperations(

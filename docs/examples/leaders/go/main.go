@@ -1,7 +1,7 @@
 // A service whose leader counts in /my/data/count: counter HOST:PORT ID SESSION_TIMEOUT_MS [fenced]
 //
-// Whoever makes the ephemeral znode /my/leader leads. Without `fenced` a leader takes whatever goes wrong for a hiccup of
-// the network, and goes on in the session that the client gets next. With `fenced` ZooKeeper refuses it.
+// The node that creates the ephemeral znode /my/leader leads. Without `fenced`, a leader treats every error as a network
+// glitch and keeps writing in the client's next session. With `fenced`, ZooKeeper rejects those writes.
 package main
 
 import (
@@ -40,11 +40,11 @@ func main() {
 		log.Fatal(err)
 	}
 	for _, path := range []string{"/my", "/my/data", epoch} {
-		makeSure(conn, path)
+		ensure(conn, path)
 	}
 	fenced := len(os.Args) > 4
 	for {
-		if term, won := stand(conn, os.Args[2]); won && fenced {
+		if term, won := campaign(conn, os.Args[2]); won && fenced {
 			leadFenced(conn, term)
 		} else if won {
 			lead(conn)
@@ -52,8 +52,8 @@ func main() {
 	}
 }
 
-// makeSure that the znode is there.
-func makeSure(conn *zk.Conn, path string) {
+// ensure creates the znode if it does not exist.
+func ensure(conn *zk.Conn, path string) {
 	for {
 		_, err := conn.Create(path, []byte("0"), 0, anybody)
 		if err == nil || errors.Is(err, zk.ErrNodeExists) {
@@ -63,18 +63,18 @@ func makeSure(conn *zk.Conn, path string) {
 	}
 }
 
-// stand tries to win, or waits until whoever has won is gone. term is the version of /my/epoch, which each election raises
+// campaign tries to become leader, or waits until the leader is gone. term is the version of /my/epoch, which each election increments
 // in the transaction that wins it.
-func stand(conn *zk.Conn, node string) (term int32, won bool) {
-	there, stat, gone, err := conn.ExistsW(leader)
-	if err == nil && there && stat.EphemeralOwner == conn.SessionID() { // the answer to the request that won was lost
+func campaign(conn *zk.Conn, node string) (term int32, won bool) {
+	exists, stat, gone, err := conn.ExistsW(leader)
+	if err == nil && exists && stat.EphemeralOwner == conn.SessionID() { // the response to the winning request was lost
 		_, now, err := conn.Get(epoch)
 		if err != nil {
 			return 0, false
 		}
 		return now.Version, true
 	}
-	if err == nil && there {
+	if err == nil && exists {
 		<-gone
 		return 0, false
 	}
@@ -90,8 +90,8 @@ func stand(conn *zk.Conn, node string) (term int32, won bool) {
 	return before.Version + 1, err == nil
 }
 
-// more is what is there and one more.
-func more(conn *zk.Conn) ([]byte, error) {
+// incremented returns the stored count plus one.
+func incremented(conn *zk.Conn) ([]byte, error) {
 	data, _, err := conn.Get(count)
 	if err != nil {
 		return nil, err
@@ -100,12 +100,12 @@ func more(conn *zk.Conn) ([]byte, error) {
 	return []byte(strconv.Itoa(value + 1)), err
 }
 
-// lead goes on until the process ends.
+// lead counts until the process exits.
 func lead(conn *zk.Conn) {
 	say(map[string]any{"leads": leader})
-	makeSure(conn, count)
+	ensure(conn, count)
 	for ; ; time.Sleep(pause) {
-		value, err := more(conn)
+		value, err := incremented(conn)
 		if err == nil {
 			_, err = conn.Set(count, value, -1)
 		}
@@ -115,13 +115,13 @@ func lead(conn *zk.Conn) {
 	}
 }
 
-// leadFenced goes on until somebody else may lead: /my/leader is there, and nobody was elected since. ZooKeeper checks both
+// leadFenced counts while /my/leader exists and no other node has been elected since. ZooKeeper checks both
 // and writes in one transaction.
 func leadFenced(conn *zk.Conn, term int32) {
 	say(map[string]any{"leads": leader, "epoch": term})
-	makeSure(conn, count)
+	ensure(conn, count)
 	for ; ; time.Sleep(pause) {
-		value, err := more(conn)
+		value, err := incremented(conn)
 		if err == nil {
 			_, err = conn.Multi(
 				&zk.CheckVersionRequest{Path: epoch, Version: term},
