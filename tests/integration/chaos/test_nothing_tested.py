@@ -51,7 +51,7 @@ NOTHING = head(1)
         (NO_ROOM, ["the generator found no room: its first action comes 4 to 5 s after the start"]),
         (
             REFUSED,
-            ["operations 0 of 2", "0 of 2 operations succeeded; 2 refused: ", "the topic 'orders' exists already"],
+            ["operations 0 of 2", "0 of 2 operations succeeded; 2 refused: ", "the topic 'orders' already exists"],
         ),
         (NOTHING, ["the file plans neither faults nor operations"]),
     ],

@@ -74,9 +74,9 @@ DEAF = """
         ("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
         ("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
         ("kct_observe", {"observe": "return 1 / 0"}, "observed", "its observe raised ZeroDivisionError"),
-        ("kct_deaf", {"observe": DEAF}, "observed", "within 2 s; its observe went on for 5 s after it was cancelled"),
-        ("kct_deaf_all", {"observe": DEAF, "target": "others"}, "observed", "its observe went on for 2.5 s after it was"),
-        ("kct_deaf_heal", {"heal": DEAF}, "healed", "healing took longer than 20 s; its heal went on for 5 s after"),
+        ("kct_deaf", {"observe": DEAF}, "observed", "within 2 s; its observe kept running for 5 s after it was cancelled"),
+        ("kct_deaf_all", {"observe": DEAF, "target": "others"}, "observed", "its observe kept running for 2.5 s after it was"),
+        ("kct_deaf_heal", {"heal": DEAF}, "healed", "healing took longer than 20 s; its heal kept running for 5 s after"),
         ("kct_heal", {"heal": "return {}['gone']"}, "healed", "its heal raised KeyError: 'gone'"),
     ],
 )  # fmt: skip

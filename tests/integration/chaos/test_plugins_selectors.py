@@ -53,7 +53,7 @@ duration_s = 1
 """
 
 MINE = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
-NO_ANSWER = f"it gave no answer within {scaled(0.2):g} s, and stood at"
+NO_ANSWER = f"the call did not return within {scaled(0.2):g} s; it was stuck at"
 STUCK = "when it was tried at the start of the node; it is not asked in any term"
 
 
@@ -92,7 +92,7 @@ def stock_us(tmp_path_factory: pytest.TempPathFactory) -> int:
         (
             "kct_led_sleeps",
             "time.sleep(9)",
-            f"{NO_ANSWER} kct_led_sleeps.py:10; it cannot be ended, and goes on in a thread",
+            f"{NO_ANSWER} kct_led_sleeps.py:10; it cannot be interrupted and keeps running in a background thread",
             STUCK,
         ),
         ("kct_led_raises", "raise ValueError('no idea')", "it raised ValueError('no idea')", ""),

@@ -54,20 +54,24 @@ def play(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str) 
 @pytest.mark.parametrize(
     ("name", "body", "why"),
     [
-        ("kct_one_of_six", "return {0: (0, 1, 2)}", "it placed the partitions 0, not 0, 1, 2, 3, 4, 5"),
-        ("kct_thrice", "return dict.fromkeys(range(6), (1, 1, 1))", "partition 0 is twice on one broker: (1, 1, 1)"),
+        ("kct_one_of_six", "return {0: (0, 1, 2)}", "the strategy assigned the partitions 0, not 0, 1, 2, 3, 4, 5"),
+        ("kct_thrice", "return dict.fromkeys(range(6), (1, 1, 1))", "partition 0 has duplicate replicas: (1, 1, 1)"),
         (
             "kct_nowhere",
             "return dict.fromkeys(range(6), (7, 8, 9))",
-            "partition 0 is on broker 7, and there are 0, 1, 2",
+            "partition 0 is assigned to unknown broker 7; the brokers are 0, 1, 2",
         ),
         (
             "kct_forcing",
             "object.__setattr__(request.brokers[0], 'id', 7); return dict.fromkeys(range(6), (7, 1, 2))",
-            "partition 0 is on broker 7, and there are 0, 1, 2",
+            "partition 0 is assigned to unknown broker 7; the brokers are 0, 1, 2",
         ),
-        ("kct_raising", "raise ValueError('no idea')", "it raised ValueError: no idea"),
-        ("kct_listing", "return [(0, 1, 2)] * 6", "it gave a list, not partition -> replicas"),
+        ("kct_raising", "raise ValueError('no idea')", "the strategy raised ValueError: no idea"),
+        (
+            "kct_listing",
+            "return [(0, 1, 2)] * 6",
+            "the strategy returned a list, not a mapping of partitions to replicas",
+        ),
     ],
 )
 def test_striped_decides_and_strategies_answer_is_violated(
@@ -89,9 +93,9 @@ def test_a_strategy_that_never_answers_is_asked_once(tmp_path: Path, monkeypatch
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["strategies-answer"]
-    seen = "1 answer of mine could not be used, and striped decided; the first: it gave no answer within"
-    assert entries["strategies-answer"]["seen"].startswith(f"{seen} {scaled(0.1):g} s, and stood at")
-    assert entries["strategies-answer"]["seen"].endswith("; it is not asked again")
+    seen = "1 answer of mine could not be used, and striped decided; the first: the call did not return within"
+    assert entries["strategies-answer"]["seen"].startswith(f"{seen} {scaled(0.1):g} s; it was stuck at")
+    assert entries["strategies-answer"]["seen"].endswith("; the strategy is disabled")
 
 
 def test_an_assignment_error_refuses_the_topic(

@@ -145,4 +145,4 @@ def test_a_plugins_child_spoils_no_document_and_its_thread_keeps_nobody_from_end
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=scaled(120), check=False)
     assert (done.returncode, json.loads(done.stdout)["stopped"]) == (1, None)
     assert "a child of the plugin" in done.stderr
-    assert "threads that do not end are left: metrics (kct_unruly.py:4)" in done.stderr
+    assert "exiting with threads still running: metrics (kct_unruly.py:4)" in done.stderr

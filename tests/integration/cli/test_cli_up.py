@@ -213,9 +213,9 @@ def test_a_start_that_fails_shows_the_log_and_is_status_6(tmp_path: Path) -> Non
         (["--log-dirs", "0"], "--log-dirs: 1 to 16 are possible, not 0"),
         (["--session-timeout-ms", "0"], "--session-timeout-ms: 1 to 60000 ms are possible, not 0"),
         (["--session-timeout-ms", "60001"], "--session-timeout-ms: 1 to 60000 ms are possible, not 60001"),
-        (["--topic", "a b"], "--topic: 'a b' is no name of a topic"),
+        (["--topic", "a b"], "--topic: 'a b' is not a valid topic name"),
         (["--topic", "orders:six"], "--topic: 'orders:six' is not NAME"),
-        (["--topic", ".."], "--topic: '..' is no name of a topic"),
+        (["--topic", ".."], "--topic: '..' is not a valid topic name"),
         (["--topic", "orders:0"], "--topic: 'orders:0' has none of something"),
         (
             ["--topic", "orders:99999999"],

@@ -146,9 +146,9 @@ def test_add_partitions_refuses_what_kafka_refuses(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         for assignment, says in (
             ({}, "there are none"),
-            ({0: (2, 3)}, "it placed the partitions 0, not 1"),
+            ({0: (2, 3)}, "the strategy assigned the partitions 0, not 1"),
             ({1: (2,)}, "partition 1 has 1 replicas, not 2"),
-            ({1: (2, 9)}, "partition 1 is on broker 9"),
+            ({1: (2, 9)}, "partition 1 is assigned to unknown broker 9"),
         ):
             with pytest.raises(UsageError, match=says):
                 await cluster.add_partitions("t", assignment=assignment)
@@ -220,7 +220,7 @@ def test_add_node_needs_all_who_are_to_be_told(tmp_path: Path) -> None:
     ("setting", "value", "says"),
     [
         ("controlled.shutdown.enable", "true", "cannot be changed while nodes run"),
-        ("unclean.leader.election", "true", "nodes do not know Kafka's setting 'unclean.leader.election'"),
+        ("unclean.leader.election", "true", "unknown Kafka setting 'unclean.leader.election'"),
         (UNCLEAN, "perhaps", "is not true or false"),
     ],
 )

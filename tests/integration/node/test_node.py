@@ -311,7 +311,7 @@ def test_no_zookeeper_is_one_sentence(tmp_path: Path) -> None:
     ("key", "value", "wrong"),
     [
         ("controlled.shutdown.enable", "yes", "controlled.shutdown.enable = 'yes' is not true or false"),
-        ("controlled.shutdown.max.retry", 2, "nodes do not know Kafka's setting 'controlled.shutdown.max.retry'"),
+        ("controlled.shutdown.max.retry", 2, "unknown Kafka setting 'controlled.shutdown.max.retry'"),
     ],
 )
 def test_a_bad_setting_of_kafkas_names_it(tmp_path: Path, key: str, value: object, wrong: str) -> None:

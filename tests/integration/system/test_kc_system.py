@@ -416,7 +416,7 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     }.items():
         with pytest.raises(UsageError, match=said):
             system.chaos.inject("pause", target=wrong)
-    with pytest.raises(UsageError, match="there is no fault 'freeze'\n  -> there are: ") as offered:
+    with pytest.raises(UsageError, match="there is no fault 'freeze'\n  -> available: ") as offered:
         system.chaos.inject("freeze", target="random")
     assert "pause" in str(offered.value) and "depose" not in str(offered.value)
     for path in ("x/y", "/x/", "/x/*"):

@@ -17,11 +17,14 @@ LATER = '[[workload]]\nkind = "admin"\naction = "create_topic"\nat_s = 1\ntopic 
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ('[[topics]]\nname = "a/b"\n', "campaign.toml:5: `topics.name`: 'a/b' is no name of a topic\n  -> 1 to 249 of"),
-        ('[[topics]]\nname = ""\n', "'' is no name of a topic"),
+        (
+            '[[topics]]\nname = "a/b"\n',
+            "campaign.toml:5: `topics.name`: 'a/b' is not a valid topic name\n  -> 1 to 249 characters from",
+        ),
+        ('[[topics]]\nname = ""\n', "'' is not a valid topic name"),
         (A + A, "campaign.toml:7: `topics.name`: two topics are called 'a.b'\n  -> give one another name"),
         (A + LATER.format("a_b"), "'a_b' collides with 'a.b': in Kafka's metrics"),
-        (LATER.format("ü"), "`workload.topic`: 'ü' is no name of a topic"),
+        (LATER.format("ü"), "`workload.topic`: 'ü' is not a valid topic name"),
     ],
 )
 def test_a_wrong_name_has_file_and_line(tmp_path: Path, text: str, message: str) -> None:

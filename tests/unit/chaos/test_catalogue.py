@@ -257,7 +257,7 @@ def test_an_invariant_that_cannot_be_used_is_a_sentence_with_its_plugin(
     [
         ("def broken(:\n", "cannot be imported: SyntaxError"),
         (FAULTS.replace("@hookimpl\n", ""), "kcontroller_faults is not marked with @hookimpl"),
-        (FAULTS.replace("def kcontroller_faults", "def kcontroller_fault"), "there is no hook kcontroller_fault"),
+        (FAULTS.replace("def kcontroller_faults", "def kcontroller_fault"), "unknown hook kcontroller_fault"),
         ("", "it implements no hook"),
     ],
 )
@@ -331,7 +331,7 @@ def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
         entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]
     }
     assert found["dry"]["verdict"] == "unknown"
-    assert f"Dry.check: it gave no answer within {scaled(0.1):g} s, and stood at " in found["dry"]["seen"]
+    assert f"Dry.check: the call did not return within {scaled(0.1):g} s; it was stuck at " in found["dry"]["seen"]
     assert len(found) == len(known.invariants) > 10
 
 

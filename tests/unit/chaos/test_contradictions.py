@@ -158,12 +158,15 @@ def test_a_name_that_no_directory_can_have_is_refused(tmp_path: Path) -> None:
     [
         (
             '[cluster]\nkafka_compat = ["x"]\n',
-            "x.toml:5: `cluster.kafka_compat`: 'x' is nothing that Kafka 3.9 does\n  -> there are: ",
+            "x.toml:5: `cluster.kafka_compat`: 'x' is not a Kafka 3.9 behaviour that kafka_compat can enable\n  -> available: ",
         ),
-        ('[cluster]\nkafka_compat = ["KAFKA-1188"]\n', "`cluster.kafka_compat`: 'KAFKA-1188' is nothing that Kafka"),
+        (
+            '[cluster]\nkafka_compat = ["KAFKA-1188"]\n',
+            "`cluster.kafka_compat`: 'KAFKA-1188' is not a Kafka 3.9 behaviour",
+        ),
         (
             '[cluster]\nselectors = { offline = "oflfine" }\n',
-            "x.toml:5: `cluster.selectors`: there is no leader selector 'oflfine'\n  -> did you mean `offline`?",
+            "x.toml:5: `cluster.selectors`: unknown leader selector 'oflfine'\n  -> did you mean `offline`?",
         ),
         (
             '[cluster.selectors]\npreferred = "preferred"\noffline = { name = "offline", x = 1 }\n',
@@ -171,7 +174,7 @@ def test_a_name_that_no_directory_can_have_is_refused(tmp_path: Path) -> None:
         ),
         (
             '[cluster]\nassignment = "stripes"\n',
-            "x.toml:5: `cluster.assignment`: there is no assignment strategy 'stripes'\n  -> did you mean `striped`?",
+            "x.toml:5: `cluster.assignment`: unknown assignment strategy 'stripes'\n  -> did you mean `striped`?",
         ),
     ],
 )

@@ -107,7 +107,7 @@ def test_a_file_with_a_program(tmp_path: Path) -> None:
             SYSTEM + FAULT.replace("owner-of:/my", "owner_of:/my"),
             "`faults.target`: 'owner_of:/my/leader' is no target\n  -> did you mean `owner-of:/a/znode`?",
         ),
-        (SYSTEM + FAULT.replace("owner-of:/my/leader", "all"), "\n  -> there are: node:N, owner-of:/a/znode, random"),
+        (SYSTEM + FAULT.replace("owner-of:/my/leader", "all"), "\n  -> available: node:N, owner-of:/a/znode, random"),
         (SYSTEM + FAULT.replace("/my/leader", "/my/"), "'owner-of:/my/' names no znode: no part of a path is empty"),
         (SYSTEM + FAULT.replace("/my/leader", "/my/*"), "'owner-of:/my/*' names no znode: it is one znode, or the"),
         (SYSTEM + FAULT.replace("/my/leader", "leader"), "'owner-of:leader' names no znode: a path begins with /"),
@@ -158,9 +158,9 @@ def test_what_is_wrong_has_file_line_and_key(tmp_path: Path, text: str, message:
 
 
 def test_what_a_program_can_have_is_offered_and_nothing_else(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"'freeze' is not known\n  -> there are: ") as refused:
+    with pytest.raises(UsageError, match=r"'freeze' is not known\n  -> available: ") as refused:
         loaded(tmp_path, SYSTEM + FAULT.replace("pause", "freeze"))
-    offered = str(refused.value).partition("there are: ")[2].partition(";")[0].split(", ")
+    offered = str(refused.value).partition("available: ")[2].partition(";")[0].split(", ")
     assert {"pause", "kill", "latency", "session_expiry"} <= {*offered}
     assert not {"depose", "hold", "clock_jump", "disconnect"} & {*offered}
     in_image = '[system]\nimage = "mine:1"\ncommand = "{zk}"\n'

@@ -117,10 +117,10 @@ def test_what_the_run_says_of_its_options_is_not_called_an_option(
     run: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for changed, says in [
-        ({"mutant": "KAFKA-0"}, "run/run.json: `mutant`: there is no mutant 'KAFKA-0'"),
+        ({"mutant": "KAFKA-0"}, "run/run.json: `mutant`: unknown mutant 'KAFKA-0'"),
         ({"noop_fault": "kill"}, "run/run.json: `noop_fault`: "),
-        ({"selectors": {"offline": "oflfine"}}, "run/run.json: selectors.offline: there is no leader selector"),
-        ({"assignment": "stripped"}, "run/run.json: `assignment`: there is no assignment strategy 'stripped'"),
+        ({"selectors": {"offline": "oflfine"}}, "run/run.json: selectors.offline: unknown leader selector"),
+        ({"assignment": "stripped"}, "run/run.json: `assignment`: unknown assignment strategy 'stripped'"),
         ({"zookeeper_image": "zookeeper:3.9"}, "run/run.json: `zookeeper_image`: simulated time has no containers\n"),
         ({"backend": "real"}, "run/run.json: `backend`: there is no backend 'real'\n"),
         ({"seed": -1}, "run/run.json: `seed` is -1, which no run writes\n"),

@@ -117,8 +117,8 @@ def test_a_selector_that_raises_is_shown_with_the_place(
 @pytest.mark.parametrize(
     ("arguments", "says"),
     [
-        (["ofline"], "there is no leader selector 'ofline'\n  -> did you mean `offline`?"),
-        (["offline", "--reason", "ofline"], "--reason: there is no election reason 'ofline'"),
+        (["ofline"], "unknown leader selector 'ofline'\n  -> did you mean `offline`?"),
+        (["offline", "--reason", "ofline"], "--reason: unknown election reason 'ofline'"),
         (["offline", "--plugin", "kct_not_there"], "the plugin kct_not_there cannot be imported"),
         (["offline", "--option", "weight"], "--option: 'weight' is not KEY=VALUE"),
         (["offline", "--option", f"weight={'[' * 100_000}"], "the leader selector 'offline' of the plugin"),
@@ -194,5 +194,5 @@ def test_a_selector_that_hangs_is_rejected_as_by_a_controller(
 ) -> None:
     status, said = answer(capsys, *mine, "--option", "broker=6", "--limit-s", "0.1")
     assert (status, said["instead"]["answer"]["leader"]) == (1, 2)
-    assert said["rejected"].startswith("it gave no answer within")
-    assert "stood at kct_mine.py:12" in said["rejected"]
+    assert said["rejected"].startswith("the call did not return within")
+    assert "stuck at kct_mine.py:12" in said["rejected"]

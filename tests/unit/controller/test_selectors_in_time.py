@@ -59,7 +59,7 @@ def test_the_stock_rule_decides_from_the_partition_on_that_it_did_not_answer_for
     assert [box.state(f"t-{number}").leader for number in range(3)] == [3, 2, 2]
     (bad,) = box.events("selector.bad-answer")
     assert (bad["plugin"], bad["topic"], bad["partition"]) == ("sleepy", "t", 1)
-    assert bad["why"].startswith("it gave no answer within 0.2 s, and stood at test_selectors_in_time.py:")
+    assert bad["why"].startswith("the call did not return within 0.2 s; it was stuck at test_selectors_in_time.py:")
     assert bad["why"].endswith("; it is not asked again in this term")
 
 
@@ -107,7 +107,9 @@ def test_one_that_hangs_when_it_is_tried_holds_up_no_recovery_in_any_term(box: C
     bad = box.events("selector.bad-answer")
     assert [(event["topic"], event["partition"]) for event in bad] == [("t", 0)] * 2, "once in a term"
     for event in bad:
-        assert event["why"].startswith("it gave no answer within 0.2 s, and stood at test_selectors_in_time.py:")
+        assert event["why"].startswith(
+            "the call did not return within 0.2 s; it was stuck at test_selectors_in_time.py:"
+        )
         assert event["why"].endswith(", when it was tried at the start of the node; it is not asked in any term")
 
 

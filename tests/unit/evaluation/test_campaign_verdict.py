@@ -57,12 +57,16 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             5,
             "did you mean `unclean.leader.election.enable`",
         ),
-        (HEAD + '[cluster.config]\n"controller.socket.timeout.ms" = 0\n', 5, "is not a whole number of milliseconds"),
+        (
+            HEAD + '[cluster.config]\n"controller.socket.timeout.ms" = 0\n',
+            5,
+            "is not a positive integer (milliseconds)",
+        ),
         (HEAD + '[cluster.config]\n"unclean.leader.election.enable" = "no"\n', 5, "is not true or false"),
         (
             HEAD + '[cluster.config]\n"controlled.shutdown.enable" = 1\n',
             5,
-            "a node that is stopped hands its leaders over",
+            "move leadership away before a node stops",
         ),
         (HEAD + "[cluster.config]\n\nunclean.leader.election.enable = true\n", 4, "a name with dots needs quotes"),
         (HEAD + "seeds = [-1]\n", 4, "-1 is no seed: 0 to"),

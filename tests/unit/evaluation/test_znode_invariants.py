@@ -475,7 +475,7 @@ def test_witness_has_zookeeper_and_program_evidence() -> None:
     (window,) = failure_windows(history, value, {"0xa": 0, "0xb": 1})
     proof = [event["text"] for event in window["events"] if event["witness"]]
     assert any(f"create {LEADER}" in text for text in proof), proof
-    assert any("node 1 says: leads /my/leader" in text for text in proof), proof
+    assert any("node 1 printed: leads /my/leader" in text for text in proof), proof
     assert window["nodes"][:2] == [1, 0]
 
 

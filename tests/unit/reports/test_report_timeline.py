@@ -131,7 +131,9 @@ def test_violation_window_marks_witness_and_drops_low_rank_events() -> None:
         "controller epoch 1; zxid 0xf4241"
     )
     texts = [e["text"] for e in window["events"]]
-    assert "fault f (kill on node 1): asked" in texts and "it resigns from epoch 1: the session expired" in texts
+    assert (
+        "fault f (kill on node 1): asked" in texts and "resigned as controller of epoch 1: the session expired" in texts
+    )
     assert not any("far away" in text for text in texts)
     assert len(texts) == MAX_EVENTS and window["left_out"] == 3 * MAX_EVENTS + len(ZOMBIE) - 1 + 2 - MAX_EVENTS
     assert [e["t_us"] for e in window["events"]] == sorted(e["t_us"] for e in window["events"])
