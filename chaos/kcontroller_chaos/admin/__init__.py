@@ -1,8 +1,6 @@
-"""Admin actions: what can be asked of a cluster while it runs, one module per action.
+"""Admin actions: operations on a running cluster, one module per action.
 
-Each is used in three ways: an entry of a campaign's `[[workload]]`, what `[generator]` draws, and a method of `kcluster`.
-
-Public: `AdminAction`, `Situation`, `ACTIONS`.
+Each is available as a `[[workload]]` entry, to `[generator]`, and as a method of `kcluster`.
 """
 
 from __future__ import annotations
@@ -44,4 +42,4 @@ _ALL: tuple[type[AdminAction], ...] = (
     AddNode,
 )
 ACTIONS: dict[str, type[AdminAction]] = {action.kind: action for action in _ALL}
-"""By name, in the order of the docs."""
+"""All actions by kind, in the order of the docs."""

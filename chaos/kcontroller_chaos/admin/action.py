@@ -1,4 +1,4 @@
-"""What an admin action is: its name, its parameters, how it is carried out, and how one is drawn."""
+"""The base class of admin actions."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ from pytest_kcontroller.model.history import HistoryEvent
 
 @dataclass(frozen=True, kw_only=True)
 class Situation:
-    """What is known of the cluster when the generator draws an action: by the plan, since nothing runs yet."""
+    """The planned state of the cluster at the point where the generator adds an action."""
 
     number: int
-    """Of the drawn action in its schedule: names that are made of it are new."""
+    """The action's index in the schedule, used to create unique names."""
     nodes: int
     up: int
-    """So many of them are not down all the time."""
+    """The number of nodes that are not down for the whole run."""
     topics: Mapping[str, int] = field(default_factory=dict)
-    """Those that the drawn actions have made so far and not deleted -> number of partitions."""
+    """Partition counts of the generated topics that currently exist."""
     deleted: tuple[str, ...] = ()
-    """Names of those that they have deleted, and not made again."""
+    """Generated topics that were deleted and not recreated."""
     standing: Mapping[str, int] = field(default_factory=dict)
-    """The same for those of the campaign file, which no drawn action deletes."""
+    """Partition counts of the campaign file's topics, which the generator never deletes."""
     before: Sequence[AdminAction] = ()
-    """The actions that have been drawn so far, in order."""
+    """The admin actions generated so far, in order."""
 
     @cached_property
     def all_topics(self) -> Mapping[str, int]:
@@ -40,52 +40,52 @@ class Situation:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdminAction(ABC):
-    """One action as it stands in a campaign file. Its fields are its parameters (see `parameter`): str, int, float, bool, or
-    tuple[int, ...] for ids of nodes. The first paragraph of its docstring says what it does.
+    """An operation on the cluster. The first paragraph of a subclass's docstring is its description in the docs.
 
-    `op`, `action` and `error` are no names of parameters: the history has them besides.
+    The fields are its parameters (see `parameter`): str, int, float, bool, or tuple[int, ...] for node ids. The names
+    `op`, `action` and `error` are reserved for the history.
     """
 
     kind: ClassVar[str]
-    """Its name in campaign files, and of the method of `kcluster`: small letters and underscores."""
+    """The name in campaign files and of the `kcluster` method: lowercase letters and underscores."""
 
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS,)
-    """As of a fault."""
+    """The required backend capabilities."""
     nodes_added: ClassVar[int] = 0
-    """So many nodes more there are when it has been done."""
+    """The number of nodes that the action adds to the cluster."""
 
     @abstractmethod
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        """Asks for it as Kafka's tools do, and does not wait until it has come about. Returns what the history records
-        besides (`admin.ok` with the parameters is recorded by whoever plays it).
+        """Requests the operation as Kafka's tools do, without waiting for it to complete. Write through
+        `cluster.write`.
 
-        What ZooKeeper is asked goes through `cluster.write`. Raises UsageError: it is refused, and nothing was written
-        (`admin.fail`); any other KControllerError: nobody knows whether it was done (`admin.info`).
+        Returns extra history events; the caller records `admin.ok`. Raises UsageError if it was rejected and nothing
+        was written (`admin.fail`), or another KControllerError if the outcome is unknown (`admin.info`).
         """
 
     def pending_reason(self, tree: Tree) -> str | None:
-        """Why it has not come about yet, by what ZooKeeper holds, and who is waited for; None: it has."""
+        """Returns what the operation is still waiting for according to ZooKeeper, or None if it is complete."""
         return None
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
-        """What of it can never be done on so many nodes (ids from 0): the parameter, a sentence, a hint."""
+        """Returns (key, message, hint) if the action can never succeed on this many nodes, otherwise None."""
         return None
 
     def topics_after(self, topics: Mapping[str, int]) -> dict[str, int]:
-        """The topics (-> number of partitions) that there are if it is done when there are these."""
+        """Returns the partition count of each topic after the action, given those before it."""
         return dict(topics)
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
-        """Whether there is something that it could be drawn for."""
+        """Returns whether the generator can add this action now."""
         return True
 
     @classmethod
     @abstractmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """One that the generator makes, when it is `possible`."""
+        """Returns a random instance. Called only if `possible` is true."""
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """As they are recorded."""
+        """The parameter values, as recorded in the history."""
         return asdict(self)

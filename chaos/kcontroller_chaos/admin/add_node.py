@@ -1,4 +1,4 @@
-"""add_node: a further node joins the running cluster."""
+"""The `add_node` admin action."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from kcontroller_chaos.admin.action import AdminAction, Situation
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.history import HistoryEvent
 
-MOST_DRAWN = 2
-"""So many join a cluster at most that a generator plays with."""
+MAX_GENERATED_NODES = 2
+"""The generator adds at most this many nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddNode(AdminAction):
-    """starts one more node, under the next id; refused while a node is paused, which could not be told of it"""
+    """Starts a new node with the next id. Rejected while a node is paused, because that node could not learn of it."""
 
     kind = "add_node"
     needs = ()
@@ -29,7 +29,7 @@ class AddNode(AdminAction):
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
-        return sum(isinstance(action, cls) for action in at.before) < MOST_DRAWN
+        return sum(isinstance(action, cls) for action in at.before) < MAX_GENERATED_NODES
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:

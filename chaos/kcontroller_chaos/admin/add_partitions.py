@@ -1,4 +1,4 @@
-"""add_partitions: a topic gets more partitions, asked for as by Kafka's tools that write znodes."""
+"""The `add_partitions` admin action, which writes znodes as Kafka's older tools do."""
 
 from __future__ import annotations
 
@@ -13,22 +13,21 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
 
-MOST_ADDED = 3
-"""Of a drawn one."""
+MAX_GENERATED_PARTITIONS = 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AddPartitions(AdminAction):
-    """adds partitions to a topic, with as many replicas as its first one has"""
+    """Adds partitions to a topic, with the replication factor of its first partition."""
 
     kind = "add_partitions"
 
-    topic: str = parameter(help="its name")
-    partitions: int = parameter(1, "so many more", least=1, most=10_000)
+    topic: str = parameter(help="topic name")
+    partitions: int = parameter(1, "number of partitions to add", least=1, most=10_000)
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        bad_answer = await cluster.add_partitions(self.topic, partitions=self.partitions)
-        return () if bad_answer is None else (bad_answer,)
+        invalid_result = await cluster.add_partitions(self.topic, partitions=self.partitions)
+        return () if invalid_result is None else (invalid_result,)
 
     def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)
@@ -42,4 +41,4 @@ class AddPartitions(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        return cls(topic=draw.choice(sorted(at.all_topics)), partitions=draw.randint(1, MOST_ADDED))
+        return cls(topic=draw.choice(sorted(at.all_topics)), partitions=draw.randint(1, MAX_GENERATED_PARTITIONS))

@@ -1,4 +1,4 @@
-"""create_topic: a topic by the cluster's assignment strategy."""
+"""The `create_topic` admin action."""
 
 from __future__ import annotations
 
@@ -13,35 +13,35 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
 
-MOST_PARTITIONS, MOST_REPLICAS = 6, 3
-"""Of a drawn one."""
+MAX_PARTITIONS, MAX_REPLICAS = 6, 3
+"""Limits for generated topics."""
 WITHOUT_ID = 0.3
-"""So many of the drawn topics come from a tool before Kafka 2.8."""
-AGAIN = 0.5
-"""So many of them have the name of one that was deleted, once there is one."""
+"""The share of generated topics that have no topic id, as from a tool before Kafka 2.8."""
+REUSE_NAME = 0.5
+"""The share of generated topics that reuse the name of a deleted one, if there is one."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CreateTopic(AdminAction):
-    """makes a topic, its replicas placed by the cluster's assignment strategy"""
+    """Creates a topic. The cluster's assignment strategy places its replicas."""
 
     kind = "create_topic"
 
-    topic: str = parameter(help="its name")
+    topic: str = parameter(help="topic name")
     partitions: int = parameter(1, "number of partitions", least=1, most=10_000)
-    replication_factor: int = parameter(1, "replicas of each partition", least=1)
+    replication_factor: int = parameter(1, "replicas per partition", least=1)
     topic_id: bool = parameter(
-        default=True, help="false, as by a tool before Kafka 2.8, and the controller gives the topic its id"
+        default=True, help="false omits the topic id, as tools before Kafka 2.8 do; the controller then assigns one"
     )
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        bad_answer = await cluster.create_topic(
+        invalid_result = await cluster.create_topic(
             self.topic,
             partitions=self.partitions,
             replication_factor=self.replication_factor,
             topic_id=self.topic_id,
         )
-        return () if bad_answer is None else (bad_answer,)
+        return () if invalid_result is None else (invalid_result,)
 
     def pending_reason(self, tree: Tree) -> str | None:
         return tree.leaderless(self.topic)
@@ -56,10 +56,10 @@ class CreateTopic(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """A topic of more replicas than nodes that are up would be refused for sure."""
+        """Limits the replication factor to the live nodes, because a higher one is always rejected."""
         return cls(
-            partitions=draw.randint(1, MOST_PARTITIONS),
-            replication_factor=draw.randint(1, min(MOST_REPLICAS, at.up)),
+            partitions=draw.randint(1, MAX_PARTITIONS),
+            replication_factor=draw.randint(1, min(MAX_REPLICAS, at.up)),
             topic_id=draw.random() >= WITHOUT_ID,
-            topic=draw.choice(at.deleted) if at.deleted and draw.random() < AGAIN else f"drawn-{at.number}",
+            topic=draw.choice(at.deleted) if at.deleted and draw.random() < REUSE_NAME else f"drawn-{at.number}",
         )

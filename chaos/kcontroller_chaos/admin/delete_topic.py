@@ -1,4 +1,4 @@
-"""delete_topic: a topic is marked for deletion, which is the controller's business from then on."""
+"""The `delete_topic` admin action."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from pytest_kcontroller.model.history import HistoryEvent
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DeleteTopic(AdminAction):
-    """marks a topic for deletion; the controller deletes it once all its replicas live"""
+    """Marks a topic for deletion. The controller deletes it once all its replicas are online."""
 
     kind = "delete_topic"
 
-    topic: str = parameter(help="its name")
+    topic: str = parameter(help="topic name")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         what = f"the topic {self.topic!r} was marked for deletion"

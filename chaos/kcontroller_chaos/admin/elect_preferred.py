@@ -1,4 +1,4 @@
-"""elect_preferred: the first replicas shall lead again, asked for as by Kafka's tools that write znodes."""
+"""The `elect_preferred` admin action, which writes a znode as Kafka's older tools do."""
 
 from __future__ import annotations
 
@@ -18,15 +18,15 @@ from pytest_kcontroller.model.history import HistoryEvent
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ElectPreferred(AdminAction):
-    """gives partitions back to their first replicas, where those are live and in sync"""
+    """Moves leadership back to each partition's preferred replica, if that is live and in the ISR."""
 
     kind = "elect_preferred"
 
-    topic: str = parameter("", "of this topic; empty: of all topics that there are then")
+    topic: str = parameter("", "topic name; empty means all topics")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         partitions = meant(await cluster.tree(), self.topic)
-        await cluster.write("a preferred election was asked for", partial(ask_for_preferred, partitions=partitions))
+        await cluster.write("a preferred election was requested", partial(ask_for_preferred, partitions=partitions))
         return ()
 
     def pending_reason(self, tree: Tree) -> str | None:

@@ -1,4 +1,4 @@
-"""elect_unclean: whoever lives shall lead where nobody does, asked for as by Kafka's admin clients (ElectLeaders)."""
+"""The `elect_unclean` admin action, which sends ElectLeaders as Kafka's admin client does."""
 
 from __future__ import annotations
 
@@ -16,11 +16,11 @@ from pytest_kcontroller.model.history import HistoryEvent
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ElectUnclean(AdminAction):
-    """lets any live replica lead where nobody does, in sync or not, whatever the configuration says"""
+    """Elects any live replica of a leaderless partition, even outside the ISR and whatever the configuration allows."""
 
     kind = "elect_unclean"
 
-    topic: str = parameter("", "of this topic; empty: of all topics that there are then")
+    topic: str = parameter("", "topic name; empty means all topics")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         await ask_for_unclean(cluster, meant(await cluster.tree(), self.topic))

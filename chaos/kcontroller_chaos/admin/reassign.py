@@ -1,4 +1,4 @@
-"""reassign: partitions get other replicas. cancel_reassignment: they keep those that they had."""
+"""The `reassign` and `cancel_reassignment` admin actions."""
 
 from __future__ import annotations
 
@@ -23,21 +23,21 @@ from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import HistoryEvent
 
-MOST_REPLICAS = 3
-"""Of a drawn one."""
-WHOLE_TOPIC, AGAIN, BY_REQUEST = 0.4, 0.4, 0.4
-"""So many of the drawn ones are of all partitions of a topic; of a partition that one was drawn for before; by request."""
+MAX_REPLICAS = 3
+"""The limit for generated reassignments."""
+WHOLE_TOPIC, REPEAT, BY_REQUEST = 0.4, 0.4, 0.4
+"""The shares of generated reassignments that cover a whole topic, repeat the previous partition, and use a request."""
 SAME_NODES = 0.5
-"""So many of those that are drawn again ask for the same nodes, in another order or fewer: that is done at once."""
+"""The share of repeats that only reorder or shrink the previous replicas, which completes immediately."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class _OfPartitions(AdminAction):
-    topic: str = parameter(help="its name")
-    partition: int = parameter(0, "the number of one of its partitions", least=0)
-    whole_topic: bool = parameter(default=False, help="true: all its partitions at once, whatever `partition` is")
+class _PartitionAction(AdminAction):
+    topic: str = parameter(help="topic name")
+    partition: int = parameter(0, "partition number", least=0)
+    whole_topic: bool = parameter(default=False, help="apply to all partitions and ignore `partition`")
     by_request: bool = parameter(
-        default=False, help="true: by a request, as tools since Kafka 2.4; false: by a znode, as those before"
+        default=False, help="send a request, as tools since Kafka 2.4 do, instead of writing a znode"
     )
 
     @property
@@ -46,16 +46,16 @@ class _OfPartitions(AdminAction):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Reassign(_OfPartitions):
-    """asks for other replicas of partitions; the controller moves them, once the new ones are in sync"""
+class Reassign(_PartitionAction):
+    """Moves partitions to other replicas. The controller completes the move once the new replicas are in sync."""
 
     kind = "reassign"
 
-    replicas: tuple[int, ...] = parameter(help="the nodes that shall have replicas, the preferred leader first")
+    replicas: tuple[int, ...] = parameter(help="node ids of the new replicas, preferred leader first")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         if (why := why_no_replicas(self.replicas, cluster.nodes)) is not None:
-            raise UsageError(f"replicas of {self.topic!r}: {why}", hint="ids of nodes, each once")
+            raise UsageError(f"replicas of {self.topic!r}: {why}", hint="list distinct node ids")
         targets = dict.fromkeys(partitions_of(await cluster.tree(), self.topic, self._number), self.replicas)
         if self.by_request:
             check_answer(await cluster.send_to_controller(request_of(targets)))
@@ -71,7 +71,7 @@ class Reassign(_OfPartitions):
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         if (why := why_no_replicas(self.replicas, range(nodes))) is None:
             return None
-        return "replicas", why, f"ids of nodes, 0 to {nodes - 1}, each once"
+        return "replicas", why, f"list distinct node ids from 0 to {nodes - 1}"
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
@@ -79,24 +79,24 @@ class Reassign(_OfPartitions):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """Any nodes, dead ones too: the reassignment waits for them."""
+        """May choose dead nodes; the reassignment then waits for them."""
         nodes: Sequence[int] = range(at.nodes)
         before = [action for action in at.before if isinstance(action, cls) and action.topic in at.all_topics]
-        if before and draw.random() < AGAIN:
+        if before and draw.random() < REPEAT:
             last = before[-1]
             topic, partition, whole_topic = last.topic, last.partition, last.whole_topic
             nodes = last.replicas if draw.random() < SAME_NODES else nodes
         else:
             topic = draw.choice(sorted(at.all_topics))
             partition, whole_topic = draw.randrange(at.all_topics[topic]), draw.random() < WHOLE_TOPIC
-        replicas = tuple(draw.sample(nodes, draw.randint(1, min(MOST_REPLICAS, len(nodes)))))
+        replicas = tuple(draw.sample(nodes, draw.randint(1, min(MAX_REPLICAS, len(nodes)))))
         by_request = draw.random() < BY_REQUEST
         return cls(topic=topic, partition=partition, whole_topic=whole_topic, replicas=replicas, by_request=by_request)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class CancelReassignment(_OfPartitions):
-    """asks for the replicas that partitions had before they were reassigned; refused if none of them is on its way"""
+class CancelReassignment(_PartitionAction):
+    """Restores the original replicas of partitions that are being reassigned. Rejected if none of them is."""
 
     kind = "cancel_reassignment"
 
@@ -120,7 +120,7 @@ class CancelReassignment(_OfPartitions):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """Most often of the last one, which may not have ended yet."""
+        """Usually cancels the latest reassignment, which is the most likely to be in progress."""
         before = [action for action in at.before if isinstance(action, Reassign) and action.topic in at.all_topics]
         chosen = before[-1] if draw.random() < 0.7 else draw.choice(before)
         return cls(

@@ -1,4 +1,4 @@
-"""set_config: a setting is changed while the cluster runs, as by Kafka's tools that write znodes."""
+"""The `set_config` admin action, which writes znodes as Kafka's older tools do."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetConfig(AdminAction):
-    """changes one of Kafka's settings while the cluster runs; docs/kafka-settings.md says which can be"""
+    """Changes a dynamic Kafka setting. docs/kafka-settings.md lists which settings are dynamic."""
 
     kind = "set_config"
 
-    setting: str = parameter(help="its name")
-    value: str = parameter(help="its value as a text; empty: what the nodes were started with")
-    topic: str = parameter("", "for this topic; empty: for all topics that have no value of their own")
+    setting: str = parameter(help="name of the setting")
+    value: str = parameter(help="new value as a string; empty restores the start-up value")
+    topic: str = parameter("", "topic name; empty sets the default for topics without an override")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         kind, name = (TOPIC_CONFIGS, self.topic) if self.topic else (BROKER_CONFIGS, DEFAULT)
-        written = partial(configure, kind=kind, name=name, setting=self.setting, value=self.value)
-        await cluster.write(f"{self.setting} was changed", written)
+        write = partial(configure, kind=kind, name=name, setting=self.setting, value=self.value)
+        await cluster.write(f"{self.setting} was changed", write)
         return ()
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:

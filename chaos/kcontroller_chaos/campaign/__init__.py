@@ -1,7 +1,4 @@
-"""From a campaign file and a seed to a schedule: values only, nothing runs.
-
-Public: `load_campaign` and the `Campaign` that it gives.
-"""
+"""Turns a campaign file and a seed into a schedule. Nothing in this package touches a cluster."""
 
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 

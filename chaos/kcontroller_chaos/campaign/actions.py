@@ -1,4 +1,4 @@
-"""What a schedule is made of: timed faults and admin actions."""
+"""`Action`: one fault or admin action in a schedule."""
 
 from __future__ import annotations
 
@@ -20,35 +20,34 @@ ADMIN = "admin"
 FAULT = "fault"
 
 
-_NOTHING = type(None)
+_NONE = type(None)
 _ENTRY: dict[str, tuple[type, ...]] = {
     "id": (str,),
     "what": (str,),
     "kind": (str,),
     "stream": (str,),
-    "mode": (str, _NOTHING),
-    "target": (str, _NOTHING),
-    "at_us": (int, _NOTHING),
-    "when": (str, _NOTHING),
+    "mode": (str, _NONE),
+    "target": (str, _NONE),
+    "at_us": (int, _NONE),
+    "when": (str, _NONE),
     "after_us": (int,),
     "still_us": (int,),
-    "duration_us": (int, _NOTHING),
-    "until": (str, _NOTHING),
-    "within_us": (int, _NOTHING),
+    "duration_us": (int, _NONE),
+    "until": (str, _NONE),
+    "within_us": (int, _NONE),
     "if_possible": (bool,),
     "parameters": (dict,),
 }
-"""The keys of an entry, and what they can be."""
-_NEEDED = ("id", "what", "kind", "stream", "mode", "parameters")
+"""The keys of a schedule.jsonl entry and their types."""
+_REQUIRED = ("id", "what", "kind", "stream", "mode", "parameters")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """One fault or admin action. Times are run times and lengths in microseconds; `at_us` None: it waits for `when`; with
-    both it waits for the crash point `when` from `at_us` on.
+    """A scheduled fault or admin action. Times are microseconds of run time.
 
-    `does` is the very object that is injected. `stream` names the random stream that a drawn target comes from:
-    `Schedule.rng`.
+    Without `at_us`, it waits for the trigger `when`. With both, `when` is a crash point counted from `at_us`. `does` is
+    the fault or admin action itself. `stream` names the random stream for its target (`Schedule.rng`).
     """
 
     id: str
@@ -59,13 +58,13 @@ class Action:
     when: str | None = None
     after_us: int = 0
     still_us: int = 0
-    """At a crash point: so long the node stands still after the injection."""
+    """How long the node stays paused at the crash point after the injection."""
     duration_us: int | None = None
     until: str | None = None
     within_us: int | None = None
-    """A crash point counts for so long; None: for the campaign's time."""
+    """How long to wait for the crash point; None means the campaign's duration."""
     if_possible: bool = False
-    """Skipped, not failed, if there is nothing that it can hit."""
+    """Whether to skip the fault, instead of failing the run, if it cannot be injected."""
 
     @property
     def what(self) -> str:
@@ -73,7 +72,6 @@ class Action:
 
     @property
     def kind(self) -> str:
-        """A fault's kind, or the action's (create_topic ...)."""
         return self.does.kind
 
     @property
@@ -90,7 +88,7 @@ class Action:
 
     @property
     def entry(self) -> dict[str, Any]:
-        """What schedule.jsonl has of it (docs/formats.md)."""
+        """The action's line in schedule.jsonl (docs/formats.md)."""
         return {
             "id": self.id,
             "what": self.what,
@@ -111,21 +109,21 @@ class Action:
 
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any], catalogue: Catalogue) -> Action:
-        """Raises UsageError for what is no entry, and for a fault or action that nobody offers."""
+        """Parses a schedule.jsonl entry. Raises UsageError if it is invalid or names an unknown fault or action."""
         for name in entry:
             if name not in _ENTRY:
-                raise UsageError(f"no action has a key `{name}`", hint=nearest(name, _ENTRY))
+                raise UsageError(f"unknown key `{name}`", hint=nearest(name, _ENTRY))
         for name, kinds in _ENTRY.items():
-            if name not in entry and name in _NEEDED:
-                raise UsageError(f"the key `{name}` is missing", hint="every action has it")
+            if name not in entry and name in _REQUIRED:
+                raise UsageError(f"the key `{name}` is missing", hint="every action needs it")
             if name in entry and type(entry[name]) not in kinds:
-                raise UsageError(f"its `{name}` is {json.dumps(entry[name])}, which no action has")
+                raise UsageError(f"`{name}` has the invalid value {json.dumps(entry[name])}")
         for name, points in (("when", POINTS), ("until", ())):
             if (trigger := entry.get(name)) is not None and not _is_trigger(trigger, points):
-                raise UsageError(f"its `{name}` is {json.dumps(trigger)}, no trigger", hint=nearest(trigger, TRIGGERS))
+                raise UsageError(f"unknown trigger {json.dumps(trigger)} in `{name}`", hint=nearest(trigger, TRIGGERS))
         rest = {name: value for name, value in entry.items() if name not in ("what", "kind", "mode", "parameters")}
         if entry["what"] not in (ADMIN, FAULT):
-            raise UsageError(f"its `what` is {json.dumps(entry['what'])}", hint=f"{FAULT} or {ADMIN}")
+            raise UsageError(f"`what` is {json.dumps(entry['what'])}", hint=f"expected {FAULT} or {ADMIN}")
         if entry["what"] == ADMIN:
             return cls(does=action_of(entry["kind"], entry["parameters"]), **rest)
         return cls(does=catalogue.kind(entry["kind"]).fault(entry["mode"], entry["parameters"]), **rest)

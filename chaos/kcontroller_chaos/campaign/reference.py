@@ -1,4 +1,4 @@
-"""The declared keys as a JSON schema and as Markdown: what docs/ and campaign.schema.json have of them."""
+"""Renders the key declarations as the JSON schema (campaign.schema.json) and as Markdown tables for the docs."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from kcontroller_chaos.catalogue.kind import Kind, docstring_summary
 from kcontroller_chaos.znode_invariants import KINDS
 
 _SEEDS = r"^\s*\d+(\.\.\d+)?\s*(,\s*\d+(\.\.\d+)?\s*)*$"
-"""As seeds.py reads a text."""
+"""The syntax that seeds.py parses."""
 
 
 def json_schema(catalogue: Catalogue) -> dict[str, Any]:
-    """The schema that is published as campaign.schema.json (JSON Schema 2020-12)."""
+    """Returns the contents of campaign.schema.json (JSON Schema 2020-12)."""
     known = sections(catalogue)
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
@@ -45,8 +45,8 @@ def _section_schema(section: Section) -> dict[str, Any]:
 def _key_schema(key: Key) -> dict[str, Any]:
     schema: dict[str, Any] = {"description": f"{key.help} ({key.unit})" if key.unit else key.help}
     if key.type == "seeds":
-        whole = {"type": "integer", "minimum": 0}
-        schema["oneOf"] = [{"type": "string", "pattern": _SEEDS}, {"type": "array", "items": whole, "minItems": 1}]
+        seed = {"type": "integer", "minimum": 0}
+        schema["oneOf"] = [{"type": "string", "pattern": _SEEDS}, {"type": "array", "items": seed, "minItems": 1}]
     elif key.type == "plugin":
         schema["type"] = ["string", "object"]
     elif key.type == "names":
@@ -56,7 +56,7 @@ def _key_schema(key: Key) -> dict[str, Any]:
         schema |= {"type": "array", "items": {"type": "integer", "minimum": 0}}
         return schema if key.default is None else schema | {"default": key.default}
     elif key.type == "range":
-        numbers = {"type": "number", "minimum": key.least or 0, "maximum": key.most}
+        numbers = {"type": "number", "minimum": key.minimum or 0, "maximum": key.maximum}
         return schema | {"type": "array", "items": numbers, "minItems": 2, "maxItems": 2, "default": key.default}
     elif key.type == "date":
         schema |= {"type": "string", "format": "date"}
@@ -69,27 +69,26 @@ def _key_schema(key: Key) -> dict[str, Any]:
         }
     elif key.choices:
         schema["enum"] = [int(choice) if key.type == "integer" else choice for choice in key.choices]
-    if key.least is not None:
-        schema["minimum"] = key.least
-    if key.most is not None:
-        schema["maximum"] = key.most
+    if key.minimum is not None:
+        schema["minimum"] = key.minimum
+    if key.maximum is not None:
+        schema["maximum"] = key.maximum
     if key.default is not REQUIRED and key.default is not None:
         schema["default"] = key.default
     return schema
 
 
 def docs_table(catalogue: Catalogue) -> str:
-    """The key tables of docs/campaigns.md, in Markdown."""
+    """Returns the key tables of docs/campaigns.md."""
     lines: list[str] = []
     for section in sections(catalogue):
-        title = f"[[{section.name}]]" if section.many else f"[{section.name}]"
-        lines += [f"### `{title}`: {section.help}", "", *_table(section.keys), ""]
+        lines += [f"### `{section.header}`: {section.help}", "", *_table(section.keys), ""]
     return "\n".join(lines)
 
 
 def actions_table() -> str:
-    """What the admin actions do and take, in docs/campaigns.md."""
-    lines = ["| action | keys | what it does |", "|---|---|---|"]
+    """Returns the table of admin actions in docs/campaigns.md."""
+    lines = ["| Action | Keys | Description |", "|---|---|---|"]
     for kind, action in ACTIONS.items():
         named = ", ".join(f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in keys_of(kind))
         lines.append(f"| `{kind}` | {named} | {docstring_summary(action)} |")
@@ -97,8 +96,8 @@ def actions_table() -> str:
 
 
 def invariants_table() -> str:
-    """The kinds of `[[invariants]]`, in docs/invariants.md: what each verdict of them says."""
-    lines = ["| kind | keys | verdicts |", "|---|---|---|"]
+    """Returns the table of `[[invariants]]` kinds in docs/invariants.md."""
+    lines = ["| Kind | Keys | Verdicts |", "|---|---|---|"]
     for kind, classes in KINDS.items():
         keys = ", ".join(
             f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in invariants_of(kind)
@@ -109,12 +108,12 @@ def invariants_table() -> str:
 
 
 def parameters_table(kind: Kind) -> str:
-    """The keys of one kind of fault, in docs/faults.md."""
+    """Returns the table of one fault's parameters in docs/faults.md."""
     return "\n".join(_table(kind.keys))
 
 
 def _table(keys: Sequence[Key]) -> list[str]:
-    return ["| key | type | default | what |", "|---|---|---|---|", *map(_row, keys)]
+    return ["| Key | Type | Default | Description |", "|---|---|---|---|", *map(_row, keys)]
 
 
 def _row(key: Key) -> str:

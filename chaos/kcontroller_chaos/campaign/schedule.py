@@ -1,5 +1,6 @@
-"""Schedules: a campaign and a seed become timed actions. Pure; each action draws from a stream of its own name, so that a
-fault more does not move the others."""
+"""Turns a campaign and a seed into timed actions. Each has its own random stream, so adding one does not move the
+others.
+"""
 
 from __future__ import annotations
 
@@ -21,26 +22,27 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
 
 JITTER_US = 200_000
-"""A time in a campaign is moved by at most this much, either way."""
+"""The seed shifts each time in a campaign by at most this much, in either direction."""
 
 
 @dataclass(frozen=True, slots=True)
 class Schedule:
-    """Timed actions first, by time; then those that wait for something, in the order of the file."""
+    """The actions of one run: timed ones by time, then triggered ones in file order."""
 
     seed: int
     actions: tuple[Action, ...]
     topics: tuple[TopicSpec, ...] = ()
-    """What the cluster has before the run begins: the campaign's, not in schedule.jsonl."""
+    """The campaign's initial topics. They are not stored in schedule.jsonl."""
     no_room: str = ""
-    """Why the generator drew no fault; empty: it did, there is none, or nobody knows any more."""
+    """Why the generator produced no fault. Empty if it did, if there is no generator, or if the reason was not stored.
+    """
     follows: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Fault -> those that the file has before it, however the seed has moved them: the campaign's, as the topics."""
+    """Maps each fault to the faults that the campaign file puts before it, regardless of jitter."""
     during: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
-    """Action -> the faults that the file has going on at its time; likewise."""
+    """Maps each action to the faults that the campaign file has active at its time, regardless of jitter."""
 
     def rng(self, action: Action) -> random.Random:
-        """What the engine draws this action's target from."""
+        """Returns the random stream that picks this action's target."""
         return NamedRng(self.seed).stream(f"{action.stream}/target")
 
     def save(self, path: Path) -> None:
@@ -53,30 +55,31 @@ class Schedule:
 
     @property
     def facts(self) -> dict[str, Any]:
-        """What run.json has of it, so that a file that lost lines is told from the one that was played."""
+        """The schedule's entry in run.json, which lets a replay detect a changed or truncated schedule.jsonl."""
         digest = hashlib.sha256(self._text.encode()).hexdigest()
         return {"actions": len(self.actions), "sha256": digest, "no_room": self.no_room}
 
     @classmethod
     def load(cls, path: Path, campaign: Campaign, seed: int = 0, no_room: str = "") -> Schedule:
-        """A schedule of this campaign; `seed` is that of one without actions, `no_room` what its run has said.
+        """Reads a schedule.jsonl of this campaign. Raises UsageError with the file and line.
 
-        Raises UsageError naming file and line."""
+        `seed` is used if the file has no actions. `no_room` comes from the stored run.
+        """
         actions: list[Action] = []
         for where, value in read_actions(path):
             try:
                 given = value.pop("seed", None)
                 if type(given) is not int or not 0 <= given <= MAX_SEED:
-                    raise UsageError(f"its `seed` is {json.dumps(given)}", hint=f"0 to {MAX_SEED}")
+                    raise UsageError(f"`seed` is {json.dumps(given)}", hint=f"expected 0 to {MAX_SEED}")
                 seed = given
                 actions.append(Action.of_entry(value, campaign.catalogue))
-            except UsageError as bad:
-                raise UsageError(f"no action: {bad.what}", where=where, hint=bad.hint) from None
+            except UsageError as error:
+                raise UsageError(f"invalid action: {error.what}", where=where, hint=error.hint) from None
         return cls(seed, tuple(actions), campaign.topics, no_room, follows(campaign), during(campaign))
 
 
 def draw(campaign: Campaign, seed: int) -> Schedule:
-    """The schedule of this campaign and seed."""
+    """Returns the schedule of this campaign for one seed."""
     rng = NamedRng(seed)
     actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
@@ -94,9 +97,9 @@ def _time(action: Action) -> int:
 
 
 def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
-    """Two that the seed has moved past each other swap their times: a topic is not deleted before it is made."""
-    drawn = [(spec.at_s, _admin(spec, f"schedule/admin-{n}", rng, admin_id(n))) for n, spec in enumerate(specs)]
-    actions = [action for _, action in sorted(drawn, key=lambda one: (one[0], _time(one[1])))]
+    """Adds jitter but keeps the actions in order, so that a topic is never deleted before it is created."""
+    jittered = [(spec.at_s, _admin(spec, f"schedule/admin-{n}", rng, admin_id(n))) for n, spec in enumerate(specs)]
+    actions = [action for _, action in sorted(jittered, key=lambda one: (one[0], _time(one[1])))]
     return [replace(action, at_us=at_us) for action, at_us in zip(actions, sorted(map(_time, actions)), strict=True)]
 
 

@@ -13,7 +13,7 @@ from kcontroller_chaos.injection import Placement
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSpec:
-    """What the campaign is played on; times in milliseconds."""
+    """The keys of `[cluster]`."""
 
     nodes: int
     log_dirs: int
@@ -22,12 +22,12 @@ class ClusterSpec:
     assignment: Any
     selectors: Mapping[str, Any]
     plugin_limit_s: float
-    """Real time; all others are times of the run."""
+    """In real time, even on the simulator."""
     config: Mapping[str, Any]
     kafka_compat: Sequence[str]
 
     def placement(self, nodes: int) -> Placement:
-        """Of a fault, with the nodes that join."""
+        """Returns the Placement for validating faults. `nodes` includes nodes that are added later."""
         return Placement(nodes=nodes, session_timeout_ms=self.session_timeout_ms, log_dirs=self.log_dirs)
 
 
@@ -40,7 +40,7 @@ class TopicSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdminSpec:
-    """One action at one time (seconds from the start)."""
+    """A `[[workload]]` entry. `at_s` counts from the start of the schedule."""
 
     at_s: float
     does: AdminAction
@@ -48,12 +48,13 @@ class AdminSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FaultSpec:
-    """One fault. Exactly one of `at_s` and `when` is set (both: from then on the crash point is counted), at most one of
-    `duration_s` and `until`."""
+    """A `[[faults]]` entry.
+
+    It has either `at_s` or `when`, or both if `when` is a crash point. It has at most one of `duration_s` and `until`.
+    """
 
     id: str
     fault: Fault
-    """As it is injected."""
     target: str
     at_s: float | None
     when: str | None
@@ -66,7 +67,7 @@ class FaultSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GeneratorSpec:
-    """What is drawn; the keys of `[generator]`."""
+    """The keys of `[generator]`."""
 
     faults: tuple[str, ...]
     every_s: tuple[float, float]
@@ -81,7 +82,7 @@ class GeneratorSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Thresholds:
-    """How much of what is planned must come about, so that a run can hold."""
+    """The minimum activity for a run to pass."""
 
     faults_applied: int = 1
     operations_ok: int = 1
@@ -90,7 +91,7 @@ class Thresholds:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Expected:
-    """A known failure; `until` is its last day, as ISO text."""
+    """A known failure. `until` is its last day, in ISO format."""
 
     invariant: str
     faults: tuple[str, ...]

@@ -1,4 +1,4 @@
-"""Whom a fault may be said to hit: what is said to somebody who wrote something else. Who it then is: play/targets.py."""
+"""Validates the syntax of fault targets. runner/targets.py resolves them to nodes."""
 
 from __future__ import annotations
 
@@ -6,35 +6,36 @@ from kcontroller_chaos.catalogue.placement import TARGETS, ZOOKEEPER
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 
-OF_PROGRAMS = ("owner-of:/a/znode", "random", "node:N")
-"""Those that a program of the user's can be, but for ZOOKEEPER, which needs not be said."""
+PROGRAM_TARGETS = ("owner-of:/a/znode", "random", "node:N")
+"""The targets that work with a user's program. `zookeeper` also does, but it is implicit."""
 
 
-def of_programs(target: str) -> bool:
-    """Whether a program of the user's can be this target."""
+def is_program_target(target: str) -> bool:
+    """Returns whether the target works with a user's program."""
     return target in ("random", ZOOKEEPER) or target.partition(":")[0] in ("owner-of", "node")
 
 
-def no_target(target: str, *, programs: bool) -> tuple[str, str] | None:
-    """What is wrong with it, whoever there is, and a hint, which names what there can be of `programs` of the user's, or of
-    nodes of ours. None: it can be somebody."""
+def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | None:
+    """Returns a message and a hint for a malformed target, or None. With `programs`, the hint lists only
+    PROGRAM_TARGETS.
+    """
     name, colon, argument = target.partition(":")
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)
-        return None if why is None else (f"{target!r} names no znode: {why}", "write owner-of:/a/znode")
+        return None if why is None else (f"{target!r} is not a znode path: {why}", "write owner-of:/a/znode")
     plain = target in [one for one in TARGETS if ":" not in one]
     topic, _, partition = argument.rpartition("-")
     numbered = argument if name == "node" else partition if name == "leader-of" and topic else None
     if plain or int_or_none(numbered) is not None:
         return None
-    return f"{target!r} is no target", nearest(target, OF_PROGRAMS if programs else TARGETS, before=":")
+    return f"unknown target {target!r}", nearest(target, PROGRAM_TARGETS if programs else TARGETS, before=":")
 
 
 def owner_path_problem(path: str) -> str | None:
-    """Why nobody can own it: what is no path by ZooKeeper's rules, or would be that of many. None: somebody can."""
+    """Returns why the path cannot have an owner (it is invalid in ZooKeeper, or a pattern), or None."""
     if not path.startswith("/"):
-        return "a path begins with /"
+        return "a path must start with /"
     parts = path[1:].split("/")
     if path != "/" and any(part in ("", ".", "..") for part in parts):
-        return "no part of a path is empty, . or .."
-    return "it is one znode, or the directory of a lock, and no pattern" if "*" in path else None
+        return "a path segment cannot be empty, . or .."
+    return "expected one znode or a lock directory, not a pattern" if "*" in path else None

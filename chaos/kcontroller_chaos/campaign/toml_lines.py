@@ -1,4 +1,4 @@
-"""Where in a TOML file a key stands: tomllib gives values without positions, and a person needs the line."""
+"""Finds the line of a key in a TOML file, for error messages. tomllib does not report positions."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ _KEY = re.compile(r"""^\s*["']?([\w.-]+)["']?\s*=""")
 
 @dataclass(slots=True)
 class Lines:
-    """Line numbers from 1 of `[section]`, of the n-th `[[section]]`, and of the keys below them."""
+    """The 1-based line numbers of each `[section]`, each n-th `[[section]]`, and their keys."""
 
     headers: dict[tuple[str, int], int] = field(default_factory=dict)
     keys: dict[tuple[str, int, str], int] = field(default_factory=dict)
@@ -31,7 +31,9 @@ class Lines:
         return lines
 
     def find(self, section: str, index: int, key: str, inner: str = "") -> int:
-        """The key's line (with `inner`: that of this key below `[section.key]`), else its section's, else 1."""
+        """Returns the line of the key (or of `inner` in `[section.key]`), falling back to the section's line and then
+        to 1.
+        """
         table = f"{section}.{key}"
         at = self.keys.get((table, 0, inner)) or self.headers.get((table, 0))
         at = at or self.keys.get((section, index, key)) or self.headers.get((section, index))

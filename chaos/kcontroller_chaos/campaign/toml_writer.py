@@ -1,4 +1,4 @@
-"""A campaign file from a campaign and the actions that are to be left of it: what shrinking gives to a person."""
+"""Writes a campaign file for a subset of a schedule's actions. This is the output of shrinking."""
 
 from __future__ import annotations
 
@@ -15,29 +15,32 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.ordering import admin_id
 
 _BARE = re.compile(r"[A-Za-z0-9_-]+")
-PLACED = ("faults", "workload", "generator")
-"""The sections that say what happens."""
+ACTION_SECTIONS = ("faults", "workload", "generator")
+"""The sections that are replaced by the remaining actions."""
 
 
 def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, about: str) -> str:
-    """Everything else of the file is as it was, with thresholds that these actions can reach. The seed moves the times a
-    little, as in every file, so that it need not come out as this schedule does. `about` is its first line."""
-    actions = _unmoved(actions, campaign)
-    told = {name: value for name, value in tomllib.loads(campaign.text).items() if name not in PLACED}
+    """Returns the campaign's TOML with only these actions, and with `about` as a comment on the first line.
+
+    Thresholds are lowered to what the actions can reach. The seed adds jitter again, so the times may differ from
+    these.
+    """
+    actions = _without_jitter(actions, campaign)
+    document = {name: value for name, value in tomllib.loads(campaign.text).items() if name not in ACTION_SECTIONS}
     faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]
-    told["campaign"] = {**told["campaign"], "seeds": f"{seed}"}
+    document["campaign"] = {**document["campaign"], "seeds": f"{seed}"}
     workload = [_admin(action, campaign.duration_s) for action in actions if action.what == ADMIN]
-    told["thresholds"] = told.get("thresholds", {}) | {  # no file may ask for more than it has
+    document["thresholds"] = document.get("thresholds", {}) | {  # a threshold above the number of actions is invalid
         "faults_applied": min(campaign.thresholds.faults_applied, len(faults)),
         "operations_ok": min(campaign.thresholds.operations_ok, len(workload)),
     }
-    told["faults"] = faults
-    told["workload"] = workload
-    return "".join(f"{line}\n" for line in [f"# {about}", *_sections(told)])
+    document["faults"] = faults
+    document["workload"] = workload
+    return "".join(f"{line}\n" for line in [f"# {about}", *_sections(document)])
 
 
-def _unmoved(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
-    """Each at the time that the file has for it, which says what comes after it and what during it. A drawn one has none."""
+def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
+    """Restores the file's times, without jitter, because they define the order. Generated actions keep their times."""
     times = {spec.id: spec.at_s for spec in campaign.faults}
     times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
     return [one if (at_s := times.get(one.id)) is None else replace(one, at_us=round(at_s * 1e6)) for one in actions]
@@ -65,12 +68,12 @@ def _admin(action: Action, duration_s: float) -> dict[str, Any]:
 
 
 def _at_s(at_us: int, duration_s: float) -> float:
-    """One that is drawn may have a time after the end, which no file may say."""
+    """Clamps the time to the campaign's duration. A scheduled action may be later, but a file may not say so."""
     return min(at_us / 1e6, duration_s)
 
 
-def _sections(told: Mapping[str, Any]) -> Iterator[str]:
-    for name, value in told.items():
+def _sections(document: Mapping[str, Any]) -> Iterator[str]:
+    for name, value in document.items():
         for head, table in (
             [(f"[{name}]", value)] if isinstance(value, dict) else [(f"[[{name}]]", one) for one in value]
         ):
@@ -84,7 +87,7 @@ def _key(name: str) -> str:
 
 
 def format_value(value: object) -> str:
-    """As TOML has it; its texts are written as those of JSON are. Raises TypeError: TOML has no form for it."""
+    """Formats a value as TOML, with strings escaped as in JSON. Raises TypeError for an unsupported type."""
     if isinstance(value, Mapping):
         return f"{{ {', '.join(f'{_key(name)} = {format_value(one)}' for name, one in value.items())} }}"
     if isinstance(value, list | tuple):
@@ -95,4 +98,4 @@ def format_value(value: object) -> str:
         return json.dumps(value, ensure_ascii=False)
     if isinstance(value, int | float | date):
         return str(value)
-    raise TypeError(f"{value!r} has no form in TOML")
+    raise TypeError(f"{value!r} cannot be written as TOML")

@@ -1,7 +1,4 @@
-"""What can be named in a campaign: the faults and invariants that plugins offer, ours and a user's.
-
-Public: `load_catalogue` and the `Catalogue` that it gives.
-"""
+"""The catalogue: the faults and invariants, built in or from plugins, that a campaign can name."""
 
 from kcontroller_chaos.catalogue.loading import Catalogue, load_catalogue
 

@@ -1,4 +1,4 @@
-"""What can be wrong with a class that a plugin offers: a sentence without its subject, which is the class."""
+"""Validates the fault and invariant classes of plugins. Each message is written to follow the name of the class."""
 
 from __future__ import annotations
 
@@ -25,57 +25,57 @@ _MODE = re.compile(r"[a-z][a-z0-9_-]*")
 
 
 def invariant_problem(offer: Any) -> str | None:
-    """What is wrong with what a plugin offers as an invariant: a class, or one that has been made."""
+    """Returns why a plugin's invariant (a class or an instance) is unusable, or None."""
     if isinstance(offer, ZnodeInvariant):
         return None
     if not isinstance(offer, type) or not issubclass(offer, Invariant):
-        return "is no class below kcontroller_chaos.invariants.Invariant"
+        return "is not a subclass of kcontroller_chaos.invariants.Invariant"
     for name in ("name", "kind", "expected", "source"):
         if not isinstance(value := getattr(offer, name, None), str) or not value:
-            return f"has no `{name}`" if value is None else f"has a `{name}` that is no text: {value!r}"
+            return f"has no `{name}`" if value is None else f"has a `{name}` that is not a non-empty string: {value!r}"
     if not _RULE.fullmatch(offer.name):
-        return f"has a `name` that is not of small letters, digits and hyphens: {offer.name!r}"
+        return f"has a `name` that is not made of lowercase letters, digits and hyphens: {offer.name!r}"
     if offer.kind not in (SAFETY, LIVENESS):
-        return f"has the kind {offer.kind!r}: {SAFETY} or {LIVENESS}"
+        return f"has the kind {offer.kind!r}; expected {SAFETY} or {LIVENESS}"
     if offer.check is Invariant.check:
         return "has no method `check`"
     try:
         inspect.signature(offer.check).bind(None, None)
         load_with_timeout(offer.__module__, offer)
-    except CallTimeoutError as late:
-        return f"cannot be made: {late}"
+    except CallTimeoutError as timeout:
+        return f"cannot be instantiated: {timeout}"
     except INTERRUPTS:
         raise
-    except BaseException as wrong:  # noqa: BLE001 - its __init__ is as foreign as the rest
-        return f"is not made without arguments, or its `check` does not take (self, history): {safe_repr(wrong, str)}"
+    except BaseException as error:  # noqa: BLE001 - __init__ is plugin code
+        return f"must take no constructor arguments and define check(self, history): {safe_repr(error, str)}"
     return None
 
 
 def fault_problem(offer: Any) -> str | None:
-    """What is wrong with a class that a plugin offers as a fault."""
+    """Returns why a plugin's fault class is unusable, or None."""
     if not isinstance(offer, type) or not issubclass(offer, Fault):
-        return "is no class below kcontroller_chaos.faults.Fault"
+        return "is not a subclass of kcontroller_chaos.faults.Fault"
     if not isinstance(getattr(offer, "kind", None), str) or not _NAME.fullmatch(offer.kind):
-        return f"has no `kind` of small letters, digits and underscores: {getattr(offer, 'kind', None)!r}"
+        return f"needs a `kind` of lowercase letters, digits and underscores: {getattr(offer, 'kind', None)!r}"
     if offer.mode is not None and not (isinstance(offer.mode, str) and _MODE.fullmatch(offer.mode)):
-        return f"has a `mode` that is no name: {offer.mode!r}"
+        return f"has a `mode` that is not a valid name: {offer.mode!r}"
     if "__dataclass_params__" not in vars(offer):
         return "is not decorated with @dataclass(frozen=True, kw_only=True)"
     if not isinstance(offer.claims, tuple) or not all(claim in CLAIMS for claim in offer.claims):
-        return f"claims {offer.claims!r}: a tuple of {', '.join(CLAIMS)}"
+        return f"has `claims` = {offer.claims!r}; expected a tuple of {', '.join(CLAIMS)}"
     return _attribute_problem(offer) or _method_problem(offer) or _parameter_problem(offer)
 
 
 def _attribute_problem(offer: type[Fault]) -> str | None:
-    """Each is of the type of its default: `(-9)` is soon written for `(-9,)`."""
+    """Checks the types of the class attributes. `(-9)` instead of `(-9,)` is an easy mistake."""
     for name, members in (("mode_aliases", str), ("exit_statuses", int), ("needs", Capability)):
         value = getattr(offer, name)
         if not isinstance(value, tuple | list) or not all(isinstance(one, members) for one in value):
-            return f"has `{name}` = {safe_repr(value)}, which is no tuple of {members.__name__}"
+            return f"has `{name}` = {safe_repr(value)}, expected a tuple of {members.__name__}"
     for name in Fault.__annotations__:
-        wanted = type(getattr(Fault, name, None))
-        if wanted in (bool, int, str) and not isinstance(value := getattr(offer, name), wanted):
-            return f"has `{name}` = {safe_repr(value)}, which is no {wanted.__name__}"
+        expected = type(getattr(Fault, name, None))
+        if expected in (bool, int, str) and not isinstance(value := getattr(offer, name), expected):
+            return f"has `{name}` = {safe_repr(value)}, expected {expected.__name__}"
     return None
 
 
@@ -85,7 +85,7 @@ def _method_problem(offer: type[Fault]) -> str | None:
         if name in ("inject", "observe") and method is getattr(Fault, name):
             return f"has no method `{name}`"
         if name != "within_s" and not inspect.iscoroutinefunction(method):
-            return f"has a method `{name}` that is no `async def`"
+            return f"has a method `{name}` that is not `async def`"
         try:
             inspect.signature(method).bind(None, None)
         except TypeError:
@@ -96,7 +96,7 @@ def _method_problem(offer: type[Fault]) -> str | None:
 def _parameter_problem(offer: type[Fault]) -> str | None:
     try:
         names = [key.name for key in parameters(offer)]
-    except Exception as wrong:  # noqa: BLE001 - a type that does not exist is a NameError
-        return f"has a field that cannot be a parameter: {wrong}"
-    taken = [name for name in names if name in [key.name for key in FAULT_KEYS]]
-    return f"has a parameter `{taken[0]}`, which every fault has" if taken else None
+    except Exception as error:  # noqa: BLE001 - an undefined annotation raises NameError
+        return f"has a field that cannot be a parameter: {error}"
+    reserved = [name for name in names if name in [key.name for key in FAULT_KEYS]]
+    return f"has a parameter `{reserved[0]}`, which is a reserved key of all faults" if reserved else None

@@ -1,12 +1,11 @@
-"""Invariants as a campaign file asks for them (`[[invariants]]`): their keys, and invariants from what a file says."""
+"""Builds znode invariants from the `[[invariants]]` entries of a campaign file, and stores them in run.json."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from kcontroller_chaos.catalogue.key import ACTION_TYPES, REQUIRED, Key, parameters
-from kcontroller_chaos.catalogue.kind import WrongKeyError
+from kcontroller_chaos.catalogue.key import ACTION_TYPES, InvalidKeyError, Key, check_values, parameters
 from kcontroller_chaos.znode_invariants import KINDS, ZnodeInvariant
 from pytest_kcontroller.model.suggestions import nearest
 
@@ -14,38 +13,30 @@ KIND = "kind"
 
 
 def keys_of(kind: str) -> tuple[Key, ...]:
-    """The parameters of a kind that there is."""
+    """Returns the parameters of this kind of invariant."""
     return parameters(KINDS[kind][0], ACTION_TYPES)
 
 
 def invariants_of(kind: str, given: Mapping[str, Any]) -> tuple[ZnodeInvariant, ...]:
-    """One for each verdict, with these parameters and defaults for the others. Raises WrongKeyError."""
+    """Returns the kind's invariants (one per verdict) with these parameters. Raises InvalidKeyError."""
     if kind not in KINDS:
-        raise WrongKeyError("invariants", KIND, f"{kind!r} is not known", nearest(kind, KINDS))
-    keys = {key.name: key for key in keys_of(kind)}
-    for name, value in given.items():
-        if name not in keys:
-            raise WrongKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, (KIND, *keys)))
-        if found := keys[name].check(value):
-            raise WrongKeyError(kind, name, *found)
-    for name, key in keys.items():
-        if key.default is REQUIRED and name not in given:
-            raise WrongKeyError(kind, name, f"the key `{name}` is missing", key.help)
-    made = tuple(one(**given) for one in KINDS[kind])
-    if (wrong := made[0].parameter_error()) is not None:
-        raise WrongKeyError(kind, *wrong)
-    return made
+        raise InvalidKeyError("invariants", KIND, f"{kind!r} is not known", nearest(kind, KINDS))
+    check_values(kind, keys_of(kind), given, (KIND,))
+    invariants = tuple(one(**given) for one in KINDS[kind])
+    if (problem := invariants[0].parameter_error()) is not None:
+        raise InvalidKeyError(kind, *problem)
+    return invariants
 
 
 def facts_of(invariants: Iterable[ZnodeInvariant]) -> list[dict[str, Any]]:
-    """For run.json: `kind` and parameters of each, once."""
+    """Returns the `kind` and parameters of each entry, for run.json."""
     kinds = {classes[0]: kind for kind, classes in KINDS.items()}
     return [{KIND: kinds[type(one)], **one.parameters} for one in invariants if type(one) in kinds]
 
 
 def from_facts(facts: Iterable[Mapping[str, Any]]) -> tuple[ZnodeInvariant, ...]:
-    """The invariants of a run, as its run.json has them. Raises WrongKeyError."""
-    found: list[ZnodeInvariant] = []
+    """Rebuilds a run's invariants from its run.json. Raises InvalidKeyError."""
+    invariants: list[ZnodeInvariant] = []
     for one in facts:
-        found += invariants_of(str(one[KIND]), {name: value for name, value in one.items() if name != KIND})
-    return tuple(found)
+        invariants += invariants_of(str(one[KIND]), {name: value for name, value in one.items() if name != KIND})
+    return tuple(invariants)

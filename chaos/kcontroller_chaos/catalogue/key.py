@@ -1,11 +1,9 @@
-"""One key of a campaign file or parameter of a fault: its type, unit, bounds and choices, and what is wrong with a value.
+"""Declares a campaign key or fault parameter (type, unit, bounds, choices) and validates values against it.
 
-Errors of campaign files, of `chaos.inject`, the JSON schema and the tables in the docs are made from this declaration.
+The declarations drive the errors of campaign files and `chaos.inject`, the JSON schema and the tables in the docs.
 
-Why no library: msgspec and pydantic (50 and 78 ms of CPU to import; this module 2) check types and bounds and print a
-schema, but know no units, no nearest name and no line, and stop at texts such as "Expected `int` >= 1 - at `$.nodes`". What
-they would take over is `Key.wrong`; what would come is a translation of their errors into sentences, as long, models that
-are made when plugins have been loaded, and a package more in the environment of every test suite.
+msgspec or pydantic (50 and 78 ms of CPU to import, against 2) would replace only `Key.check`. They report no units,
+suggestions or line numbers, would need models built after plugins load, and would be a dependency of every test suite.
 """
 
 from __future__ import annotations
@@ -18,14 +16,15 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, get_type_hints
 
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 
-MOST_SHOWN = 60
-MOST_NUMBER = 10**9
-"""Of a key that says no bound of its own: no campaign has use for more."""
+MAX_REPR = 60
+MAX_NUMBER = 10**9
+"""The upper bound of a key that declares none."""
 
 REQUIRED: Any = object()
-"""The default of a key that has none."""
+"""The default of a required key."""
 
 _TYPES: Mapping[str, tuple[type, ...]] = {
     "string": (str,),
@@ -40,24 +39,22 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "range": (list,),
     "date": (datetime.date,),
 }
-_SAID = {"string": "a text", "integer": "a whole number", "number": "a number", "boolean": "true or false"}
-_SAID |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of whole numbers'}
-_SAID |= {
-    "names": "a list of names",
-    "nodes": "a list of ids of nodes",
-    "range": "[least, most]",
-    "date": "a date (without quotes: 2027-03-01)",
-}
+_TYPE_NAMES = {"string": "a string", "integer": "an integer", "number": "a number", "boolean": "true or false"}
+_TYPE_NAMES |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of integers'}
+_TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "range": "[min, max]"}
+_TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
-"""What a fault's parameter may be."""
+"""The types allowed for a fault's parameters."""
 ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes"}
-"""What an admin action's parameter may be."""
+"""The types allowed for an admin action's parameters."""
 
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """`type` is a JSON schema type or one of: seeds, plugin, names, nodes, range, date. `choices`: the only values (of a
-    table: keys)."""
+    """One key. `type` is a JSON schema type, or seeds, plugin, names, nodes, range or date.
+
+    `choices` lists the allowed values or, for a table, the allowed keys.
+    """
 
     name: str
     type: str
@@ -65,120 +62,152 @@ class Key:
     default: Any = None
     unit: str = ""
     choices: tuple[str, ...] = ()
-    least: float | None = None
-    most: float | None = None
+    minimum: float | None = None
+    maximum: float | None = None
 
     def check(self, value: Any) -> tuple[str, str] | None:
-        """What is wrong with this value, and a hint; None: it can be used."""
-        odd = self.type == "names" and isinstance(value, list) and not all(isinstance(name, str) for name in value)
-        odd = odd or (isinstance(value, bool) and self.type != "boolean") or isinstance(value, datetime.datetime)
-        if odd or not isinstance(value, _TYPES[self.type]):
-            return f"{shown(value)} is not {_SAID[self.type]}", self.help
+        """Returns a message and a hint if the value is invalid, otherwise None."""
+        invalid = self.type == "names" and isinstance(value, list) and not all(isinstance(name, str) for name in value)
+        invalid = (
+            invalid or (isinstance(value, bool) and self.type != "boolean") or isinstance(value, datetime.datetime)
+        )
+        if invalid or not isinstance(value, _TYPES[self.type]):
+            return f"{shown(value)} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
         if self.type == "nodes" and isinstance(value, list):
-            return self._wrong_nodes(value)
+            return self._check_nodes(value)
         if self.type == "range" and isinstance(value, list):
-            return self._wrong_range(value)
-        if isinstance(value, int | float) and (found := self._wrong_number(value)):
-            return found
+            return self._check_range(value)
+        if isinstance(value, int | float) and (problem := self._check_number(value)):
+            return problem
         names = value if isinstance(value, dict | list) else (str(value),)
         unknown = [name for name in names if name not in self.choices] if self.choices else []
         return (f"{unknown[0]!r} is not known", nearest(unknown[0], self.choices)) if unknown else None
 
-    def _wrong_number(self, value: float) -> tuple[str, str] | None:
+    def _check_number(self, value: float) -> tuple[str, str] | None:
         unit = f" {self.unit}" if self.unit else ""
-        most = MOST_NUMBER if self.most is None else self.most
-        if self.least is not None and value < self.least:
-            return f"{shown(value)} is less than {self.least:g}{unit}", self.help
-        if not value <= most:  # nan is in no order
-            return f"{shown(value)} is no number up to {most:,}{unit}", self.help
+        maximum = MAX_NUMBER if self.maximum is None else self.maximum
+        if self.minimum is not None and value < self.minimum:
+            return f"{shown(value)} is less than {self.minimum:g}{unit}", self.help
+        if not value <= maximum:  # also true for NaN
+            return f"{shown(value)} is not a number up to {maximum:,}{unit}", self.help
         return None
 
-    def _wrong_nodes(self, value: list[Any]) -> tuple[str, str] | None:
-        odd = next((one for one in value if type(one) is not int or one < 0), None)
-        return None if odd is None else (f"{shown(odd)} in {shown(value)} is no id of a node", self.help)
+    def _check_nodes(self, value: list[Any]) -> tuple[str, str] | None:
+        invalid = next((one for one in value if type(one) is not int or one < 0), None)
+        return None if invalid is None else (f"{shown(invalid)} in {shown(value)} is not a node id", self.help)
 
-    def _wrong_range(self, value: list[Any]) -> tuple[str, str] | None:
+    def _check_range(self, value: list[Any]) -> tuple[str, str] | None:
         numbers = [one for one in value if isinstance(one, int | float) and not isinstance(one, bool)]
-        if len(numbers) != 2 or len(value) != 2 or not (self.least or 0) <= numbers[0] <= numbers[1]:
-            least = f"{self.least or 0:g}"
-            what = f"{shown(value)} is no range: two numbers, from {least} on, the smaller one first"
+        if len(numbers) != 2 or len(value) != 2 or not (self.minimum or 0) <= numbers[0] <= numbers[1]:
+            minimum = f"{self.minimum or 0:g}"
+            what = f"{shown(value)} is not a range: expected [min, max] with {minimum} <= min <= max"
             return what, self.help
-        return self._wrong_number(numbers[0]) or self._wrong_number(numbers[1])
+        return self._check_number(numbers[0]) or self._check_number(numbers[1])
 
 
 def parameters(declared: type, types: Mapping[Any, str] = PARAMETER_TYPES) -> tuple[Key, ...]:
-    """The keys that the fields of a fault or, with ACTION_TYPES, of an admin action make; the default of one that must be
-    given is REQUIRED. Raises TypeError: a field that cannot stand in a campaign file."""
+    """Returns the keys for the fields of a fault or, with ACTION_TYPES, an admin action.
+
+    Raises TypeError for a field that a campaign file cannot express.
+    """
     hints = _types_of(declared)
     return tuple(_parameter(field, hints[field.name], types) for field in dataclasses.fields(declared))
 
 
-# A command asks some hundred times; each answer compiles all annotations of the class and of its bases.
+# One command makes hundreds of calls, and each would compile all annotations of the class and its bases.
 _types_of = functools.cache(get_type_hints)
 
 
 def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str]) -> Key:
     if kind not in types:
         raise TypeError(f"the type of {field.name} is {kind!r}, not str, int, float or bool")
-    told, default = field.metadata, REQUIRED if field.default is dataclasses.MISSING else field.default
+    metadata, default = field.metadata, REQUIRED if field.default is dataclasses.MISSING else field.default
     key = Key(
         field.name,
         types[kind],
-        told.get("help", ""),
+        metadata.get("help", ""),
         default,
-        told.get("unit", ""),
-        tuple(told.get("choices", ())),
-        told.get("least"),
-        told.get("most"),
+        metadata.get("unit", ""),
+        tuple(metadata.get("choices", ())),
+        metadata.get("least"),
+        metadata.get("most"),
     )
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
-    if default is not REQUIRED and (found := key.check(list(default) if key.type == "nodes" else default)):
-        raise TypeError(f"the default of {field.name}: {found[0]}")
+    if default is not REQUIRED and (problem := key.check(list(default) if key.type == "nodes" else default)):
+        raise TypeError(f"the default of {field.name}: {problem[0]}")
     return key
 
 
 def merged(declared: Mapping[str, Iterable[Key]], word: str, *, unless_alike: bool = False) -> tuple[Key, ...]:
-    """One key for each name that several kinds or modes declare: it takes what it takes with one of them.
+    """Merges same-named keys of several kinds or modes into one key that accepts any of their values.
 
-    Its help says which has what ("of kill: ..."; `word` is the "of"), with `unless_alike` only where that differs. A
-    default that not all have stands there too."""
+    The help text lists each owner after `word` ("for kill: ..."), with its default if the defaults differ. With
+    `unless_alike`, identical help texts are not attributed.
+    """
     named: dict[str, dict[str, Key]] = {}
     for one, keys in declared.items():
         for key in keys:
             named.setdefault(key.name, {})[one] = key
-    return tuple(_merged(of, word, unless_alike) for of in named.values())
+    return tuple(_merged(by_owner, word, unless_alike) for by_owner in named.values())
 
 
-def _merged(of: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
-    keys = tuple(of.values())
-    alike = keys[0].default is not REQUIRED and all(key.default == keys[0].default for key in keys)
-    said: dict[str, list[str]] = {}
-    for one, key in of.items():
+def _merged(by_owner: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
+    keys = tuple(by_owner.values())
+    same_default = keys[0].default is not REQUIRED and all(key.default == keys[0].default for key in keys)
+    owners_by_help: dict[str, list[str]] = {}
+    for one, key in by_owner.items():
         default = "required" if key.default is REQUIRED else f"default {typed(key.default)}"
-        said.setdefault(key.help if alike else f"{key.help} ({default})", []).append(one)
-    plain = unless_alike and len(said) == 1
-    least = [key.least for key in keys if key.least is not None]
-    most = [key.most for key in keys if key.most is not None]
+        owners_by_help.setdefault(key.help if same_default else f"{key.help} ({default})", []).append(one)
+    plain = unless_alike and len(owners_by_help) == 1
+    minimum = [key.minimum for key in keys if key.minimum is not None]
+    maximum = [key.maximum for key in keys if key.maximum is not None]
     choices = dict.fromkeys(choice for key in keys for choice in key.choices)
     return replace(
         keys[0],
-        help=next(iter(said)) if plain else "; ".join(f"{word} {', '.join(by)}: {help}" for help, by in said.items()),
-        default=keys[0].default if alike else None,
+        help=next(iter(owners_by_help))
+        if plain
+        else "; ".join(f"{word} {', '.join(by)}: {help}" for help, by in owners_by_help.items()),
+        default=keys[0].default if same_default else None,
         choices=tuple(choices) if all(key.choices for key in keys) else (),
-        least=min(least) if len(least) == len(keys) else None,
-        most=max(most) if len(most) == len(keys) else None,
+        minimum=min(minimum) if len(minimum) == len(keys) else None,
+        maximum=max(maximum) if len(maximum) == len(keys) else None,
     )
 
 
 def typed(value: object) -> str:
-    """As it would stand in a campaign file."""
+    """Formats a value as in a campaign file."""
     return json.dumps(value)
 
 
 def shown(value: object) -> str:
-    """As it is written; a number of a thousand digits is not."""
+    """Returns the repr of a value, truncated if it is long."""
     text = repr(value)
-    return text if len(text) <= MOST_SHOWN else f"{text[:MOST_SHOWN]}..."
+    return text if len(text) <= MAX_REPR else f"{text[:MAX_REPR]}..."
+
+
+class InvalidKeyError(UsageError):
+    """A parameter of a fault, admin action or invariant is unknown, missing or invalid."""
+
+    def __init__(self, kind: str, key: str, what: str, hint: str) -> None:
+        self.key = key
+        super().__init__(what, where=f"`{kind}.{key}`", hint=hint)
+
+
+def check_values(
+    kind: str, keys: Iterable[Key], values: Mapping[str, Any], common: Iterable[str] = ()
+) -> dict[str, Any]:
+    """Returns the values converted to their field types, or raises InvalidKeyError. `common` keys are only for hints."""
+    by_name = {key.name: key for key in keys}
+    for name, value in values.items():
+        if name not in by_name:
+            raise InvalidKeyError(kind, name, f"{kind} has no key `{name}`", nearest(name, (*by_name, *common)))
+        if problem := by_name[name].check(value):
+            raise InvalidKeyError(kind, name, *problem)
+    for name, key in by_name.items():
+        if key.default is REQUIRED and name not in values:
+            raise InvalidKeyError(kind, name, f"the key `{name}` is missing", key.help)
+    convert: dict[str, Any] = {"nodes": tuple, "number": float}
+    return {name: convert.get(by_name[name].type, lambda same: same)(value) for name, value in values.items()}

@@ -1,7 +1,7 @@
-"""What can be named in a campaign: the faults and invariants that plugins offer, ours and a user's.
+"""Loads the faults and invariants of all plugins into a `Catalogue`.
 
-They are checked when they are loaded: a wrong one is a UsageError that names the plugin, before anything starts. What only
-shows in a run is kept in check by the player (play/player.py) and by `Invariant.evaluate`.
+An invalid class raises a UsageError that names its plugin, before anything starts. FaultRunner and `Invariant.evaluate`
+handle errors that only show at run time.
 """
 
 from __future__ import annotations
@@ -22,53 +22,52 @@ from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 
 BUILTIN_PLUGINS = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants")
-"""The plugins that offer what this project brings."""
 MUTANTS = "kcontroller_chaos.mutants"
-"""The one that has the mutants: loaded when one is named."""
+"""The plugin with the built-in mutants. It is loaded only when a mutant is named."""
 
 
 @dataclass(frozen=True, slots=True)
 class Catalogue:
-    """Everything that plugins offer to campaigns, by name."""
+    """The faults and invariants that campaigns can use, by name."""
 
     kinds: Mapping[str, Kind]
     invariants: tuple[Invariant, ...]
     plugin_of: Mapping[str, str]
-    """Invariant -> plugin."""
+    """Maps each invariant's name to its plugin."""
     plugins: Plugins = field(repr=False, compare=False)
-    """What else they offer."""
+    """The loaded plugins, for their selectors, assignment strategies and mutants."""
 
     @property
     def fault_names(self) -> tuple[str, ...]:
-        """KIND and KIND:MODE of all."""
+        """Every valid KIND and KIND:MODE."""
         return tuple(name for kind in self.kinds.values() for name in kind.names)
 
     def kind(self, name: str) -> Kind:
-        """Raises UsageError with the nearest name."""
+        """Returns the fault kind. Raises UsageError, suggesting the closest name."""
         if name not in self.kinds:
-            raise UsageError(f"there is no fault {name!r}", hint=nearest(name, self.kinds))
+            raise UsageError(f"unknown fault {name!r}", hint=nearest(name, self.kinds))
         return self.kinds[name]
 
     def invariant(self, name: str) -> Invariant:
-        """Raises UsageError with the nearest name."""
+        """Returns the invariant. Raises UsageError, suggesting the closest name."""
         known = {one.name: one for one in self.invariants}
         if name not in known:
-            raise UsageError(f"there is no invariant {name!r}", hint=nearest(name, known))
+            raise UsageError(f"unknown invariant {name!r}", hint=nearest(name, known))
         return known[name]
 
     def named(self, name: str) -> type[Fault]:
-        """The class that KIND or KIND:MODE names. Raises UsageError."""
+        """Returns the fault class for KIND or KIND:MODE. Raises UsageError."""
         kind, _, mode = name.partition(":")
         return self.kind(kind).of(mode or None)
 
 
 def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Catalogue:
-    """What the stock plugins, the installed ones and `modules` offer. Raises UsageError as load_plugins does."""
+    """Loads the built-in plugins, the installed ones and `modules`. Raises UsageError if one is invalid."""
     return catalogue_of(load_plugins(modules, installed=installed, builtin=BUILTIN_PLUGINS))
 
 
 def catalogue_of(plugins: Plugins) -> Catalogue:
-    """Raises UsageError that names the plugin whose offer cannot be used."""
+    """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault or invariant."""
     offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
     invariants, plugin_of = _invariants(offered)
     faults = [(by, one) for by, offer in plugins.offered("kcontroller_faults") for one in current_fault_classes(offer)]
@@ -76,29 +75,29 @@ def catalogue_of(plugins: Plugins) -> Catalogue:
 
 
 def offers(plugins: Plugins) -> list[tuple[str, str]]:
-    """What `kcontroller plugins list` says of these plugins: (fault or invariant, name). Raises UsageError."""
+    """Returns ("fault" or "invariant", name) pairs for `kcontroller plugins list`. Raises UsageError."""
     known = catalogue_of(plugins)
     return [*(("fault", name) for name in known.kinds), *(("invariant", one.name) for one in known.invariants)]
 
 
 def _kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, Kind]:
-    found: dict[str, Kind] = {}
+    by_name: dict[str, Kind] = {}
     for plugin, offer in offered:
         if problem := fault_problem(offer):
-            raise UsageError(f"the plugin {plugin} offers a fault that cannot be used: {_named(offer)} {problem}")
-        kind = found.get(offer.kind, Kind(offer.kind, plugin, ()))
+            raise UsageError(f"the plugin {plugin} provides an invalid fault: {_qualified_name(offer)} {problem}")
+        kind = by_name.get(offer.kind, Kind(offer.kind, plugin, ()))
         if kind.plugin != plugin:
             raise UsageError(
-                f"two plugins offer the fault {kind.name!r}: {kind.plugin} and {plugin}",
+                f"two plugins provide the fault {kind.name!r}: {kind.plugin} and {plugin}",
                 hint="load only one of them, or rename one",
             )
-        found[kind.name] = dataclasses.replace(kind, classes=(*kind.classes, offer))
-    for kind in found.values():
+        by_name[kind.name] = dataclasses.replace(kind, classes=(*kind.classes, offer))
+    for kind in by_name.values():
         if len(kind.classes) > 1 and len({one.mode for one in kind.classes} - {None}) < len(kind.classes):
             raise UsageError(
-                f"the plugin {kind.plugin} offers {kind.name!r} twice", hint="give each a `mode` of its own"
+                f"the plugin {kind.plugin} provides {kind.name!r} twice", hint="give each class a different `mode`"
             )
-    return {name: _with_former_modes(found[name], found) for name in sorted(found)}
+    return {name: _with_former_modes(by_name[name], by_name) for name in sorted(by_name)}
 
 
 def _with_former_modes(kind: Kind, kinds: Mapping[str, Kind]) -> Kind:
@@ -108,19 +107,19 @@ def _with_former_modes(kind: Kind, kinds: Mapping[str, Kind]) -> Kind:
 
 
 def _invariants(offered: Sequence[tuple[str, Any]]) -> tuple[tuple[Invariant, ...], dict[str, str]]:
-    found: dict[str, Invariant] = {}
+    by_name: dict[str, Invariant] = {}
     plugin_of: dict[str, str] = {}
     for plugin, offer in offered:
         if problem := invariant_problem(offer):
-            raise UsageError(f"the plugin {plugin} offers an invariant that cannot be used: {_named(offer)} {problem}")
-        if offer.name in found:
+            raise UsageError(f"the plugin {plugin} provides an invalid invariant: {_qualified_name(offer)} {problem}")
+        if offer.name in by_name:
             raise UsageError(
-                f"two plugins offer the invariant {offer.name!r}: {plugin_of[offer.name]} and {plugin}",
+                f"two plugins provide the invariant {offer.name!r}: {plugin_of[offer.name]} and {plugin}",
                 hint="load only one of them, or rename one",
             )
-        found[offer.name], plugin_of[offer.name] = offer() if isinstance(offer, type) else offer, plugin
-    return tuple(found[name] for name in sorted(found)), plugin_of
+        by_name[offer.name], plugin_of[offer.name] = offer() if isinstance(offer, type) else offer, plugin
+    return tuple(by_name[name] for name in sorted(by_name)), plugin_of
 
 
-def _named(offer: Any) -> str:
+def _qualified_name(offer: Any) -> str:
     return f"{offer.__module__}.{offer.__qualname__}" if isinstance(offer, type) else repr(offer)

@@ -1,62 +1,93 @@
-"""What every fault has in a campaign file, whatever its kind: whom it hits, when, for how long."""
+"""The keys that all faults share (target, trigger, duration), and checks that a fault fits its target and cluster."""
 
 from __future__ import annotations
 
+from typing import Any
+
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.model.history import LeaderElected
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.failures import INTERRUPTS
+from pytest_kcontroller.runtime.loading import load_with_timeout
 
 DAY_S = 86_400
 ZOOKEEPER = "zookeeper"
-"""The target of a fault that is on ZooKeeper's own servers, and of no other."""
+"""The target of faults on ZooKeeper's servers."""
 _NODES = ("controller", "new-controller", "others", "random", "any", "node:N", "leader-of:TOPIC-N", "owner-of:PATH")
 TARGETS = (*_NODES, ZOOKEEPER)
 POINTS = ("write", "written", "request", "rare-write", "rare-written")
-"""Crash points, which only simulated time has (pytest_kcontroller/sim/crash_points.py): `write:3` is the third one."""
+"""Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
 STEPS = ("observed", "healed", "answered")
-"""Of another fault."""
+"""Triggers that refer to a step of another fault."""
 TRIGGERS = (*(f"{step}:FAULT" for step in STEPS), *EVENTS, *(f"{point}:N" for point in POINTS))
+AT_S_HELP = "start time, counted from when the cluster is ready; the seed adds a little jitter"
 
 FAULT_KEYS = (
-    Key("kind", "string", "what is done", REQUIRED),
-    Key("id", "string", "what other faults call it; default: fault-N, from 0 in the order of the file", None),
+    Key("kind", "string", "the fault to inject", REQUIRED),
+    Key("id", "string", "the name that triggers refer to; default: fault-N, counted from 0 in file order"),
     Key(
         "target",
         "string",
-        f"the node: {', '.join(_NODES)}; {ZOOKEEPER} of a fault on its servers, and without being said",
+        f"the node to affect: {', '.join(_NODES)}; faults on ZooKeeper's servers always have the target {ZOOKEEPER}",
         "controller",
     ),
-    Key("mode", "string", "how, for kinds that have modes; default: the kind's first", None),
-    Key(
-        "at_s",
-        "number",
-        "when, from the moment at which the cluster is ready; the seed moves it a little",
-        None,
-        "s",
-        least=0,
-    ),
+    Key("mode", "string", "the variant, for kinds that have modes; default: the kind's first mode"),
+    Key("at_s", "number", AT_S_HELP, None, "s", minimum=0),
     Key(
         "when",
         "string",
-        "instead of at_s, what it waits for: "
-        + ", ".join(TRIGGERS)
-        + "; a crash point (the last five: just before the node's N-th write leaves for ZooKeeper, just after its effect, "
-        "before its N-th request leaves; before or after a write of a kind that has come N times at most) counts from at_s",
-        None,
+        f"a trigger to wait for instead of at_s: {', '.join(TRIGGERS)}. The last five are crash points, counted from at_s: "
+        "just before the node sends its N-th ZooKeeper write, just after that write takes effect, before it sends its N-th "
+        "request, and before or after a write of a kind that has occurred at most N times",
     ),
-    Key("after_ms", "number", "with when: so long after that", 0, "ms", least=0, most=DAY_S * 1000),
+    Key("after_ms", "number", "delay after the `when` trigger", 0, "ms", minimum=0, maximum=DAY_S * 1000),
+    Key("still_ms", "number", "how long a node stays paused at its crash point", 0, "ms", minimum=0, maximum=10_000),
+    Key("duration_s", "number", "time until healing; default: heal once observed", None, "s", minimum=0, maximum=DAY_S),
+    Key("until", "string", "a trigger that heals the fault, instead of duration_s; as for `when`"),
     Key(
-        "still_ms",
-        "number",
-        "at a crash point: so long the node stands still after the injection",
-        0,
-        "ms",
-        least=0,
-        most=10_000,
+        "if_possible", "boolean", "skip the fault instead of failing the run if its target or trigger is missing", False
     ),
-    Key(
-        "duration_s", "number", "until it is healed; default: as soon as it is observed", None, "s", least=0, most=DAY_S
-    ),
-    Key("until", "string", "instead of duration_s, what ends it (as when)", None),
-    Key("if_possible", "boolean", "skipped, not a failed run, if its target or its moment is not there", False),
 )
+
+
+def is_crash_point(trigger: str | None) -> bool:
+    return trigger is not None and trigger.partition(":")[0] in POINTS
+
+
+def default_target(fault: Fault | type[Fault]) -> str:
+    return ZOOKEEPER if fault.on_zookeeper else "controller"
+
+
+def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
+    """Returns a message and a hint if a node fault targets ZooKeeper, or a ZooKeeper fault targets a node."""
+    if fault.on_zookeeper and target != ZOOKEEPER:
+        return f"{fault.kind} affects ZooKeeper's servers, not {target!r}", f"remove the target, or use `{ZOOKEEPER}`"
+    if target == ZOOKEEPER and not fault.on_zookeeper:
+        return f"{fault.kind} affects a node, not `{ZOOKEEPER}`", "name a node, or use one of the zookeeper_* faults"
+    return None
+
+
+def check_server_count(fault: Fault | type[Fault], servers: int) -> tuple[str, str] | None:
+    """Returns a message and a hint if ZooKeeper has too few servers for the fault."""
+    if servers >= fault.min_zookeeper_servers:
+        return None
+    return f"{fault.kind} needs an ensemble, but ZooKeeper has one server", "set zookeeper = 3 for the cluster"
+
+
+def check_placement(fault: Fault, at: Placement) -> KeyProblem | None:
+    """Calls `Fault.check_placement`, which may be plugin code, and turns its failure into a problem with `kind`."""
+    try:
+        result: Any = load_with_timeout(type(fault).__module__, lambda: fault.check_placement(at))
+    except INTERRUPTS:
+        raise
+    except BaseException as error:  # noqa: BLE001 - a plugin's fault may raise anything
+        return "kind", f"check_placement() of {fault.kind} failed: {safe_repr(error)}", ""
+    match result:
+        case None:
+            return None
+        case (str(key), str(what), str(hint)):
+            return key, what, hint
+    return "kind", f"check_placement() of {fault.kind} returned {safe_repr(result)}, not (key, message, hint)", ""

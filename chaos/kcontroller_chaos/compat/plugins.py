@@ -64,8 +64,8 @@ def _faults(declared: Any) -> list[Any]:
 
 
 def _subclass(declared: type, bases: tuple[type, ...], doc: str, **members: object) -> type:
-    made = type(declared.__name__, bases, {"__module__": declared.__module__, "__doc__": doc, **members})
-    return dataclass(frozen=True, kw_only=True)(made)
+    created = type(declared.__name__, bases, {"__module__": declared.__module__, "__doc__": doc, **members})
+    return dataclass(frozen=True, kw_only=True)(created)
 
 
 class _FormerInjection:
@@ -103,6 +103,6 @@ class _Delegating:
 
     @classmethod
     def generate_random(cls: Any, draw: Any) -> Any:
-        """The former `drawn` also took the mode, and returned the parameters."""
+        """The former `drawn` method also took the mode, and returned the parameters."""
         former = super().generate_random  # type: ignore[misc]
         return cls(**former(draw, cls.mode)) if former.__code__.co_argcount == 3 else cls()

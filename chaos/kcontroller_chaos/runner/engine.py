@@ -9,9 +9,9 @@ from typing import Any
 from kcontroller_chaos.admin import AdminAction, CreateTopic
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
-from kcontroller_chaos.campaign.file import is_crash_point
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import TopicSpec
+from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed

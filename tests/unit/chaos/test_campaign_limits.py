@@ -6,8 +6,8 @@ import pstats
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.limits import MAX_ENTRIES
 from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.tables import MAX_ENTRIES
 from pytest_kcontroller.errors import UsageError
 
 HEAD = '[campaign]\nname = "big"\nduration_s = 86400\n'

@@ -38,7 +38,7 @@ def test_every_campaign_of_ours(file: Path) -> None:
 def test_every_value_that_a_mode_of_a_fault_takes(kind: Kind) -> None:
     for one in kind.classes:
         for key in parameters(one):
-            for value in (key.default, *key.choices, key.least, key.most):
+            for value in (key.default, *key.choices, key.minimum, key.maximum):
                 if value is not None:
                     fault = {"kind": kind.name, key.name: value}
                     assert refused({"campaign": {"name": "x", "duration_s": 1}, "faults": [fault]}) == []
@@ -56,7 +56,7 @@ def test_no_seeds(seeds: object) -> None:
 
 def test_a_key_of_several_kinds_says_whose_it_is_and_what_each_has() -> None:
     (key,) = (key for key in faults_section(STOCK).keys if key.name == "delay_ms")
-    assert (key.default, key.least, key.most) == (None, 0, 220_000)
+    assert (key.default, key.minimum, key.maximum) == (None, 0, 220_000)
     assert key.help == (
         "of late_ephemerals: so long after the end of the session (default 1000); "
         "of latency: how late, in each direction (default 200); of slow_close: how late (default 500)"

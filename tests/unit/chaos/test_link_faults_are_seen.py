@@ -17,7 +17,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.observable import check_placement
+from kcontroller_chaos.catalogue.placement import check_placement
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._toxics import ToxicFault
 from kcontroller_chaos.feed import Feed

@@ -1,0 +1,254 @@
+"""Checks of a campaign file that involve more than one key. Each raises InvalidEntryError."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import replace
+from functools import partial
+
+from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.specs import (
+    ClusterSpec,
+    FaultSpec,
+    GeneratorSpec,
+)
+from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
+from kcontroller_chaos.campaign.targets import check_target_syntax
+from kcontroller_chaos.catalogue import Catalogue
+from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.catalogue.placement import (
+    EVENTS,
+    POINTS,
+    STEPS,
+    TRIGGERS,
+    check_placement,
+    check_server_count,
+    check_target_kind,
+    is_crash_point,
+)
+from kcontroller_chaos.injection import KeyProblem, Placement
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.kafka_config import find_invalid
+from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text import int_or_none
+from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
+
+MAX_NAME_LENGTH = 200
+"""The name is part of a directory name, and file systems allow 255 bytes."""
+MAX_GENERATED = 100_000
+"""Faults and admin actions that `[generator]` produces for an average seed."""
+MAX_GENERATED_ADMIN = 5_000
+"""Lower, because each generated admin action depends on all earlier ones."""
+
+
+def check_name(section: str, index: int, key: str, name: str) -> None:
+    if not re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]*", name):
+        raise InvalidEntryError(section, index, key, f"{name!r} is not a valid name", "use letters, digits and hyphens")
+    if section == "campaign" and len(name) > MAX_NAME_LENGTH:
+        what = f"{len(name)} characters are too many for a directory name"
+        raise InvalidEntryError(section, index, key, what, f"use at most {MAX_NAME_LENGTH}")
+
+
+def check_cluster(cluster: ClusterSpec, catalogue: Catalogue) -> None:
+    """Checks the Kafka settings, and that plugins provide the strategy, selectors and mutants that `[cluster]` names."""
+    if (invalid := find_invalid(cluster.config)) is not None:
+        raise InvalidEntryError("cluster", 0, "config", invalid.what, invalid.hint, inner=invalid.name)
+    plugins = catalogue.plugins
+    with _plugin_choice("assignment"):
+        plugins.assignments.make(cluster.assignment)
+    for reason, choice in cluster.selectors.items():
+        with _plugin_choice("selectors", inner=reason):
+            plugins.selectors.make(choice)
+    if cluster.kafka_compat:  # importing the mutants is slow
+        mutants = plugins.with_builtin(MUTANTS)
+        with _plugin_choice("kafka_compat"):
+            mutants.compat_mutants(cluster.kafka_compat)
+
+
+@contextmanager
+def _plugin_choice(key: str, inner: str = "") -> Iterator[None]:
+    try:
+        yield
+    except UsageError as error:
+        missing = "" if error.__cause__ else "is a --plugin missing?"  # a plugin that raised is not missing
+        hint = "; ".join(filter(None, (error.hint, missing)))
+        raise InvalidEntryError("cluster", 0, key, error.what, hint, inner=inner) from None
+
+
+def check_replicas(rows: Mapping[str, list[Row]], initial_nodes: int, nodes: int) -> None:
+    """Checks the topics against the initial cluster size, and the admin actions against the final one."""
+    for index, row in enumerate(rows["topics"]):
+        if row["replication_factor"] > initial_nodes:
+            what = f"{row['replication_factor']} replicas do not fit on {initial_nodes} nodes"
+            raise InvalidEntryError("topics", index, "replication_factor", what)
+    for index, row in enumerate(rows["workload"]):
+        if row["does"] is not None and (problem := row["does"].check_cluster_size(nodes)) is not None:
+            raise InvalidEntryError("workload", index, *problem)
+
+
+def check_topic_names(topics: Sequence[Row], workload: Sequence[Row]) -> None:
+    """Applies Kafka's naming rules and rejects duplicate `[[topics]]`. A workload may try to create an existing topic."""
+    names = [("topics", index, "name", row["name"]) for index, row in enumerate(topics)]
+    for index, row in enumerate(workload):
+        created = () if row["does"] is None else row["does"].topics_after({})
+        names += [("workload", index, "topic", name) for name in created]
+    by_metric_name: dict[str, str] = {}
+    for section, index, key, name in names:
+        if (why := topic_name_error(name)) is not None:
+            raise InvalidEntryError(section, index, key, why, RULE)
+        earlier = by_metric_name.get(name.replace(".", "_"))
+        by_metric_name[name.replace(".", "_")] = name
+        if name == earlier and section == "topics":
+            raise InvalidEntryError(section, index, key, f"duplicate topic {name!r}", "rename one of them")
+        if earlier is not None and collide(name, earlier):
+            what = f"{name!r} collides with {earlier!r}: Kafka's metric names treat `.` and `_` as the same"
+            raise InvalidEntryError(section, index, key, what, "rename one of them")
+
+
+def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
+    """Rejects a threshold that the file can never reach. A generator may produce any number of actions."""
+    (minimum,), generator = rows["thresholds"], rows["generator"][0] if rows["generator"] else {}
+    actions = [row for row in rows["workload"] if row["does"] is not None]
+    for key, noun, planned, generated in (
+        ("faults_applied", "faults", rows["faults"], generator.get("faults")),
+        ("operations_ok", "actions", actions, generator.get("admin")),
+        ("invariants_exercised", "`[[invariants]]`", rows["invariants"], None),
+    ):
+        if not generated and minimum[key] > max(1, len(planned)):
+            what = f"{minimum[key]} is more than the {len(planned)} {noun} of the file"
+            raise InvalidEntryError("thresholds", 0, key, what, "lower it, or no run can pass")
+
+
+def check_reserved_ids(rows: Mapping[str, list[Row]]) -> None:
+    """Rejects fault ids that schedule.py and generator.py give to other actions."""
+    for section, prefix in (("workload", "admin"), ("generator", "drawn")):
+        for index, row in enumerate(rows["faults"]):
+            if rows[section] and re.fullmatch(rf"{prefix}-[0-9]+", row["id"] or ""):
+                what = f"the id {row['id']!r} is reserved for the actions of `{section}`"
+                raise InvalidEntryError("faults", index, "id", what, "choose another id")
+
+
+def check_start_time(section: str, index: int, at_s: float | None, duration_s: float) -> None:
+    if at_s is not None and at_s > duration_s:
+        raise InvalidEntryError(section, index, "at_s", f"{at_s:g} s is after the end ({duration_s:g} s)")
+
+
+def check_fault(
+    index: int, spec: FaultSpec, kinds: Mapping[str, str], duration_s: float, at: Placement, *, programs: bool
+) -> None:
+    """Checks one fault's timing, target and observability. `kinds` maps each fault id in the file to its kind."""
+    invalid, at_point = partial(InvalidEntryError, "faults", index), is_crash_point(spec.when)
+    if spec.at_s is None and spec.when is None:
+        raise invalid("when", "this fault has no trigger", "set `at_s` or `when`")
+    if spec.at_s is not None and spec.when is not None and not at_point:
+        raise invalid("when", "this fault has both `at_s` and `when`", "set only one, unless `when` is a crash point")
+    if spec.duration_s is not None and spec.until is not None:
+        raise invalid("until", "this fault has both `duration_s` and `until`", "set only one")
+    check_start_time("faults", index, spec.at_s, duration_s)
+    for key, trigger in (("when", spec.when), ("until", spec.until)):
+        if trigger is not None and trigger not in EVENTS and (problem := _trigger_problem(spec, key, trigger, kinds)):
+            raise invalid(*problem)
+    if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
+        raise invalid("target", *mismatch)
+    name, _, node = spec.target.partition(":")
+    if name == "node" and int(node) >= at.nodes:
+        raise invalid("target", f"there is no node {node}", f"use 0 to {at.nodes - 1}")
+    if spec.still_ms and not at_point:
+        raise invalid("still_ms", "`still_ms` needs a crash point", 'add one (when = "write:1"), or remove `still_ms`')
+    if spec.target == "any" and not at_point:
+        raise invalid("target", "`any` needs a crash point: it means the first node to reach it", "use `random`")
+    at = replace(at, still_ms=spec.still_ms, target=spec.target)
+    if not spec.if_possible and (problem := check_placement(spec.fault, at)):
+        raise invalid(*problem)
+
+
+def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str, str]) -> KeyProblem | None:
+    event, _, argument = trigger.partition(":")
+    if event in POINTS and key == "when" and (int_or_none(argument) or 0) > 0:
+        if spec.after_ms:
+            return "after_ms", "`after_ms` cannot be used with a crash point", "remove it"
+        if spec.target == "others":
+            return "target", "a crash point applies to one node, so it cannot target `others`", "use `any`"
+        return None
+    if event not in STEPS:
+        return key, f"unknown trigger {trigger!r}", nearest(trigger, TRIGGERS)
+    if argument not in kinds:
+        return key, f"no fault has the id {argument!r}", nearest(argument, kinds)
+    if argument == spec.id and (key == "when" or event == "healed"):
+        return key, f"the fault {argument!r} waits for itself", "name another fault"
+    if event == "answered" and kinds[argument] != "hold":
+        return key, f"`answered` needs a `hold` fault, and {argument!r} is not one", ""
+    return None
+
+
+def check_no_deadlock(faults: Sequence[FaultSpec]) -> None:
+    """Rejects a cycle of `when` triggers. A cycle through `until` is harmless, because `until` times out."""
+    triggers = {spec.id: (spec.when or "").partition(":") for spec in faults}
+    waits_for = {fault: other for fault, (event, _, other) in triggers.items() if event not in POINTS}
+    in_cycles: set[str] = set()
+    visited: set[str] = set()
+    for spec in faults:
+        chain, following = list[str](), spec.id
+        while following and following not in visited:
+            visited.add(following)
+            chain.append(following)
+            following = waits_for.get(following, "")
+        if following in chain:
+            in_cycles.update(chain[chain.index(following) :])
+    for index, spec in enumerate(faults):
+        if spec.id in in_cycles:
+            cycle = [spec.id]
+            while (following := waits_for[cycle[-1]]) != spec.id:
+                cycle.append(following)
+            what = "faults wait for each other: " + ", ".join(f"{fault!r} for {waits_for[fault]!r}" for fault in cycle)
+            raise InvalidEntryError("faults", index, "when", what, "give one `at_s`, or a trigger outside the cycle")
+
+
+def check_generator(spec: GeneratorSpec, duration_s: float, *, has_topics: bool, programs: bool) -> None:
+    invalid = partial(InvalidEntryError, "generator", 0)
+    for key, names in (("faults", spec.faults), ("targets", spec.targets)):
+        if not names:
+            raise invalid(key, f"`{key}` is empty", "name at least one, or remove [generator]")
+    for target in spec.targets:
+        if target not in keys.GENERATOR_TARGETS and not target.startswith("owner-of:"):
+            known = (*(("random",) if programs else keys.GENERATOR_TARGETS), "owner-of:/a/znode")
+            raise invalid("targets", f"{target!r} is not known", nearest(target, known, before=":"))
+        if target.startswith("owner-of:") and (problem := check_target_syntax(target, programs=programs)):
+            raise invalid("targets", *problem)
+    if "leader" in spec.targets and not has_topics:
+        raise invalid("targets", "the target `leader` needs a partition, but the file has no topics", "add [[topics]]")
+    if spec.crash_points > 1:
+        raise invalid("crash_points", f"{spec.crash_points} is more than 1", "use a fraction from 0 to 1")
+    if spec.heal_before_end_s + spec.lasting_s[0] >= duration_s:
+        what = f"in {duration_s:g} s no fault can be healed {spec.heal_before_end_s:g} s before the end"
+        raise invalid("heal_before_end_s", what, "lower it, or make the campaign longer")
+    # Estimate the size, so that a file is valid for all seeds or for none.
+    admin_share = len(spec.admin) / (len(spec.admin) + len(spec.faults))
+    wait_for_healing_s = (1 - admin_share) * _log_uniform_mean(*spec.lasting_s) / spec.max_concurrent
+    actions = (duration_s - spec.heal_before_end_s) / max(_log_uniform_mean(*spec.every_s), wait_for_healing_s)
+    for count, limit, noun in (
+        (round(actions), MAX_GENERATED, "actions"),
+        (round(actions * admin_share), MAX_GENERATED_ADMIN, "admin actions"),
+    ):
+        if count > limit:
+            what = f"would generate about {count:,} {noun} per seed; the limit is {limit:,}"
+            raise invalid("every_s", what, "raise `every_s`, or shorten the campaign and run more seeds")
+
+
+def _log_uniform_mean(low: float, high: float) -> float:
+    low = max(low, 1e-4)  # the generator's shortest duration
+    return (high - low) / math.log(high / low) if high > low * 1.001 else low
+
+
+def check_ensemble_size(
+    servers: int, faults: Sequence[FaultSpec], generator: GeneratorSpec | None, catalogue: Catalogue
+) -> None:
+    """Checks that ZooKeeper has enough servers for every scheduled and generated fault."""
+    used = [("faults", index, "kind", type(spec.fault)) for index, spec in enumerate(faults)]
+    used += [("generator", 0, "faults", catalogue.named(name)) for name in (generator.faults if generator else ())]
+    for section, index, key, fault in used:
+        if (problem := check_server_count(fault, servers)) is not None:
+            raise InvalidEntryError(section, index, key, problem[0], "set `zookeeper = 3` in [cluster]")

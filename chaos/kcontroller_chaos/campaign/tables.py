@@ -1,0 +1,125 @@
+"""Reads the tables of a campaign file into rows: checks each key against its declaration and fills in defaults."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from typing import Any
+
+from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.keys import Section
+from kcontroller_chaos.catalogue import Catalogue
+from kcontroller_chaos.catalogue.actions import action_of
+from kcontroller_chaos.catalogue.invariants import invariants_of
+from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key
+from kcontroller_chaos.catalogue.placement import FAULT_KEYS, default_target
+from pytest_kcontroller.model.suggestions import nearest
+
+MAX_ENTRIES = 10_000
+"""The limit for each array of tables, such as `[[faults]]`."""
+
+Row = dict[str, Any]
+
+
+class InvalidEntryError(Exception):
+    """An error in a campaign file, which `load_campaign` turns into a UsageError with the line number.
+
+    `index` is the position in an array of tables. `inner` is a key inside `key`, if that is a table.
+    """
+
+    def __init__(self, section: str, index: int, key: str, what: str, hint: str = "", *, inner: str = "") -> None:
+        super().__init__(what)
+        self.section, self.index, self.key, self.what, self.hint, self.inner = section, index, key, what, hint, inner
+
+
+def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequence[str]) -> dict[str, list[Row]]:
+    """Returns the rows of every section. `kinds` are the faults to suggest for an unknown one."""
+    sections = {section.name: section for section in keys.sections(catalogue)}
+    for name in document:
+        if name not in sections:
+            missing = "" if "campaign" in document else ", and [campaign] is missing: is this a campaign file?"
+            raise InvalidEntryError(name, 0, "", f"unknown section `{name}`{missing}", nearest(name, sections))
+    readers: dict[str, Callable[[Section, int, Row], Row]] = {
+        "faults": partial(_fault_row, catalogue, kinds),
+        "workload": _workload_row,
+        "invariants": _invariant_row,
+    }
+    rows: dict[str, list[Row]] = {name: [] for name in sections}
+    for name, section in sections.items():
+        for index, table in enumerate(_tables(section, document.get(name))):
+            try:
+                rows[name].append(readers.get(name, _row)(section, index, table))
+            except InvalidKeyError as error:
+                raise InvalidEntryError(name, index, error.key, error.what, error.hint) from error
+    return rows
+
+
+def _tables(section: Section, value: Any) -> list[Row]:
+    if value is None and section.required:
+        raise InvalidEntryError(section.name, 0, "", f"the section [{section.name}] is missing")
+    if value is None:
+        return [] if section.many or section.optional else [{}]
+    tables = value if section.many else [value]
+    if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
+        raise InvalidEntryError(section.name, 0, "", f"`{section.name}` is not a table", f"write {section.header}")
+    if len(tables) > MAX_ENTRIES:
+        what = f"has {len(tables):,} entries; the limit is {MAX_ENTRIES:,}"
+        raise InvalidEntryError(section.name, MAX_ENTRIES, "", what, "split the campaign into several files")
+    return tables
+
+
+def _row(section: Section, index: int, table: Row) -> Row:
+    _reject_unknown_keys(section, index, table)
+    for key in section.keys:
+        if key.name not in table and key.default is REQUIRED:
+            raise InvalidEntryError(section.name, index, key.name, f"the key `{key.name}` is missing", key.help)
+        if key.name in table and (problem := key.check(table[key.name])):
+            raise InvalidEntryError(section.name, index, key.name, *problem)
+    return {key.name: table.get(key.name, key.default) for key in section.keys}
+
+
+def _reject_unknown_keys(section: Section, index: int, table: Row) -> None:
+    for name in table:
+        if name not in section.names:
+            raise InvalidEntryError(section.name, index, name, f"unknown key `{name}`", nearest(name, section.names))
+
+
+def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) -> tuple[Row, Row]:
+    """Returns the checked row of the `common` keys, and the remaining keys, which depend on the entry's kind."""
+    section = replace(section, keys=common)
+    row = _row(section, index, {name: value for name, value in table.items() if name in section.names})
+    return row, {name: value for name, value in table.items() if name not in row}
+
+
+def _workload_row(section: Section, index: int, table: Row) -> Row:
+    """Puts the AdminAction, or None for the kind `none`, under `does`."""
+    _reject_unknown_keys(section, index, table)
+    row, parameters = _split(section, index, table, keys.WORKLOAD_KEYS)
+    if row["kind"] == "none":
+        return {"does": None}
+    for name in ("action", "at_s"):
+        if row[name] is None:
+            raise InvalidEntryError("workload", index, name, f"the key `{name}` is missing")
+    return {"at_s": row["at_s"], "does": action_of(row["action"], parameters)}
+
+
+def _invariant_row(section: Section, index: int, table: Row) -> Row:
+    """Puts the entry's ZnodeInvariant objects under `invariants`."""
+    kind = section.keys[0]
+    row, parameters = _split(section, index, table, (kind if "kind" in table else replace(kind, default=None),))
+    if row["kind"] is None:
+        raise InvalidEntryError(section.name, index, "kind", "the key `kind` is missing", nearest("", kind.choices))
+    return {"invariants": invariants_of(row["kind"], parameters)}
+
+
+def _fault_row(catalogue: Catalogue, kinds: Sequence[str], section: Section, index: int, table: Row) -> Row:
+    """Replaces `kind`, `mode` and the parameters with the Fault, under `fault`."""
+    row, parameters = _split(section, index, table, FAULT_KEYS)
+    if (kind := row.pop("kind")) not in catalogue.kinds:
+        hint = f"{nearest(kind, kinds)}; is a --plugin missing?"
+        raise InvalidEntryError("faults", index, "kind", f"{kind!r} is not known", hint)
+    row["fault"] = catalogue.kinds[kind].fault(row.pop("mode"), parameters)
+    if "target" not in table:
+        row["target"] = default_target(row["fault"])
+    return row
