@@ -1,4 +1,4 @@
-"""The stock plugins: leader selectors and replica assignment strategies, through the public hooks alone.
+"""The built-in leader selectors and replica assignment strategies. They use only the public hooks.
 
-Nothing here is to be imported: plugins are chosen by name. Read them as examples.
+Select them by name instead of importing them. They also serve as examples for plugin authors.
 """

@@ -1,4 +1,4 @@
-"""The broker half of a node: its state, what it serves, and its own work."""
+"""Assembles a broker from its state, its request handlers and its ISR sender."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pytest_kcontroller.wire.server import Handler
 
 
 class BrokerHalf:
-    """What a node is besides a candidate controller."""
+    """The broker part of a node; the other part is its controller."""
 
     def __init__(
         self,
@@ -30,23 +30,23 @@ class BrokerHalf:
         request_timeout_us: int = 30_000_000,
         log_dirs: LogDirs | None = None,
     ) -> None:
-        """`address_of` gives the proxy in front of a node, None: go to where it is registered.
+        """`address_of` returns the address of a node's proxy, or None to use its registered address.
 
-        `request_timeout_us` is how long one AlterPartition may take (Kafka: controller.socket.timeout.ms, 30 s).
+        `request_timeout_us` limits one AlterPartition (Kafka: controller.socket.timeout.ms, 30 s).
         """
         self.state = BrokerState(broker, record, address_of, log_dirs)
         self.clients: ClientSide | None = None
-        """None: clients are not served."""
+        """None if this broker does not serve clients."""
         self._transport = transport
         self._isr = IsrSender(self.state, transport, request_timeout_us=request_timeout_us)
         self.state.on_change = self._changed
 
     def handlers(self) -> Mapping[int, Handler]:
-        """For wire.server.serve."""
+        """Returns the handlers for wire.server.serve."""
         return {**handlers_of(self.state), **({} if self.clients is None else handlers_of_clients(self.clients))}
 
     def registered(self, broker_epoch: int) -> None:
-        """We are in /brokers/ids with this epoch (czxid)."""
+        """Sets the broker epoch, which is the czxid of the new registration in /brokers/ids."""
         self.state.broker_epoch = broker_epoch
         self._isr.wake()
 
@@ -56,9 +56,9 @@ class BrokerHalf:
             self.clients.changed()
 
     async def run(self) -> None:
-        """The broker's own work, until it is cancelled."""
+        """Sends ISR changes to the controller until cancelled."""
         await self._isr.run()
 
     async def ask_for_shutdown(self, clock: Clock, limits: ShutdownLimits) -> ShutdownResult:
-        """Asks the controller to move everything off this broker, which is about to stop."""
+        """Asks the controller to move leadership off this broker before it stops."""
         return await controlled_shutdown(self.state, limits, transport=self._transport, clock=clock)

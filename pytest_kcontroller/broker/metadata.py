@@ -1,6 +1,6 @@
-"""The metadata cache: who is live and who leads what, as the newest controller said. No I/O.
+"""The broker's metadata cache: live brokers and partition states from UpdateMetadata. No I/O.
 
-Source of the rules: kafka.server.metadata.ZkMetadataCache (3.9).
+Source: kafka.server.metadata.ZkMetadataCache (3.9).
 """
 
 from __future__ import annotations
@@ -20,57 +20,57 @@ from pytest_kcontroller.wire.topic_ids import ZERO_TOPIC_ID
 
 NO_CONTROLLER = -1
 PLAINTEXT = 0
-_REMEMBERED = 1024
-"""Each broker comes again in every request."""
+_BROKER_CACHE_SIZE = 1024
+"""The number of cached Broker objects. Every request repeats the same brokers."""
 
 
 class MetadataCache:
-    """Each request replaces the live brokers and merges its partitions: the last one wins.
+    """Applies UpdateMetadata requests. Each replaces the live brokers and merges its partitions; the latest wins.
 
-    A new controller begins with all partitions that there are, and so does any with a broker that has registered anew. So
-    what either tells first replaces all from before: who was out of reach when a topic was deleted would know it for ever,
-    as Kafka's brokers do. That may be several requests, of which all but the last are full; what was known before stays
-    until then, or clients would miss topics meanwhile.
+    The first update in a new controller epoch or broker epoch has all partitions, so it replaces the cache. Otherwise a
+    broker that missed a topic deletion would keep the topic forever, as in Kafka. That update may span several
+    requests, all full except the last. Old topics stay until the last one, so that clients do not miss topics
+    meanwhile.
     """
 
     def __init__(self) -> None:
-        self._told_in = (0, UNKNOWN_EPOCH)
-        """The controller epoch, and the broker epoch, in which the partitions were told."""
+        self._epochs = (0, UNKNOWN_EPOCH)
+        """The (controller epoch, broker epoch) in which the cached partitions were received."""
         self.controller = NO_CONTROLLER
         self.controller_epoch = 0
         self.brokers: dict[int, Broker] = {}
         self._topics: dict[str, dict[int, UpdateMetadataPartitionState]] = {}
         self._ids: dict[str, bytes] = {}
         self._names: dict[bytes, str] = {}
-        """Topics and their ids as on the wire; one without an id is in neither."""
+        """Topic names by wire id, the inverse of `_ids`. A topic without an id is in neither."""
         self._with_offline: dict[TopicPartition, None] = {}
-        self._earlier: dict[str, None] = {}
-        """Topics of which only those before have told."""
+        self._stale_topics: dict[str, None] = {}
+        """The topics from earlier epochs that the current full update has not included yet."""
 
     @property
     def topics(self) -> Mapping[str, Mapping[int, UpdateMetadataPartitionState]]:
-        """Topic -> number of the partition -> what was said of it last; in no order."""
+        """Topic -> partition number -> latest state, unordered."""
         return self._topics
 
     def topic_id(self, topic: str) -> bytes:
-        """As on the wire: zero if it has none, or is unknown."""
+        """Returns the topic's wire id, which is zero if the topic is unknown or has no id."""
         return self._ids.get(topic, ZERO_TOPIC_ID)
 
     def topic_of_id(self, topic_id: bytes) -> str | None:
         return self._names.get(topic_id)
 
     def leader(self, tp: TopicPartition) -> int | None:
-        """A live broker; None: there is none, or nobody has said so."""
+        """Returns the partition's leader, or None if it is unknown or not live."""
         entry = self._topics.get(tp.topic, {}).get(tp.partition)
         return entry.leader if entry is not None and self.live(entry.leader) else None
 
     @property
     def with_offline(self) -> Collection[TopicPartition]:
-        """The partitions with replicas that were said to be offline; in no order."""
+        """The partitions that have offline replicas, unordered."""
         return self._with_offline.keys()
 
     def online(self, tp: TopicPartition, leader_epoch: int, broker: int) -> bool | None:
-        """Whether its replica there is so, as was said with this leader epoch or a later one; None: nothing was."""
+        """Whether the replica on `broker` is online. None if the cache has no state with at least `leader_epoch`."""
         entry = self._topics.get(tp.topic, {}).get(tp.partition)
         if entry is None or entry.leader_epoch < leader_epoch:
             return None
@@ -80,30 +80,30 @@ class MetadataCache:
         return broker in self.brokers
 
     def update(self, request: UpdateMetadataRequest) -> None:
-        """Applies one request, whose controller epoch has been checked before."""
+        """Applies one request. The caller has checked its controller epoch."""
         self.controller, self.controller_epoch = request.controller_id, request.controller_epoch
         brokers = (_live_broker(broker) for broker in request.live_brokers)
         self.brokers = {broker.id: broker for broker in brokers if broker is not None}
         if request.topic_states:
             self._begin(request.controller_epoch, request.broker_epoch)
         for topic in request.topic_states:
-            if topic.topic_name in self._earlier:
+            if topic.topic_name in self._stale_topics:
                 self._forget(topic.topic_name)
             self._update(topic)
         if (
             request.topic_states
             and sum(len(topic.partition_states) for topic in request.topic_states) != MAX_REQUEST_PARTITIONS
         ):
-            for name in list(self._earlier):
+            for name in list(self._stale_topics):
                 self._forget(name)
 
     def _begin(self, controller_epoch: int, broker_epoch: int) -> None:
-        told_in = controller_epoch, max(broker_epoch, self._told_in[1])
-        if told_in != self._told_in:
-            self._told_in, self._earlier = told_in, dict.fromkeys(self._topics)
+        epochs = controller_epoch, max(broker_epoch, self._epochs[1])
+        if epochs != self._epochs:
+            self._epochs, self._stale_topics = epochs, dict.fromkeys(self._topics)
 
     def _forget(self, name: str) -> None:
-        self._earlier.pop(name, None)
+        self._stale_topics.pop(name, None)
         for number in self._topics.pop(name, ()):
             self._with_offline.pop(TopicPartition(name, number), None)
         self._names.pop(self._ids.pop(name, ZERO_TOPIC_ID), None)
@@ -128,7 +128,7 @@ class MetadataCache:
             self._forget(name)
 
     def to_json(self) -> dict[str, object]:
-        """For checks: equal on two nodes if and only if they were sent the same."""
+        """Returns the cache for comparisons. It is equal on two nodes exactly if they received the same metadata."""
         return {
             "controller": self.controller,
             "brokers": {str(id_): str(broker.address) for id_, broker in sorted(self.brokers.items())},
@@ -155,6 +155,6 @@ def _live_broker(broker: UpdateMetadataBroker) -> Broker | None:
     return None
 
 
-@lru_cache(maxsize=_REMEMBERED)
+@lru_cache(maxsize=_BROKER_CACHE_SIZE)
 def _broker(number: int, host: str, port: int, rack: str | None) -> Broker:
     return Broker(id=number, address=Address(host, port), rack=rack)

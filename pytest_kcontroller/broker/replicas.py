@@ -1,7 +1,8 @@
-"""The partitions that one broker hosts: what a controller asks for is checked and applied here. No I/O, no clock.
+"""The replicas that a broker hosts: validates and applies controller requests, without I/O or clocks.
 
 Sources: kafka.server.ReplicaManager (becomeLeaderOrFollower, stopReplicas), kafka.cluster.Partition (makeLeader,
-makeFollower, handleAlterPartitionUpdate, handleAlterPartitionError), kafka.server.DefaultAlterPartitionManager, all 3.9.
+makeFollower, handleAlterPartitionUpdate, handleAlterPartitionError), kafka.server.DefaultAlterPartitionManager, all
+3.9.
 """
 
 from __future__ import annotations
@@ -15,17 +16,17 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import AlteredPartition, LeaderAndIsrPartitionState, StopReplicaPartitionState
 
 INITIAL_CONTROLLER_EPOCH = 0
-"""One below the first legal one, so that a restarted broker accepts any controller."""
+"""One below the first valid epoch, so that a restarted broker accepts any controller."""
 
 NO_LEADER_EPOCH = -1
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PendingIsr:
-    """What a leader asks of the controller: this ISR instead of that of `partition_epoch`.
+    """An ISR change that a leader requests, to replace the state at `partition_epoch`.
 
-    It stays the same until it is answered: the answer to it may have been lost after the controller had done it, and only
-    the same item again is recognised as done.
+    Retries send it unchanged. The response may have been lost, and the controller recognises only an identical retry as
+    already applied.
     """
 
     tp: TopicPartition
@@ -37,7 +38,7 @@ class PendingIsr:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Replica:
-    """This broker's copy of one partition and what it knows about the others."""
+    """This broker's replica of one partition, with the partition's state."""
 
     tp: TopicPartition
     topic_id: str | None
@@ -48,14 +49,14 @@ class Replica:
     replicas: tuple[int, ...]
     controller_epoch: int
     stopped: bool = False
-    """StopReplica without deletion: it is kept, with its epoch, and does nothing."""
+    """Set by a StopReplica without deletion. The replica keeps its epoch but is inactive."""
     pending: PendingIsr | None = None
     outdated: bool = False
-    """The controller refused an ISR because we know less than it does: only a new LeaderAndIsr helps."""
+    """The controller rejected an ISR change as stale. Only a new LeaderAndIsr clears this."""
 
 
 Online = Callable[[Replica, int], bool | None]
-"""Whether what a broker has of that replica can be reached there; None: nobody has said so since its leader was elected."""
+"""Whether a broker's replica of the partition is online; None if unknown for the current leader epoch."""
 
 OUTDATED_ERRORS = (
     ErrorCode.FENCED_LEADER_EPOCH,
@@ -68,49 +69,48 @@ OUTDATED_ERRORS = (
 """Errors after which a leader waits for the controller's next LeaderAndIsr (Partition.handleAlterPartitionError)."""
 
 WITHDRAWN_ERRORS = (ErrorCode.INELIGIBLE_REPLICA, ErrorCode.OPERATION_NOT_ATTEMPTED)
-"""Errors after which a leader goes back to the ISR that it had; the follower's next sign of life makes it ask again."""
+"""Errors after which a leader drops the ISR change. It requests it again if the follower is still live."""
 
 
 class Replicas:
-    """All partitions of one broker. Methods that change something return what changed, for the records."""
+    """All replicas on one broker. Mutating methods return what changed, for the history."""
 
     def __init__(self, broker: int) -> None:
         self._broker = broker
         self.controller_epoch = INITIAL_CONTROLLER_EPOCH
         self._hosted: dict[TopicPartition, Replica] = {}
         self._offline: dict[TopicPartition, None] = {}
-        """Those whose log directory has failed: nothing is done with them any more (Kafka: HostedPartition.Offline)."""
+        """The partitions in a failed log directory, which stay unusable (Kafka: HostedPartition.Offline)."""
         self._led: dict[TopicPartition, None] = {}
-        self._short: dict[TopicPartition, None] = {}
-        """Of what we lead: where the ISR lacks a replica, or something is pending."""
+        self._under_replicated: dict[TopicPartition, None] = {}
+        """The led partitions whose ISR lacks a replica or has a pending change."""
 
     def get(self, tp: TopicPartition) -> Replica | None:
         return self._hosted.get(tp)
 
     def unheard_of(self, tp: TopicPartition) -> bool:
-        """Whether it is neither hosted nor offline."""
+        """Whether the partition is neither hosted nor offline."""
         return tp not in self._hosted and tp not in self._offline
 
     @property
     def hosted(self) -> tuple[Replica, ...]:
-        """All of them, sorted."""
+        """All hosted replicas, sorted by partition."""
         return tuple(self._hosted[tp] for tp in sorted(self._hosted))
 
     @property
     def led(self) -> int:
-        """How many partitions this broker leads."""
+        """The number of partitions that this broker leads."""
         return len(self._led)
 
     @property
     def any_short(self) -> bool:
-        """Whether `pending` may have anything to ask."""
-        return bool(self._short)
+        """Whether `pending` may find followers to add, or changes to retry."""
+        return bool(self._under_replicated)
 
     def admit(self, *, controller_epoch: int, broker_epoch: int, own_broker_epoch: int) -> ErrorCode:
-        """The two checks of every request; remembers the controller epoch if it is admitted.
+        """Checks a controller request's broker epoch and controller epoch, and stores the latter if both pass.
 
-        `broker_epoch` is what the controller thinks ours is: less than our own, it was meant for an earlier life of
-        this broker; unknown (-1) and greater ones pass (KIP-380, KAFKA-9965).
+        A `broker_epoch` below this broker's own is stale. An unknown (-1) or higher one passes (KIP-380, KAFKA-9965).
         """
         if is_for_earlier_life(broker_epoch, own_broker_epoch):
             return ErrorCode.STALE_BROKER_EPOCH
@@ -126,10 +126,10 @@ class Replicas:
         entry: LeaderAndIsrPartitionState,
         live: Callable[[int], bool],
     ) -> tuple[ErrorCode, Replica | None]:
-        """Applies one partition of an admitted LeaderAndIsr; the replica if its leader epoch is new.
+        """Applies one partition of a LeaderAndIsr. Returns the error code, and the replica if its leader epoch changed.
 
-        Who is to follow somebody that is not `live` by its metadata stays what it is, and takes the same again later: where
-        that leader is, it could not know (ReplicaManager.makeFollowers).
+        If the new leader is not `live`, its address is unknown. The replica then stays unchanged and accepts the same
+        request later (ReplicaManager.makeFollowers).
         """
         if tp in self._offline:
             return ErrorCode.KAFKA_STORAGE_ERROR, None
@@ -138,7 +138,7 @@ class Replicas:
             return ErrorCode.INCONSISTENT_TOPIC_ID, None
         epoch = NO_LEADER_EPOCH if known is None else known.leader_epoch
         if known is not None and entry.leader_epoch == epoch and known.topic_id is None and topic_id is not None:
-            # A controller that has just given the topic an id says so without a new leader epoch.
+            # The controller sends a newly assigned topic id without a new leader epoch.
             self._host(replace(known, topic_id=topic_id))
             return ErrorCode.NONE, None
         if entry.leader_epoch <= epoch:
@@ -163,7 +163,7 @@ class Replicas:
         return ErrorCode.NONE, replica
 
     def stop(self, tp: TopicPartition, entry: StopReplicaPartitionState) -> ErrorCode:
-        """Applies one partition of an admitted StopReplica. One that we do not host is stopped already."""
+        """Applies one partition of a StopReplica. A partition that is not hosted counts as stopped."""
         if tp in self._offline:
             return ErrorCode.KAFKA_STORAGE_ERROR
         known = self._hosted.get(tp)
@@ -179,82 +179,81 @@ class Replicas:
         return ErrorCode.NONE
 
     def go_offline(self, tps: Iterable[TopicPartition]) -> None:
-        """They are in a log directory that has failed, or may be. Until the broker is started again."""
+        """Marks replicas that are, or may be, in a failed log directory as offline until the broker restarts."""
         for tp in tps:
             self._forget(tp)
             self._offline[tp] = None
 
     def _forget(self, tp: TopicPartition) -> None:
-        for index in (self._hosted, self._led, self._short):
+        for index in (self._hosted, self._led, self._under_replicated):
             index.pop(tp, None)
 
     def _host(self, replica: Replica) -> None:
-        """The one place that says what a replica is, but for its end: keeps the indices true."""
+        """Stores a replica and updates the indices. All changes except removal go through here."""
         tp, leads = replica.tp, replica.leader == self._broker and not replica.stopped
         self._hosted[tp] = replica
-        for index, belongs in ((self._led, leads), (self._short, leads and _is_short(replica))):
+        for index, belongs in ((self._led, leads), (self._under_replicated, leads and _is_under_replicated(replica))):
             if belongs:
                 index[tp] = None
             else:
                 index.pop(tp, None)
 
-    # --- the ISR of what we lead ---
+    # --- ISR changes of led partitions
 
     def pending(
         self, live: Callable[[int], bool], online: Online | None = None, with_offline: Iterable[TopicPartition] = ()
     ) -> tuple[PendingIsr, ...]:
-        """What has to be asked now: what is unanswered as it was, and new ISRs with followers that are `live` again.
+        """Returns the ISR changes to send: retries, and expansions by assigned followers that are `live` again.
 
-        Only assigned replicas are taken in; nobody is removed, since dead followers are the controller's business. With
-        `online`, who is said to be so is taken in alone, and whoever else lives and is said not to be is removed: that can
-        be in the partitions `with_offline` replicas only.
+        The controller removes dead followers, not the leader. With `online`, only replicas known to be online are
+        added, and live members known to be offline are removed. Only the partitions in `with_offline` can have those.
         """
-        asked: list[PendingIsr] = []
-        for tp in sorted({**self._short, **{tp: None for tp in with_offline if tp in self._led}}):
+        changes: list[PendingIsr] = []
+        for tp in sorted({**self._under_replicated, **{tp: None for tp in with_offline if tp in self._led}}):
             replica = self._hosted[tp]
             pending = replica.pending
-            if pending is None and (pending := _changed(replica, live, online)) is not None:
+            if pending is None and (pending := _next_isr_change(replica, live, online)) is not None:
                 self._host(replace(replica, pending=pending))
             if pending is not None:
-                asked.append(pending)
-        return tuple(asked)
+                changes.append(pending)
+        return tuple(changes)
 
-    def complete(self, pending: PendingIsr, answer: AlteredPartition) -> Replica | None:
-        """`pending` was answered with a state; the replica if its ISR changed by that."""
-        replica = self._asking(pending)
+    def complete(self, pending: PendingIsr, result: AlteredPartition) -> Replica | None:
+        """Applies the controller's successful result for `pending`. Returns the replica if its state changed."""
+        replica = self._waiting_for(pending)
         if replica is None:
             return None
-        if answer.leader_epoch != replica.leader_epoch or answer.partition_epoch < replica.partition_epoch:
+        if result.leader_epoch != replica.leader_epoch or result.partition_epoch < replica.partition_epoch:
             self._host(replace(replica, pending=None, outdated=True))
             return None
-        changed = (answer.partition_epoch, answer.isr) != (replica.partition_epoch, replica.isr)
-        replica = replace(replica, isr=answer.isr, partition_epoch=answer.partition_epoch, pending=None)
+        changed = (result.partition_epoch, result.isr) != (replica.partition_epoch, replica.isr)
+        replica = replace(replica, isr=result.isr, partition_epoch=result.partition_epoch, pending=None)
         self._host(replica)
         return replica if changed else None
 
     def fail(self, pending: PendingIsr, error: int) -> None:
-        """`pending` was answered with an error. Any other error than those named above: the same again."""
-        if (replica := self._asking(pending)) is None:
+        """Applies the controller's error for `pending`. An error that is neither outdated nor withdrawn causes a retry."""
+        if (replica := self._waiting_for(pending)) is None:
             return
         if error in OUTDATED_ERRORS:
             self._host(replace(replica, pending=None, outdated=True))
         elif error in WITHDRAWN_ERRORS:
             self._host(replace(replica, pending=None))
 
-    def _asking(self, pending: PendingIsr) -> Replica | None:
-        """The replica that still waits for the answer to just this."""
+    def _waiting_for(self, pending: PendingIsr) -> Replica | None:
+        """Returns the replica that is still waiting for the result of `pending`, if any."""
         replica = self._hosted.get(pending.tp)
         return replica if replica is not None and replica.pending == pending else None
 
 
 @seam("broker.is-for-earlier-life")
 def is_for_earlier_life(broker_epoch: int, own_broker_epoch: int) -> bool:
-    """Whether a request was meant for this broker before it registered again (KAFKA-7235)."""
+    """Whether a request has a broker epoch from before this broker's latest registration (KAFKA-7235)."""
     return UNKNOWN_EPOCH != broker_epoch < own_broker_epoch
 
 
 def _without_role(tp: TopicPartition, topic_id: str | None, entry: LeaderAndIsrPartitionState) -> Replica:
-    """A replica that is there, and has never led or followed anybody."""
+    """Returns a replica that has never been a leader or follower."""
     return Replica(
         tp=tp,
         topic_id=topic_id,
@@ -269,27 +268,28 @@ def _without_role(tp: TopicPartition, topic_id: str | None, entry: LeaderAndIsrP
 
 @seam("broker.assigned-replicas")
 def assigned_replicas(known: Replica | None, replicas: tuple[int, ...]) -> tuple[int, ...]:
-    """Who may be in sync is who is assigned now, not who was (KAFKA-9672)."""
+    """Returns the replicas that may join the ISR: only the currently assigned ones (KAFKA-9672)."""
     return replicas
 
 
 @seam("broker.is-outdated-stop")
 def is_outdated_stop(leader_epoch: int, known: int) -> bool:
-    """Whether the controller wanted a replica stopped before the one that we have was assigned to us (KAFKA-9539).
+    """Whether a StopReplica predates the replica's current assignment to this broker (KAFKA-9539).
 
-    With an equal epoch it is not: a replica that was never in sync is removed without a new one (KAFKA-13972, Kafka 3.5).
+    An equal epoch is valid, because a replica that was never in sync is removed without a new one (KAFKA-13972, Kafka
+    3.5).
     """
     return leader_epoch < known
 
 
-def _is_short(replica: Replica) -> bool:
-    """Whether there may be something to ask for a partition that we lead."""
+def _is_under_replicated(replica: Replica) -> bool:
+    """Whether a led partition has a pending ISR change, or a replica outside its ISR."""
     if replica.outdated or replica.topic_id is None:  # AlterPartition names topics by id only
         return False
     return replica.pending is not None or any(member not in replica.isr for member in replica.replicas)
 
 
-def _changed(replica: Replica, live: Callable[[int], bool], online: Online | None) -> PendingIsr | None:
+def _next_isr_change(replica: Replica, live: Callable[[int], bool], online: Online | None) -> PendingIsr | None:
     if replica.outdated or replica.topic_id is None:  # AlterPartition names topics by id only
         return None
     joining = tuple(

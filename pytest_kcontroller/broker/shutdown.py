@@ -1,7 +1,7 @@
-"""Controlled shutdown: a broker that is about to stop asks the controller to be relieved of what it leads and follows.
+"""Controlled shutdown: before stopping, a broker asks the controller to move its leaders and remove it from ISRs.
 
-Source: kafka.server.KafkaServer.controlledShutdown (3.9). Kafka pauses for 5 s and waits 30 s for an answer; we do not,
-since whoever stops a node here waits for it. However it ends, the broker stops.
+The broker stops whatever the outcome. Kafka backs off for 5 s and waits 30 s for a response; the limits here are
+shorter, because a test waits for the node to stop. Source: kafka.server.KafkaServer.controlledShutdown (3.9).
 """
 
 from __future__ import annotations
@@ -26,30 +26,29 @@ REQUEST_TIMEOUT_US = 1_000_000
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShutdownLimits:
-    """`tries` counts the first one too, as Kafka's controlled.shutdown.max.retries does. `pause_us`: between two tries."""
+    """The retry limits. Like Kafka's controlled.shutdown.max.retries, `tries` includes the first attempt."""
 
     tries: int
     pause_us: int
 
     @classmethod
     def of(cls, config: Mapping[str, Any]) -> ShutdownLimits | None:
-        """By Kafka's settings, whose values have been checked; None: no controlled shutdown."""
+        """Reads the limits from validated Kafka settings. Returns None if controlled shutdown is disabled."""
         tries = CONTROLLED_SHUTDOWN_TRIES.of(config)
         if not CONTROLLED_SHUTDOWN.of(config) or tries == 0:
             return None
-        pause_us = CONTROLLED_SHUTDOWN_BACKOFF_MS.of(config) * 1000
-        return cls(tries=tries, pause_us=pause_us)
+        backoff_us = CONTROLLED_SHUTDOWN_BACKOFF_MS.of(config) * 1000
+        return cls(tries=tries, pause_us=backoff_us)
 
     @property
     def max_duration_us(self) -> int:
-        """How long it takes if nobody ever answers."""
+        """The total duration if every attempt times out."""
         return self.tries * REQUEST_TIMEOUT_US + (self.tries - 1) * self.pause_us
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ShutdownResult:
-    """`why` None: the broker leads nothing any more that somebody else could lead. `remaining`: what it does, at the last
-    answer."""
+    """The outcome. `why` is the failure reason, or None on success. `remaining` lists the partitions still led."""
 
     tries: int
     remaining: tuple[str, ...] = ()
@@ -59,11 +58,11 @@ class ShutdownResult:
 async def controlled_shutdown(
     state: BrokerState, limits: ShutdownLimits, *, transport: Transport, clock: Clock
 ) -> ShutdownResult:
-    """Asks the controller that the newest UpdateMetadata names, at most `limits.tries` times, each at most a second."""
+    """Sends ControlledShutdown to the current controller, up to `limits.tries` times with a one-second timeout each."""
     remaining: tuple[str, ...] = ()
-    why = "it was not asked for"
-    for number in range(1, limits.tries + 1):
-        if number > 1:
+    why = "no request was sent"
+    for attempt in range(1, limits.tries + 1):
+        if attempt > 1:
             await clock.sleep_us(limits.pause_us)
         if (address := state.address_of(state.metadata.controller)) is None:
             why = "no controller is known"
@@ -72,23 +71,23 @@ async def controlled_shutdown(
         request = ControlledShutdownRequest(broker_id=state.broker, broker_epoch=state.broker_epoch)
         try:
             response = await client.request(request, timeout_us=REQUEST_TIMEOUT_US)
-        except ConnectionClosedError as gone:
-            why = str(gone)
+        except ConnectionClosedError as error:
+            why = str(error)
             continue
         finally:
             client.close()
         if response.error_code != ErrorCode.NONE:
-            why = f"node {state.metadata.controller} answered {_name(response.error_code)}"
+            why = f"node {state.metadata.controller} responded with {_error_name(response.error_code)}"
             continue
         remaining = tuple(f"{tp.topic_name}-{tp.partition_index}" for tp in response.remaining_partitions)
         if not remaining:
-            return ShutdownResult(tries=number)
-        why = "nobody else can lead what remains"
+            return ShutdownResult(tries=attempt)
+        why = "no other broker can lead the remaining partitions"
     return ShutdownResult(tries=limits.tries, remaining=remaining, why=why)
 
 
-def _name(error: int) -> str:
+def _error_name(error: int) -> str:
     try:
         return ErrorCode(error).name
     except ValueError:
-        return f"the error {error}"
+        return f"error {error}"

@@ -1,4 +1,4 @@
-"""What one broker knows, and what the requests of a controller change of it."""
+"""The state of one broker, which controller requests modify."""
 
 from __future__ import annotations
 
@@ -14,45 +14,50 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 
 class ControllerRequest(Protocol):
-    """What each request of a controller says of who sends it to whom."""
+    """The epochs that every controller request carries."""
 
     controller_epoch: int
     broker_epoch: int
 
 
 class BrokerState:
-    """Of the broker `broker`."""
+    """One broker's replicas, metadata cache and broker epoch."""
 
     def __init__(
         self, broker: int, record: Record, link: Callable[[int], Address | None], log_dirs: LogDirs | None = None
     ) -> None:
-        """`link` gives the proxy in front of a node, None: go to where it is registered. Without `log_dirs` nothing is kept
-        of what is hosted."""
+        """`link` returns a node's proxy address, or None to use its registered one. Without `log_dirs`, nothing is
+        persisted.
+        """
         self.broker, self.record, self._link, self.log_dirs = broker, record, link, log_dirs
         if log_dirs is not None:
             log_dirs.gone_offline = self._go_offline
         self.replicas = Replicas(broker)
         self.metadata = MetadataCache()
         self.broker_epoch = UNKNOWN_EPOCH
-        """The czxid of our registration; -1 before the first."""
+        """The czxid of the current registration, or -1 before the first."""
         self.on_change: Callable[[], None] = lambda: None
         """Called when replicas or metadata may have changed."""
 
     @property
     def several_dirs(self) -> bool:
-        """Whether a broker of this cluster may live, and its replica of something not."""
+        """Whether brokers have several log directories, so that a live broker can have offline replicas."""
         return self.log_dirs is not None and self.log_dirs.several
 
     def _go_offline(self, tps: Iterable[TopicPartition]) -> list[TopicPartition]:
-        """Those that are hosted (ReplicaManager.handleLogDirFailure). What nobody has asked for yet has no log any more, and
-        that is seen then: a new replica is made elsewhere."""
+        """Takes the hosted replicas among `tps` offline and returns them (ReplicaManager.handleLogDirFailure).
+
+        The others only lose their logs. A later LeaderAndIsr detects that, and recreates them if they are new.
+        """
         hosted = [tp for tp in tps if self.replicas.get(tp) is not None]
         self.replicas.go_offline(hosted)
         return hosted
 
     def pending_isrs(self) -> tuple[PendingIsr, ...]:
-        """See Replicas.pending. We fetch no records, so that a live follower counts as caught up; if brokers have several
-        log directories, one whose replica the controller does not know to be offline."""
+        """Returns the ISR changes to send; see Replicas.pending.
+
+        A live follower counts as caught up, unless the controller reports its replica as offline.
+        """
         if not self.several_dirs:
             return self.replicas.pending(self.metadata.live)
         return self.replicas.pending(
@@ -62,7 +67,7 @@ class BrokerState:
         )
 
     def admit(self, request: ControllerRequest) -> ErrorCode:
-        """The two checks of every request of a controller."""
+        """Checks a controller request's epochs; see Replicas.admit."""
         return self.replicas.admit(
             controller_epoch=request.controller_epoch,
             broker_epoch=request.broker_epoch,
@@ -70,7 +75,7 @@ class BrokerState:
         )
 
     def address_of(self, broker: int) -> Address | None:
-        """None: nobody has told us of it."""
+        """Returns a broker's proxy address or registered address, or None if it is unknown."""
         if (link := self._link(broker)) is not None:
             return link
         known = self.metadata.brokers.get(broker)

@@ -1,26 +1,27 @@
-"""The controller: Kafka 3.9's ZooKeeper mode is the rule.
+"""A Python implementation of Kafka 3.9's controller in ZooKeeper mode.
 
-controller   the candidate of one node: its session, its term, the consumer of its events
-candidacy    winning /controller, and giving it back
-failover     the beginning of a term
-term         what exists only while this node is the active controller
-events/      one file per Kafka event: what has happened, what is done about it
-event_queue  the queue between what happens and the consumer
-failures     what an exception does to an event, a term and the node
-context      what the controller knows, with its indices; its only writer
-transitions  the two state machines as tables; a transition as a value
-machines/    partitions, replicas: decide, write fenced, update the context, fill the batch
-decide/      who leads, who is in sync, whether replicas may be reassigned: pure
-reassignment other replicas for a partition, phase by phase; reassignment_znode: who asks for them by znode
-loading      reading brokers and topics, with their watches
-fences       what each kind of write is fenced with
-batch        which request each broker gets
-channels     one queue and one connection per broker
-answers      what brokers answer
+controller      one node's controller: its session, its term and its event loop
+candidacy       creating and deleting /controller
+failover        the start of a term
+term            the state that exists only while this node is the active controller
+events/         one module per Kafka controller event
+requests/       admin client requests, translated into events
+failures        how an exception affects the event, the term and the node
+context         the controller's cached cluster state
+transitions     the transition tables of the two state machines
+machines/       the partition and replica state machines
+decide/         leader, ISR and reassignment decisions, without I/O
+reassignment    the phases of a partition reassignment
+topic_deletion  the phases of a topic deletion
+loading         reading and watching brokers and topics
+fences          the controller epoch check for each kind of write
+batch           building the requests to brokers
+channels        one queue and one connection per broker
+responses       recording broker responses in the history
 
-It logs under this package's name; a node's process writes that into its log (node.process).
+The package logs under its own name; node.process sends that to the node's log.
 """
 
 import logging
 
-logging.getLogger(__name__).addHandler(logging.NullHandler())  # in simulated time the history says what failed
+logging.getLogger(__name__).addHandler(logging.NullHandler())  # in a simulation, failures are in the history

@@ -1,11 +1,10 @@
-"""Which request each broker gets: additions are gathered, then built once (kafka.controller.ControllerBrokerRequestBatch).
+"""Collects and builds the controller's requests to brokers (kafka.controller.ControllerBrokerRequestBatch).
 
-A LeaderAndIsr implies an UpdateMetadata of the partition to everybody. isNew is sticky, negative ids are dropped, and so
-are brokers that are not registered when the batch is built.
+A LeaderAndIsr for a partition implies an UpdateMetadata for it to every broker. isNew is sticky. Negative broker ids
+are dropped, and so are brokers that are not registered when the batch is built.
 
-A partition's entry is encoded once, however many brokers get it; so is what an UpdateMetadata says of a topic.
-
-No request has more than MOST partitions: nobody who makes, encodes, reads or answers one is held up by it for long.
+Each LeaderAndIsr partition entry and UpdateMetadata topic entry is encoded once, however many brokers receive it. The
+number of partitions per request is limited, so that handling one request never blocks an event loop for long.
 """
 
 from __future__ import annotations
@@ -44,35 +43,35 @@ _make_leader_and_isr = fast_constructor(LeaderAndIsrPartitionState)
 _make_update_metadata = fast_constructor(UpdateMetadataPartitionState)
 _make_stop_replica = fast_constructor(StopReplicaPartitionState)
 _TOPIC = itemgetter(0)
-"""Of a partition; it costs a third of the attribute."""
+"""Returns a TopicPartition's topic, at a third of the cost of attribute access."""
 
 
 class UnsentRequestsError(Exception):
-    """The batch before has not been sent (Kafka: IllegalStateException). Brokers were not told what ZooKeeper holds."""
+    """The previous batch was not sent, so brokers have missed changes in ZooKeeper (Kafka: IllegalStateException)."""
 
 
 class Requests:
-    """The requests of one term: makes its batches, one at a time, and sends them."""
+    """Creates and sends the request batches of one term, one at a time."""
 
     def __init__(self, controller: int, context: Context, send: Callable[[int, BrokerRequest], None]) -> None:
         self._controller, self._context, self._send = controller, context, send
         self._open: Batch | None = None
-        """The one that has not been sent completely."""
+        """The batch that has not been sent completely."""
 
     @property
     def unsent(self) -> bool:
-        """Something has been added to a batch, and was not sent."""
+        """Whether the open batch has unsent requests."""
         return self._open is not None and not self._open.is_empty
 
     def batch(self) -> Batch:
-        """A new one. Raises UnsentRequestsError (ControllerBrokerRequestBatch.newBatch)."""
+        """Opens a new batch. Raises UnsentRequestsError (ControllerBrokerRequestBatch.newBatch)."""
         if self.unsent:
-            raise UnsentRequestsError("requests of the batch before have not been sent")
+            raise UnsentRequestsError("the previous request batch has not been sent")
         self._open = Batch(self._controller, self._context)
         return self._open
 
     async def send(self, batch: Batch) -> None:
-        """In many turns, if it is a big one: who is told first may answer before the last one is told."""
+        """Sends a batch. A large one yields to the event loop, so responses may arrive before it is fully sent."""
         breather = Yielder(MAX_REQUEST_PARTITIONS)
         for broker, request in batch.build():
             self._send(broker, request)
@@ -81,26 +80,26 @@ class Requests:
         await batch.let_go()
 
     async def update_metadata(self, brokers: Iterable[int], tps: Iterable[TopicPartition] = ()) -> None:
-        """A batch of nothing else."""
+        """Sends a batch that contains only an UpdateMetadata."""
         batch = self.batch()
         batch.update_metadata(brokers, tps)
         await self.send(batch)
 
 
 class Batch:
-    """One batch of requests of controller `controller`. Each partition's entry is made once, however many brokers get it."""
+    """One batch of controller requests. `controller` is the sender's broker id."""
 
     def __init__(self, controller: int, context: Context) -> None:
         self._controller, self._context = controller, context
         self._leader_and_isr: dict[int, dict[TopicPartition, LeaderAndIsr]] = {}
         self._new: dict[int, dict[TopicPartition, None]] = {}
-        """Those of them that are new to the broker."""
+        """Broker -> the partitions in its LeaderAndIsr that are new to it."""
         self._entries: dict[TopicPartition, tuple[LeaderAndIsr, LeaderAndIsrPartitionState]] = {}
-        """The last one of each partition, and of which state it is."""
+        """Each partition's most recently built entry, with the state that it was built from."""
         self._stop: dict[int, dict[TopicPartition, tuple[int, bool]]] = {}
-        """Leader epoch and whether it is deleted."""
+        """Broker -> partition -> (leader epoch, whether to delete the replica)."""
         self._metadata: dict[str, dict[TopicPartition, None]] = {}
-        """By topic, since to sort all of them at once would take long."""
+        """The partitions for UpdateMetadata, grouped by topic because sorting them all at once is slow."""
         self._metadata_to: dict[int, None] = {}
         self._metadata_to_all = False
 
@@ -109,28 +108,30 @@ class Batch:
         return not (self._leader_and_isr or self._stop or self._metadata or self._metadata_to)
 
     def leader_and_isr(self, brokers: Iterable[int], tp: TopicPartition, state: LeaderAndIsr, *, is_new: bool) -> None:
-        """One partition, for several brokers."""
+        """Adds one partition to the LeaderAndIsr of several brokers."""
         for broker in brokers:
             if broker >= 0:
                 self._leader_and_isr.setdefault(broker, {})[tp] = state
                 if is_new:
                     self._new.setdefault(broker, {})[tp] = None
-        self._tell_of((tp,))
+        self._add_metadata((tp,))
         self._metadata_to_all = True
 
     def leader_and_isr_of(self, broker: int, states: Mapping[TopicPartition, LeaderAndIsr]) -> None:
-        """Many partitions, none of them new, for one broker, which has an id."""
+        """Adds existing partitions to the LeaderAndIsr of one broker, whose id must not be negative."""
         if states:
             self._leader_and_isr.setdefault(broker, {}).update(states)
-            self._tell_of(states)
+            self._add_metadata(states)
             self._metadata_to_all = True
 
     def update_metadata(self, brokers: Iterable[int], tps: Iterable[TopicPartition] = ()) -> None:
-        """Without partitions it says only who is live. Those without leadership are left out when the request is built."""
+        """Adds an UpdateMetadata; without partitions it lists only the live brokers. Partitions with no state are
+        omitted.
+        """
         self._metadata_to.update(dict.fromkeys(broker for broker in brokers if broker >= 0))
-        self._tell_of(tps)
+        self._add_metadata(tps)
 
-    def _tell_of(self, tps: Iterable[TopicPartition]) -> None:
+    def _add_metadata(self, tps: Iterable[TopicPartition]) -> None:
         topics = self._metadata
         for tp in tps:
             try:
@@ -139,7 +140,7 @@ class Batch:
                 topics[tp[0]] = {tp: None}
 
     def stop_replicas(self, broker: int, tps: Iterable[TopicPartition], *, delete: bool) -> None:
-        """With the leader epochs that are known now: what is written later in this batch has greater ones."""
+        """Adds a StopReplica with the current leader epochs, which are lower than those of later writes in this batch."""
         if broker < 0:
             return
         for tp in tps:
@@ -148,30 +149,30 @@ class Batch:
             stopped[tp] = self._leader_epoch(tp), delete or deleted
 
     def _leader_epoch(self, tp: TopicPartition) -> int:
-        """One that is being deleted is stopped whatever its epoch is."""
+        """Returns the leader epoch for a StopReplica. A partition being deleted gets one that always passes."""
         if self._context.to_be_deleted(tp):
             return EPOCH_DURING_DELETE
         known = self._context.leadership.get(tp)
         return UNKNOWN_EPOCH if known is None else known.leader_epoch
 
     def build(self) -> Iterator[tuple[int, BrokerRequest]]:
-        """(broker, request), in the order in which they are sent: LeaderAndIsr, UpdateMetadata, StopReplica."""
+        """Yields (broker, request) in sending order: LeaderAndIsr, UpdateMetadata, StopReplica."""
         registered = self._context.brokers
         for broker in reachable(self._leader_and_isr, registered):
-            for tps in _pieces(sorted(self._leader_and_isr[broker])):
+            for tps in _chunks(sorted(self._leader_and_isr[broker])):
                 yield broker, self._build_leader_and_isr(broker, tps)
         yield from self._build_update_metadata()
         for broker in reachable(self._stop, registered):
-            for tps in _pieces(sorted(self._stop[broker])):
+            for tps in _chunks(sorted(self._stop[broker])):
                 yield broker, self._build_stop(broker, tps)
 
     async def let_go(self) -> None:
-        """Of all that it holds, since it has been sent: to free all at once would be a long turn."""
+        """Frees a sent batch in chunks, because freeing it at once would block the event loop."""
         breather = Yielder()
         for by_broker in (self._leader_and_isr, self._new, self._stop):
-            for held in by_broker.values():
-                await breather.after(len(held))
-                held.clear()
+            for entries in by_broker.values():
+                await breather.after(len(entries))
+                entries.clear()
         while self._entries:
             for _ in range(min(CHUNK_SIZE, len(self._entries))):
                 self._entries.popitem()
@@ -188,9 +189,9 @@ class Batch:
                 LeaderAndIsrTopicState(
                     topic_name=topic,
                     topic_id=self._topic_id(topic),
-                    partition_states=[self._entry(tp, states[tp], tp in new) for tp in of],
+                    partition_states=[self._entry(tp, states[tp], tp in new) for tp in group],
                 )
-                for topic, of in groupby(tps, key=_TOPIC)
+                for topic, group in groupby(tps, key=_TOPIC)
             ],
             live_leaders=[
                 LeaderAndIsrLiveLeader(broker_id=leader.id, host_name=leader.address.host, port=leader.address.port)
@@ -199,9 +200,9 @@ class Batch:
         )
 
     def _entry(self, tp: TopicPartition, state: LeaderAndIsr, is_new: bool) -> LeaderAndIsrPartitionState:
-        made = self._entries.get(tp)
-        if made is not None and made[0] is state and made[1].is_new == is_new:
-            return made[1]
+        cached = self._entries.get(tp)
+        if cached is not None and cached[0] is state and cached[1].is_new == is_new:
+            return cached[1]
         assignment = self._context.assignments[tp]
         entry = _make_leader_and_isr(
             partition_index=tp.partition,
@@ -220,15 +221,15 @@ class Batch:
         return entry
 
     def _build_update_metadata(self) -> Iterator[tuple[int, UpdateMetadataRequest]]:
-        """What is said of a partition is the same for all, but for the epoch of the broker to whom it is said."""
-        brokers, leadership, told = self._context.brokers, self._context.leadership, self._metadata
-        if not (to := sorted(brokers) if self._metadata_to_all else reachable(self._metadata_to, brokers)):
+        """Yields the UpdateMetadata requests, which differ between brokers only in the broker epoch."""
+        brokers, leadership, by_topic = self._context.brokers, self._context.leadership, self._metadata
+        if not (recipients := sorted(brokers) if self._metadata_to_all else reachable(self._metadata_to, brokers)):
             return
         live = [_live_broker(brokers[broker]) for broker in sorted(brokers)]
-        pieces = _pieces(tp for topic in sorted(told) for tp in sorted(told[topic]) if tp in leadership)
-        for tps in chain([next(pieces, [])], pieces):
+        chunks = _chunks(tp for topic in sorted(by_topic) for tp in sorted(by_topic[topic]) if tp in leadership)
+        for tps in chain([next(chunks, [])], chunks):
             topics = self._metadata_topics(tps)
-            for broker in to:
+            for broker in recipients:
                 yield (
                     broker,
                     UpdateMetadataRequest(
@@ -247,10 +248,10 @@ class Batch:
                 UpdateMetadataTopicState(
                     topic_name=topic,
                     topic_id=self._topic_id(topic),
-                    partition_states=[self._metadata_entry(tp, leadership[tp]) for tp in of],
+                    partition_states=[self._metadata_entry(tp, leadership[tp]) for tp in group],
                 )
             )
-            for topic, of in groupby(tps, key=_TOPIC)
+            for topic, group in groupby(tps, key=_TOPIC)
         ]
 
     def _metadata_entry(self, tp: TopicPartition, state: LeaderAndIsr) -> UpdateMetadataPartitionState:
@@ -283,10 +284,10 @@ class Batch:
                             leader_epoch=stopped[tp][0],
                             delete_partition=stopped[tp][1],
                         )
-                        for tp in of
+                        for tp in group
                     ],
                 )
-                for topic, of in groupby(tps, key=_TOPIC)
+                for topic, group in groupby(tps, key=_TOPIC)
             ],
         )
 
@@ -296,20 +297,20 @@ class Batch:
 
 @seam("controller.reachable-recipients")
 def reachable(recipients: Iterable[int], registered: Mapping[int, Broker]) -> list[int]:
-    """Ascending. Whoever has gone since is left out, and costs the others nothing (KAFKA-2300)."""
+    """Returns the registered recipients, sorted. An unregistered one must not fail the batch (KAFKA-2300)."""
     return sorted(broker for broker in recipients if broker in registered)
 
 
-def _pieces(tps: Iterable[TopicPartition]) -> Iterator[list[TopicPartition]]:
-    """For one request each; `tps` are in order."""
+def _chunks(tps: Iterable[TopicPartition]) -> Iterator[list[TopicPartition]]:
+    """Splits sorted partitions into one chunk per request."""
     rest = iter(tps)
-    while piece := list(islice(rest, MAX_REQUEST_PARTITIONS)):
-        yield piece
+    while chunk := list(islice(rest, MAX_REQUEST_PARTITIONS)):
+        yield chunk
 
 
 @lru_cache(maxsize=1024)
 def _live_broker(broker: Broker) -> UpdateMetadataBroker:
-    """The same in every batch, for as long as the broker is registered as it is."""
+    """Returns the broker's UpdateMetadata entry, which is cached across batches."""
     endpoint = UpdateMetadataEndpoint(
         port=broker.address.port, host=broker.address.host, listener="PLAINTEXT", security_protocol=PLAINTEXT
     )

@@ -1,4 +1,4 @@
-"""Winning /controller: one multi creates it and raises the epoch, as since Kafka 2.1 (KAFKA-6082).
+"""Controller election: one multi creates /controller and increments the epoch, as since Kafka 2.1 (KAFKA-6082).
 
 Source: kafka.zk.KafkaZkClient.registerControllerAndIncrementControllerEpoch (3.9).
 """
@@ -38,41 +38,41 @@ class ElectedEpoch:
 
 
 async def register_controller(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
-    """None: somebody else has /controller, and it is watched.
+    """Tries to become the controller. Returns None, and watches /controller, if another session owns that znode.
 
-    An own /controller counts only if this session owns it: then an earlier try went through whose answer was lost. One that
-    an older session of ours left is waited for, since nobody acts for it any more (KAFKA-13407). Raises CorruptZnodeError.
+    If this session owns /controller, an earlier attempt succeeded and its response was lost (KAFKA-13407). A znode of
+    this node's previous session does not count; the node waits for it to expire. Raises CorruptZnodeError.
     """
     while True:
-        if (there := await store.get(CONTROLLER, watch=True)) is not None:
-            if not is_won(there, store.session.session_id):
+        if (znode := await store.get(CONTROLLER, watch=True)) is not None:
+            if not is_won(znode, store.session.session_id):
                 return None
             epoch = await store.get(CONTROLLER_EPOCH)
             if epoch is None:
                 return None
             return ElectedEpoch(decode_controller_epoch(epoch.data), epoch.stat.version)
-        won = await _try(store, node, clock)
-        if won is not None:
-            return won
+        elected = await _try_register(store, node, clock)
+        if elected is not None:
+            return elected
 
 
 @seam("election.is-won")
 def is_won(controller: Node, session_id: int) -> bool:
-    """A /controller of this very session is an election of ours whose answer was lost (KAFKA-13407)."""
+    """Whether this session owns /controller, which means that it won and the response was lost (KAFKA-13407)."""
     return controller.stat.ephemeral_owner == session_id
 
 
-async def _try(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
-    known = await store.get(CONTROLLER_EPOCH)
+async def _try_register(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
+    epoch_znode = await store.get(CONTROLLER_EPOCH)
     try:
-        if known is None:
+        if epoch_znode is None:
             await store.write_all([Create(CONTROLLER_EPOCH, encode_controller_epoch(0))])
             return None
-        epoch = next_epoch(decode_controller_epoch(known.data))
+        epoch = next_epoch(decode_controller_epoch(epoch_znode.data))
         _, stat = await store.write_all(
             [
                 Create(CONTROLLER, encode_controller(node, clock.wall_ms()), ephemeral=True),
-                SetData(CONTROLLER_EPOCH, encode_controller_epoch(epoch), known.stat.version),
+                SetData(CONTROLLER_EPOCH, encode_controller_epoch(epoch), epoch_znode.stat.version),
             ]
         )
     except (NodeExistsError, BadVersionError, ConnectionLossError):
@@ -82,10 +82,9 @@ async def _try(store: Store, node: int, clock: Clock) -> ElectedEpoch | None:
 
 
 async def step_down(store: Store) -> None:
-    """Deletes our /controller, so that there is a new election; not that of a successor, who would have raised the epoch
-    since it was read."""
-    epoch, there = await store.get(CONTROLLER_EPOCH), await store.get(CONTROLLER)
-    if epoch is None or there is None or there.stat.ephemeral_owner != store.session.session_id:
+    """Deletes this session's /controller to trigger an election. The epoch fence protects a successor's znode."""
+    epoch, znode = await store.get(CONTROLLER_EPOCH), await store.get(CONTROLLER)
+    if epoch is None or znode is None or znode.stat.ephemeral_owner != store.session.session_id:
         return
     try:
         await store.write_all([Delete(CONTROLLER)], fence=Fence(epoch.stat.version))

@@ -1,4 +1,4 @@
-"""To each broker one queue, one connection, one request in flight, so that order is kept (ControllerChannelManager)."""
+"""Per broker: one queue, one connection and one request in flight, which keeps order (ControllerChannelManager)."""
 
 from __future__ import annotations
 
@@ -15,69 +15,69 @@ from pytest_kcontroller.wire.client import RequestClient
 
 RETRY_US = 100_000
 Answered = Callable[[int, Any, Any], None]
-"""(broker, request, response), called in order."""
+"""Called with (broker, request, response), in request order."""
 
 
 class ChannelManager(Protocol):
-    """What a controller needs to reach its brokers. `Channels` is the one of a running node."""
+    """Sends a controller's requests to brokers. A running node uses `Channels`."""
 
     @property
     def unanswered(self) -> int:
-        """Requests that wait, or are on their way."""
+        """The number of requests that are queued or in flight."""
         ...
 
     def add(self, broker: Broker) -> None:
-        """From now on there is somebody to send to."""
+        """Opens a channel to the broker."""
         ...
 
     def remove(self, broker: int) -> None:
-        """Whatever still waits for it is dropped."""
+        """Closes the broker's channel and drops its queued requests."""
         ...
 
     def move(self, broker: Broker) -> None:
-        """One that was added listens elsewhere from now on, in the same life. Whatever waits for it is sent there."""
+        """Redirects a broker's channel, with its queued requests, to a new address. The broker epoch is unchanged."""
         ...
 
     def close(self) -> None:
-        """Removes all brokers: the controller's term has ended."""
+        """Removes all brokers at the end of the term."""
         ...
 
     def send(self, broker: int, request: Any) -> None:
-        """Queues `request`; nothing happens if `broker` was not added."""
+        """Queues `request`, or drops it if `broker` has no channel."""
         ...
 
 
 MakeChannels = Callable[[Answered], ChannelManager]
-"""Called once for each term of a controller."""
+"""Creates the channel manager for one term."""
 
 
 class _Queue:
-    """The requests to one broker, in order. The first stays until it has been answered, whoever sends it."""
+    """The requests to one broker, in order. The first stays queued until it has a response, even if its sender changes."""
 
     def __init__(self) -> None:
         self._requests: deque[Any] = deque()
-        self._some = asyncio.Event()
+        self._not_empty = asyncio.Event()
 
     def __len__(self) -> int:
         return len(self._requests)
 
     def put(self, request: Any) -> None:
         self._requests.append(request)
-        self._some.set()
+        self._not_empty.set()
 
     async def first(self) -> Any:
-        """Waits until there is one."""
-        await self._some.wait()
+        """Waits for a request and returns it without removing it."""
+        await self._not_empty.wait()
         return self._requests[0]
 
     def drop_first(self) -> None:
         self._requests.popleft()
         if not self._requests:
-            self._some.clear()
+            self._not_empty.clear()
 
 
 class Channels:
-    """The brokers of one term. Requests to a broker that is not there are dropped."""
+    """The network channels of one term."""
 
     def __init__(
         self,
@@ -85,13 +85,13 @@ class Channels:
         transport: Transport,
         clock: Clock,
         address_of: Callable[[Broker], Address],
-        answered: Answered,
+        on_response: Answered,
         *,
         timeout_us: int,
         holds: Holds,
     ) -> None:
         self._tasks, self._transport, self._clock = tasks, transport, clock
-        self._address_of, self._answered, self._timeout_us = address_of, answered, timeout_us
+        self._address_of, self._on_response, self._timeout_us = address_of, on_response, timeout_us
         self._holds = holds
         self._queues: dict[int, _Queue] = {}
         self._senders: dict[int, asyncio.Task[Any]] = {}
@@ -105,13 +105,12 @@ class Channels:
         self._start(broker)
 
     def remove(self, broker: int) -> None:
-        """Whatever still waits for it is dropped."""
         self._queues.pop(broker, None)
         if (sender := self._senders.pop(broker, None)) is not None:
             sender.cancel()
 
     def move(self, broker: Broker) -> None:
-        """The request in flight is sent again: nobody knows whether the old address will ever answer it."""
+        """Resends the request in flight, because the old address may never respond."""
         self._senders.pop(broker.id).cancel()
         self._start(broker)
 
@@ -135,13 +134,13 @@ class Channels:
                 request = await queue.first()
                 for point in points:
                     await self._holds.reach(point)
-                response = await self._until_answered(client, request)
+                response = await self._send_with_retries(client, request)
                 queue.drop_first()
-                self._answered(broker.id, request, response)
+                self._on_response(broker.id, request, response)
         finally:
             client.close()
 
-    async def _until_answered(self, client: RequestClient, request: Any) -> Any:
+    async def _send_with_retries(self, client: RequestClient, request: Any) -> Any:
         while True:
             try:
                 return await client.request(request, timeout_us=self._timeout_us)

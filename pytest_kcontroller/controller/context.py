@@ -1,7 +1,7 @@
-"""What the active controller knows, and its indices. A new one for each term: nothing of an older one survives (KAFKA-5310).
+"""The active controller's cached cluster state. Each term starts with a new context (KAFKA-5310).
 
-Only the methods here write it, so that no index can be forgotten; whoever reads gets read-only mappings. Order: what is
-given back as a tuple or a list is sorted by partition; an index is sorted when it is asked, and only the part that is asked.
+Only the methods here modify the state, which keeps the indices consistent; readers get read-only mappings. Returned
+tuples and lists are sorted by partition. An index is sorted on demand, and only the requested part of it.
 
 Source: kafka.controller.ControllerContext (3.9).
 """
@@ -19,31 +19,31 @@ from pytest_kcontroller.model.cluster import Assignment, Broker, LeaderAndIsr, T
 from pytest_kcontroller.model.election import BrokerTable, BrokerView
 
 Replicas = Mapping[int, Sequence[TopicPartition]]
-"""Broker -> partitions of which it has a replica; brokers and partitions ascending."""
+"""Broker -> the partitions that it hosts, both sorted."""
 
 _Set = dict[TopicPartition, None]
-"""A set that keeps its order of insertion."""
+"""An insertion-ordered set."""
 
 
 @dataclass(slots=True)
 class _Topic:
     id: str | None = None
-    """As in its znode; None: it has none."""
+    """The id in the topic znode, if it has one."""
     partitions: list[TopicPartition] = field(default_factory=list)
-    """Ascending."""
+    """Sorted."""
 
 
 class Context:
-    """`epoch` is the controller epoch of this term, `epoch_version` the version of its znode: the right to write."""
+    """The cluster state of one term. `epoch_version` is the version of /controller_epoch, which fences every write."""
 
     def __init__(self, epoch: int, epoch_version: int) -> None:
         self.epoch, self.epoch_version = epoch, epoch_version
         self._brokers: dict[int, Broker] = {}
         self._shutting_down: dict[int, None] = {}
         self._offline: dict[tuple[int, ...], tuple[int, ...]] = {}
-        """Replicas -> those of them that are not live: few lists of replicas are many partitions' own."""
+        """Cache: replica list -> its members that are not live. Many partitions share a replica list."""
         self._failed_disks: dict[int, _Set] = {}
-        """Broker -> partitions of which it has a replica that it cannot reach: their log directory has failed."""
+        """Broker -> the partitions whose replica is in a failed log directory."""
         self._topics: dict[str, _Topic] = {}
         self._topic_names: list[str] = []
         self._names_by_id: dict[str, str] = {}
@@ -56,21 +56,22 @@ class Context:
         self._in_state: dict[PartitionState, _Set] = {state: {} for state in PartitionState}
         self._reassigning: _Set = {}
         self.requested: Mapping[TopicPartition, tuple[int, ...]] = {}
-        """What /admin/reassign_partitions held when its entries were looked at last."""
+        """The entries of /admin/reassign_partitions when it was last read."""
         self.strays: dict[TopicPartition, tuple[int, ...]] = {}
-        """Who led or was in sync when the term began, and is no replica, until it is stopped: that it leads no more, because
-        the dead have left the ISR, does not stop it (decide.reassignment.strangers)."""
+        """The leaders and ISR members at failover that are not assigned replicas (decide.reassignment.stray_replicas).
+        Each stays here until it is stopped, because losing leadership does not stop a replica.
+        """
         self.deletions = Deletions()
 
     # --- brokers
 
     @property
     def brokers(self) -> Mapping[int, Broker]:
-        """Registered, shutting down or not."""
+        """The registered brokers, including those in controlled shutdown."""
         return self._brokers
 
     def register(self, broker: Broker) -> None:
-        """It is registered, for the first time or otherwise than before."""
+        """Adds or replaces a broker's registration."""
         self._brokers[broker.id] = broker
         self._offline.clear()
 
@@ -81,24 +82,26 @@ class Context:
         self._offline.clear()
 
     def begin_shutdown(self, broker: int) -> None:
-        """It asked for a controlled shutdown: nobody elects it until it has registered again."""
+        """Marks a broker as in controlled shutdown. It cannot be elected until it registers again."""
         self._shutting_down[broker] = None
         self._offline.clear()
 
     def live(self, broker: int) -> bool:
-        """Registered and not shutting down (Kafka: online)."""
+        """Whether the broker is registered and not shutting down (Kafka: online)."""
         return broker in self._brokers and broker not in self._shutting_down
 
     def failed_on(self, broker: int) -> Collection[TopicPartition]:
-        """The partitions whose replica `broker` cannot reach: their log directory has failed (KIP-112)."""
+        """Returns the partitions whose replica on `broker` is in a failed log directory (KIP-112)."""
         return self._failed_disks.get(broker, {}).keys()
 
     def online(self, tp: TopicPartition, broker: int) -> bool:
-        """The replica of `tp` on `broker`: that one is live, and so is the disk (Kafka: isReplicaOnline)."""
+        """Whether the broker is live and the replica's log directory has not failed (Kafka: isReplicaOnline)."""
         return self.live(broker) and tp not in self.failed_on(broker)
 
     def set_on_failed_disk(self, broker: int, tps: Iterable[TopicPartition], *, failed: bool) -> list[TopicPartition]:
-        """The broker has said so of these replicas; those for which it is news. All is well with a new registration."""
+        """Sets whether replicas are in a failed log directory, until the broker unregisters. Returns those that
+        changed.
+        """
         known = self._failed_disks.setdefault(broker, {})
         changed = [tp for tp in tps if (tp in known) is not failed]
         for tp in changed:
@@ -114,7 +117,7 @@ class Context:
         return [broker for broker, tps in self._failed_disks.items() if tp in tps] if self._failed_disks else []
 
     def offline_of(self, tp: TopicPartition) -> tuple[int, ...]:
-        """The assigned replicas that are not online, in their order."""
+        """Returns the assigned replicas that are not online, in assignment order."""
         replicas = self._assignments[tp].replicas
         if self._brokers_with_failed(tp):
             return tuple(replica for replica in replicas if not self.online(tp, replica))
@@ -126,11 +129,11 @@ class Context:
         return broker in self._shutting_down
 
     def registered_ids(self) -> tuple[int, ...]:
-        """Live or shutting down: who gets UpdateMetadata. Ascending."""
+        """Returns the sorted ids of the brokers that receive UpdateMetadata: live or shutting down."""
         return tuple(sorted(self._brokers))
 
     def table(self, counts: dict[int, int]) -> BrokerTable:
-        """What a selector is shown of most partitions; `counts` is who leads how many partitions."""
+        """Returns the broker table for selectors. `counts` maps each broker to the number of partitions that it leads."""
         views = {
             broker.id: BrokerView(id=broker.id, shutting_down=broker.id in self._shutting_down, rack=broker.rack)
             for broker in self._brokers.values()
@@ -138,7 +141,7 @@ class Context:
         return BrokerTable(MappingProxyType(views), MappingProxyType(counts))
 
     def table_of(self, tp: TopicPartition, table: BrokerTable) -> BrokerTable:
-        """What it is shown of this one: without the brokers whose disk with it has failed, as if they were not there."""
+        """Returns `table` without the brokers whose replica of `tp` is in a failed log directory."""
         if not (failed := self._brokers_with_failed(tp)):
             return table
         views = {broker: view for broker, view in table.brokers.items() if broker not in failed}
@@ -151,14 +154,14 @@ class Context:
         return self._assignments
 
     def topics(self) -> Sequence[str]:
-        """Ascending. Not to be kept: it changes with the topics."""
+        """Returns the sorted topic names. The list is not a copy; it changes with the context."""
         return self._topic_names
 
     def has_topic(self, topic: str) -> bool:
         return topic in self._topics
 
     def topic_id(self, topic: str) -> str | None:
-        """As in its znode; None: it has none, or is unknown."""
+        """Returns the id in the topic znode, or None if the topic is unknown or has no id."""
         known = self._topics.get(topic)
         return None if known is None else known.id
 
@@ -170,22 +173,22 @@ class Context:
         return () if known is None else tuple(known.partitions)
 
     def partitions(self) -> Iterator[TopicPartition]:
-        """All, ascending."""
+        """Iterates over all partitions, sorted."""
         return (tp for name in self._topic_names for tp in self._topics[name].partitions)
 
     def hosted_by(self, broker: int) -> list[TopicPartition]:
-        """Partitions of which `broker` is assigned a replica."""
+        """Returns the partitions that have a replica assigned to `broker`."""
         return sorted(self._hosted.get(broker, ()))
 
     def hosts(self) -> list[int]:
-        """Brokers, registered or not, that are assigned replicas. Ascending."""
+        """Returns the sorted ids of the brokers, registered or not, that have assigned replicas."""
         return sorted(broker for broker, hosted in self._hosted.items() if hosted)
 
     def replicas_on(self, brokers: Iterable[int]) -> dict[int, list[TopicPartition]]:
         return {broker: hosted for broker in sorted(brokers) if (hosted := self.hosted_by(broker))}
 
     def replicas_of(self, topics: Iterable[str]) -> dict[int, list[TopicPartition]]:
-        """Their replicas, by broker."""
+        """Returns the replicas of these topics, by broker."""
         replicas: dict[int, list[TopicPartition]] = {}
         for topic in sorted(topics):
             for tp in self.partitions_of(topic):
@@ -194,7 +197,7 @@ class Context:
         return dict(sorted(replicas.items()))
 
     def add_topic(self, topic: str, topic_id: str | None) -> None:
-        """It exists, and this is its id."""
+        """Adds a topic, or updates its id."""
         if (known := self._topics.get(topic)) is None:
             known = self._topics[topic] = _Topic()
             insort(self._topic_names, topic)
@@ -205,7 +208,7 @@ class Context:
             self._names_by_id[topic_id] = topic
 
     def assign(self, topic: str, partitions: Mapping[int, Assignment]) -> tuple[TopicPartition, ...]:
-        """Takes over the replicas of these partitions of a topic that has been added; returns the partitions."""
+        """Sets the assignments of partitions of a known topic. Returns these partitions."""
         known = self._topics[topic].partitions
         assigned = tuple(TopicPartition(topic, number) for number in sorted(partitions))
         for tp in assigned:
@@ -218,7 +221,7 @@ class Context:
         return assigned
 
     def reassign(self, tp: TopicPartition, assignment: Assignment) -> None:
-        """A partition that has been assigned has these replicas from now on."""
+        """Replaces a partition's assignment."""
         if (before := self._assignments.get(tp)) is not None:
             for broker in before.replicas:
                 self._hosted[broker].pop(tp, None)
@@ -227,7 +230,7 @@ class Context:
             self._hosted.setdefault(broker, {})[tp] = None
 
     def reassigning(self) -> list[TopicPartition]:
-        """Partitions whose reassignment has begun and not ended."""
+        """Returns the partitions with a reassignment in progress."""
         return sorted(self._reassigning)
 
     @property
@@ -244,11 +247,11 @@ class Context:
         self._reassigning.pop(tp, None)
 
     def to_be_deleted(self, tp: TopicPartition) -> bool:
-        """Its topic is queued for deletion: it is elected no leader, and no LeaderAndIsr tells of it."""
+        """Whether the topic is queued for deletion. Its partitions then get no elections and no LeaderAndIsr."""
         return tp.topic in self.deletions.queued
 
     def not_deleted(self, tps: list[TopicPartition]) -> list[TopicPartition]:
-        """Those whose topics are not queued for deletion."""
+        """Returns the partitions whose topics are not queued for deletion."""
         return [tp for tp in tps if tp.topic not in self.deletions.queued] if self.deletions.queued else tps
 
     def drop_topic(self, topic: str) -> None:
@@ -276,11 +279,11 @@ class Context:
 
     @property
     def leadership(self) -> Mapping[TopicPartition, LeaderAndIsr]:
-        """The state of each partition that has one, with the version of its znode."""
+        """The leader and ISR of each partition that has a state znode, with the znode's version."""
         return self._leadership
 
     def set_leadership(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> None:
-        """These are in ZooKeeper."""
+        """Caches partition states that are in ZooKeeper."""
         for tp, state in states.items():
             before = self._leadership.get(tp)
             self._leadership[tp] = state
@@ -291,18 +294,18 @@ class Context:
             self._led.setdefault(state.leader, {})[tp] = None
 
     def has_leadership(self, topic: str) -> bool:
-        """One of its partitions has a state, so the znodes above its states are there."""
+        """Whether any partition of the topic has a state znode, which implies that its `partitions` znode exists."""
         return any(tp in self._leadership for tp in self._topics[topic].partitions)
 
     def led_by(self, broker: int) -> list[TopicPartition]:
         return sorted(self._led.get(broker, ()))
 
     def leader_counts(self) -> dict[int, int]:
-        """Broker -> how many partitions it leads. A copy."""
+        """Returns a new mapping from each broker to the number of partitions that it leads."""
         return {broker: len(led) for broker, led in sorted(self._led.items()) if led}
 
     def led_by_nobody_live(self) -> list[TopicPartition]:
-        """Partitions with a leader that is not online, or with none in their state; none that is to be deleted."""
+        """Returns the partitions whose state has no leader or an offline one, except those queued for deletion."""
         dead = [tp for leader in sorted(self._led) if not self.live(leader) for tp in self._led[leader]]
         failed = [
             tp
@@ -313,18 +316,18 @@ class Context:
         ]
         return self.not_deleted(sorted(dead + failed))
 
-    # --- states of the machines
+    # --- state machine states
 
     @property
     def partition_states(self) -> Mapping[TopicPartition, PartitionState]:
-        """Of the partitions that are not NonExistent."""
+        """The state of each partition that is not NonExistent."""
         return self._partition_states
 
     def partition_state(self, tp: TopicPartition) -> PartitionState:
         return self._partition_states.get(tp, PartitionState.NON_EXISTENT)
 
     def partitions_in(self, *states: PartitionState) -> list[TopicPartition]:
-        """Those in one of these states, of which none may be NonExistent: that is whatever is not known."""
+        """Returns the partitions in any of these states. NonExistent partitions are not tracked, so cannot be listed."""
         return sorted(tp for state in states for tp in self._in_state[state])
 
     def count_in(self, state: PartitionState) -> int:
@@ -332,12 +335,12 @@ class Context:
 
     @property
     def offline_partition_count(self) -> int:
-        """Kafka's metric OfflinePartitionsCount: without those whose deletion has started."""
+        """Kafka's OfflinePartitionsCount, which excludes topics whose deletion has started."""
         offline, started = self._in_state[PartitionState.OFFLINE], self.deletions.started
         return sum(tp.topic not in started for tp in offline) if started else len(offline)
 
     def set_partition_state(self, tps: Iterable[TopicPartition], state: PartitionState) -> None:
-        """Of partitions that are assigned."""
+        """Sets the state of partitions, which must have an assignment."""
         states, in_state = self._partition_states, self._in_state
         for tp in tps:
             if (before := states.pop(tp, None)) is not None:
@@ -347,7 +350,7 @@ class Context:
                 in_state[state][tp] = None
 
     def replica_states(self, broker: int) -> Mapping[TopicPartition, ReplicaState]:
-        """Of the replicas on `broker` that are not NonExistent."""
+        """Returns the state of each replica on `broker` that is not NonExistent."""
         return self._replica_states.get(broker, {})
 
     def replica_state(self, tp: TopicPartition, broker: int) -> ReplicaState:

@@ -1,6 +1,6 @@
-"""The candidate controller of one node: its session, its term, the consumer of its events.
+"""One node's controller, active or not: its ZooKeeper session, its term and its event loop.
 
-What it does about each event is in `events`. Source: kafka.controller.KafkaController (3.9).
+The event handlers are in `events`. Source: kafka.controller.KafkaController (3.9).
 """
 
 from __future__ import annotations
@@ -44,12 +44,12 @@ from pytest_kcontroller.zookeeper.session import SessionEvent, WatchEvent
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
 
-Owner = Literal["ours", "another's", "nobody's", "unknown"]
-"""Whose session has /controller; it cannot be asked without one."""
+Owner = Literal["self", "other", "none", "unknown"]
+"""The session that owns /controller; "unknown" while this node has no session."""
 
 
 class Controller:
-    """See the module. `run` is the consumer; everything else only puts events into its queue."""
+    """Handles controller events one at a time in `run`. Watches, requests and responses only enqueue events."""
 
     def __init__(
         self,
@@ -57,21 +57,22 @@ class Controller:
         node: int,
         config: Mapping[str, Any],
         selectors: Selectors,
-        stock: Selectors,
+        defaults: Selectors,
         link: Callable[[int], Address | None],
         *,
         channels: MakeChannels | None = None,
         plugin_limit_s: float = LIMIT_S,
     ) -> None:
-        """`config` has Kafka's names; `link(broker)` is the address to use instead of the registered one, or None.
+        """`config` uses Kafka's setting names. `link(broker)` returns an address that overrides the registered one, or
+        None.
 
-        `channels` makes what reaches the brokers; without it, connections over the runtime's transport.
+        `channels` creates the channels to the brokers; by default they use the runtime's transport.
         """
         self._runtime, self._node, self._link = runtime, node, link
         self._make_channels: MakeChannels = channels or self._connect
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
         self._config = config
-        self._elections = Elections(selectors, stock, runtime.record, limit_s=plugin_limit_s)
+        self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
         self._store: Store | None = None
@@ -79,13 +80,13 @@ class Controller:
         self._failover_failed = False
         self._tasks: Nursery | None = None
         self._phase = "starting"
-        self._handles = False
+        self._busy = False
 
     def try_out(self, selectors: Selectors) -> None:
-        """Before `run`: see Elections."""
+        """Checks the selectors for hangs; see `Elections.run_preflight`. Call it before `run`."""
         self._elections.try_out(selectors)
 
-    # --- what the node sees
+    # --- interface for the node
 
     @property
     def active(self) -> bool:
@@ -93,26 +94,26 @@ class Controller:
 
     @property
     def epoch(self) -> int:
-        """Of the term; 0: not active."""
+        """The controller epoch of the current term, or 0 if not active."""
         return 0 if self._term is None else self._term.context.epoch
 
     @property
     def phase(self) -> str:
-        """starting, follower, loading, active, expired."""
+        """One of: starting, follower, loading, active, expired."""
         return self._phase
 
     @property
     def pending(self) -> int:
-        """Events that wait or are being handled, and requests to brokers that are not answered."""
+        """The number of queued or running events, plus requests to brokers that have no response yet."""
         unanswered = 0 if self._term is None else self._term.channels.unanswered
-        return len(self._events) + self._handles + unanswered
+        return len(self._events) + self._busy + unanswered
 
     def metrics(self) -> dict[str, object]:
-        """By Kafka's names: whole numbers, and of times {"count", "total_ms", "longest_ms"}. One turn for all partitions."""
+        """Returns metrics by Kafka's names: integers, or {"count", "total_ms", "longest_ms"}. Scans all partitions."""
         return self._metrics.to_json(None if self._term is None else self._term.context, len(self._events))
 
     def handlers(self) -> Mapping[int, Callable[[Any], Awaitable[Any]]]:
-        """For wire.server.serve: a request is an event like all others, and answered when it has been handled."""
+        """Returns the handlers for wire.server.serve. Each one enqueues an event and waits for its response."""
         return {
             int(ApiKey.ALTER_PARTITION): partial(self.ask, AlterPartition),
             int(ApiKey.CONTROLLED_SHUTDOWN): partial(self.ask, ControlledShutdown),
@@ -121,137 +122,142 @@ class Controller:
         }
 
     async def ask(self, kind: Callable[[Any, asyncio.Future[Any]], RequestEvent], request: Any) -> Any:
-        """The answer to `request`, an event of this kind, once it has had its turn."""
-        answer: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
-        self.put(kind(request, answer))
-        return await answer
+        """Enqueues `request` as an event of class `kind` and waits for the response."""
+        response: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
+        self.put(kind(request, response))
+        return await response
 
     async def run(self) -> None:
-        """The consumer: one event after the other, until it is cancelled."""
+        """Handles events until cancelled."""
         breather = Yielder()
         async with Nursery() as self._tasks:
             while True:
                 event = await self._events.take()
                 await self._consume(event)
-                await breather.after(event.size)  # many may wait, and to take the next one is no turn for others
+                await breather.after(event.size)  # take() does not yield while events are queued
 
     async def on_new_session(self, store: Store, broker_epoch: int) -> None:
-        """RegisterBrokerAndReelect: the broker is registered; the election is an event."""
+        """Enqueues RegisterBrokerAndReelect. Call it after the broker has registered in the new session."""
         self._store = store
         announce_session(self)
 
     async def on_session_expired(self) -> None:
-        """Returns when the expiry has been processed: older events are preempted, one that runs is waited for."""
+        """Preempts the queued events, then waits for the running event and for Expire to be handled."""
         expire = Expire()
         self._events.clear_and_put(expire)
         await expire.processed.wait()
 
     def on_zookeeper_event(self, event: SessionEvent) -> None:
-        if isinstance(event, WatchEvent) and (put := event_of(event)) is not None:
-            self.put(put)
+        if isinstance(event, WatchEvent) and (queued := event_of(event)) is not None:
+            self.put(queued)
 
-    def _answered(self, broker: int, request: Any, response: Any) -> None:
-        """A broker has answered a request of the term."""
+    def _on_response(self, broker: int, request: Any, response: Any) -> None:
+        """Records a broker's response and enqueues its event, if it has one."""
         record_answer(self._runtime.record, broker, request, response)
         term = self._term
-        if term is not None and (put := event_of_answer(term.context, broker, request, response)) is not None:
-            self.put(put)
+        if term is not None and (queued := event_of_answer(term.context, broker, request, response)) is not None:
+            self.put(queued)
 
     async def _consume(self, event: Event) -> None:
-        """A failure ends the event, never the consumer: see failures.TABLE."""
-        self._handles = True
+        """Handles one event. An exception fails the event but not the loop; see failures.TABLE."""
+        self._busy = True
         await self._runtime.holds.reach(CONTROLLER_EVENTS)
-        began_us = self._runtime.clock.now_us()
+        start_us = self._runtime.clock.now_us()
         try:
             await event.handle(self)
             if self._term is not None:
                 await complete_elected(self._term)
-        except Exception as failed:  # noqa: BLE001 - Kafka's rule: logged, and the next event has its turn
-            self._failed(event, failed)
-            if consequence(failed).recheck:
+        except Exception as error:  # noqa: BLE001 - as in Kafka: log it and go on to the next event
+            self._record_failure(event, error)
+            if consequence(error).recheck:
                 await self._recheck(event)
-            if not consequence(failed).ends_term:
+            if not consequence(error).ends_term:
                 await resign_with_unsent_requests(self)
         finally:
-            self._handles = False
-            self._metrics.handled(event, self._runtime.clock.now_us() - began_us)
+            self._busy = False
+            self._metrics.handled(event, self._runtime.clock.now_us() - start_us)
 
     async def _recheck(self, event: Event) -> None:
-        """A term that begins and is fenced although /controller is its own (somebody wrote the epoch by hand) ends too."""
+        """Rereads /controller after a fenced write.
+
+        If this session still owns it during failover, the epoch was changed by hand, and the controller steps down too.
+        """
         try:
-            if await self.resign_if_moved() == "ours" and self._phase == "loading" and self._store is not None:
+            if await self.resign_if_moved() == "self" and self._phase == "loading" and self._store is not None:
                 self.resign("its failover was fenced")
                 await step_down(self._store)
-        except Exception as failed:  # noqa: BLE001 - as above
-            self._failed(event, failed)
+        except Exception as error:  # noqa: BLE001 - as above
+            self._record_failure(event, error)
 
     async def give_up(self, reason: str) -> None:
-        """Resigns, and leaves the rest to whoever is elected next."""
+        """Resigns and deletes /controller, which leaves the unfinished work to the next controller."""
         store = self._store
         self.resign(reason)
         if store is not None:
             try:
                 await step_down(store)
-            except Exception as failed:  # noqa: BLE001 - as in _consume: what to do next is an event's business
-                if consequence(failed).recorded:
-                    log_failure("resignation", failed)
+            except Exception as error:  # noqa: BLE001 - as in _consume; a later event recovers
+                if consequence(error).recorded:
+                    log_failure("resignation", error)
 
-    def _failed(self, event: Event, failed: Exception) -> None:
-        if consequence(failed).recorded:
-            self._runtime.record(ControllerEventFailed(event=event.name, error=safe_repr(failed)))
-            log_failure(event.name, failed)
+    def _record_failure(self, event: Event, error: Exception) -> None:
+        if consequence(error).recorded:
+            self._runtime.record(ControllerEventFailed(event=event.name, error=safe_repr(error)))
+            log_failure(event.name, error)
 
-    # --- what events do with it
+    # --- interface for events
 
     @property
     def term(self) -> Term | None:
-        """None: this node is not the active controller."""
+        """The current term, or None if this node is not the active controller."""
         return self._term
 
     def put(self, event: Event) -> None:
         self._events.put(event)
 
     def leave_session(self) -> None:
-        """It has ended. Nothing is read or written until there is another."""
+        """Drops the expired session. Nothing is read or written until the next one."""
         self._store = None
         self._phase = "expired"
 
     async def elect(self) -> None:
-        """Stands for /controller, if there is a session and no term; if it is won, a term begins."""
+        """Runs for election if there is a session and no term. Starts a term if it wins."""
         if self._store is None or self.active:
             return
-        if (won := await register_controller(self._store, self._node, self._runtime.clock)) is None:
+        if (elected := await register_controller(self._store, self._node, self._runtime.clock)) is None:
             self._phase = "follower"
             return
         store, self._phase, self._failover_failed = self._store, "loading", False
         session = hex(store.session.session_id)
-        self._runtime.record(ControllerElected(epoch=won.epoch, epoch_version=won.epoch_version, session=session))
-        channels = self._make_channels(self._answered)
-        self._term = Term(self._runtime, self._node, won, store, self._elections, channels, self.put, self._config)
+        self._runtime.record(
+            ControllerElected(epoch=elected.epoch, epoch_version=elected.epoch_version, session=session)
+        )
+        channels = self._make_channels(self._on_response)
+        self._term = Term(self._runtime, self._node, elected, store, self._elections, channels, self.put, self._config)
         try:
             await fail_over(self._term)
-        except Exception as failed:
-            if consequence(failed).ends_failover:
+        except Exception as error:
+            if consequence(error).ends_failover:
                 self._failover_failed = True
-                self.resign(f"its failover failed: {safe_repr(failed)}")
+                self.resign(f"its failover failed: {safe_repr(error)}")
                 await step_down(store)
             raise
         self._phase = "active"
 
     async def elect_again(self) -> None:
-        """As `elect`, if its last failover has not failed: somebody else may do better."""
+        """Runs for election, unless this node's last failover failed: another node may do better."""
         if not self._failover_failed:
             await self.elect()
 
     async def resign_if_moved(self) -> Owner:
-        """Reads /controller, watching it again, and resigns if it is not this session's any more."""
+        """Reads and watches /controller, resigns unless this session owns it, and returns its owner."""
         if self._store is None:
             return "unknown"
-        there = await self._store.get(CONTROLLER, watch=True)
-        if there is not None and there.stat.ephemeral_owner == self._store.session.session_id:
-            return "ours"
+        znode = await self._store.get(CONTROLLER, watch=True)
+        if znode is not None and znode.stat.ephemeral_owner == self._store.session.session_id:
+            return "self"
         resign_when_moved(self)
-        return "nobody's" if there is None else "another's"
+        return "none" if znode is None else "other"
 
     def resign(self, reason: str) -> None:
         if self._term is None:
@@ -260,16 +266,16 @@ class Controller:
         self._phase = "follower"
         term.end(reason)
 
-    # --- how brokers are reached
+    # --- channels to brokers
 
-    def _connect(self, answered: Answered) -> Channels:
+    def _connect(self, on_response: Answered) -> Channels:
         assert self._tasks is not None
         return Channels(
             self._tasks,
             self._runtime.transport,
             self._runtime.clock,
             self._address_of,
-            answered,
+            on_response,
             timeout_us=self._timeout_us,
             holds=self._runtime.holds,
         )
@@ -280,12 +286,12 @@ class Controller:
 
 @seam("controller.resign-when-moved")
 def resign_when_moved(controller: Controller) -> None:
-    """KAFKA-2437: whoever finds somebody else in /controller is no controller any more."""
-    controller.resign("/controller is not ours any more")
+    """Resigns because this session no longer owns /controller (KAFKA-2437)."""
+    controller.resign("this session no longer owns /controller")
 
 
 @seam("controller.resign-with-unsent-requests")
 async def resign_with_unsent_requests(controller: Controller) -> None:
-    """An event has failed between what it wrote and what it was to send: only a new term tells the brokers (KAFKA-2300)."""
+    """Resigns if an event failed between writing and sending, so that a new term updates the brokers (KAFKA-2300)."""
     if controller.term is not None and controller.term.requests.unsent:
         await controller.give_up("requests to brokers were prepared and could not be sent")

@@ -1,6 +1,7 @@
-"""Topics that are to be deleted, as the context knows them (kafka.controller.ControllerContext, 3.9).
+"""Tracks topics that are being deleted.
 
-Kafka's names: topicsToBeDeleted, topicsWithDeletionStarted, topicsIneligibleForDeletion.
+Source: topicsToBeDeleted, topicsWithDeletionStarted and topicsIneligibleForDeletion in
+kafka.controller.ControllerContext (3.9).
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from collections.abc import Iterable, Mapping
 
 
 class Deletions:
-    """With `delete.topic.enable = false` nothing is ever queued."""
+    """The deletion state of topics. Always empty with `delete.topic.enable = false`."""
 
     def __init__(self) -> None:
         self._queued: dict[str, None] = {}
@@ -18,17 +19,17 @@ class Deletions:
 
     @property
     def queued(self) -> Mapping[str, None]:
-        """Those that somebody wants to be deleted, and that are not gone yet."""
+        """The topics whose deletion was requested and has not finished."""
         return self._queued
 
     @property
     def started(self) -> Mapping[str, None]:
-        """Those of them whose partitions exist no more: replicas are being deleted."""
+        """The queued topics whose partitions are NonExistent and whose replicas are being deleted."""
         return self._started
 
     @property
     def ineligible(self) -> Mapping[str, None]:
-        """Those of them that wait: for a broker that is away, for a reassignment, for a replica that failed."""
+        """The queued topics that are blocked by an offline broker, a reassignment or a failed replica deletion."""
         return self._ineligible
 
     def queue(self, topics: Iterable[str]) -> None:
@@ -38,17 +39,15 @@ class Deletions:
         self._started |= dict.fromkeys(topics)
 
     def mark_ineligible(self, topics: Iterable[str]) -> list[str]:
-        """They are ineligible; those of them that are queued, which this is all about. Ascending."""
-        held = sorted(topic for topic in topics if topic in self._queued)
-        self._ineligible |= dict.fromkeys(held)
-        return held
+        """Marks the queued topics among `topics` as ineligible. Returns them, sorted."""
+        marked = sorted(topic for topic in topics if topic in self._queued)
+        self._ineligible |= dict.fromkeys(marked)
+        return marked
 
     def release(self, topics: Iterable[str]) -> None:
-        """They are not ineligible any more."""
         for topic in topics:
             self._ineligible.pop(topic, None)
 
     def forget(self, topic: str) -> None:
-        """It is gone."""
         for topics in (self._queued, self._started, self._ineligible):
             topics.pop(topic, None)

@@ -1,4 +1,4 @@
-"""One unbounded FIFO of events for one consumer (kafka.controller.ControllerEventManager)."""
+"""The controller's unbounded FIFO event queue (kafka.controller.ControllerEventManager)."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from pytest_kcontroller.runtime.ports import Clock
 
 @dataclass(slots=True)
 class EventQueue:
-    """`waited(us)` is told how long an event was in it, when it is taken."""
+    """A single-consumer queue. `take` calls `on_dequeue` with the microseconds that the event was queued."""
 
     clock: Clock
-    waited: Callable[[int], None]
+    on_dequeue: Callable[[int], None]
     _events: deque[tuple[Event, int]] = field(default_factory=deque)
-    _some: asyncio.Event = field(default_factory=asyncio.Event)
+    _not_empty: asyncio.Event = field(default_factory=asyncio.Event)
 
     def __len__(self) -> int:
         return len(self._events)
 
     def put(self, event: Event) -> None:
         self._events.append((event, self.clock.now_us()))
-        self._some.set()
+        self._not_empty.set()
 
     def clear_and_put(self, event: Event) -> None:
-        """Every waiting event is preempted, so nobody waits for an answer for ever."""
+        """Preempts all queued events, so that no caller waits forever for a response, and enqueues `event`."""
         waiting = list(self._events)
         self._events.clear()
         for old, _ in waiting:
@@ -37,8 +37,8 @@ class EventQueue:
 
     async def take(self) -> Event:
         while not self._events:
-            self._some.clear()
-            await self._some.wait()
+            self._not_empty.clear()
+            await self._not_empty.wait()
         event, put_us = self._events.popleft()
-        self.waited(self.clock.now_us() - put_us)
+        self.on_dequeue(self.clock.now_us() - put_us)
         return event

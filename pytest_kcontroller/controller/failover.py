@@ -1,4 +1,4 @@
-"""The beginning of a term, in Kafka's order (kafka.controller.KafkaController.onControllerFailover, 3.9)."""
+"""The start of a term, in Kafka's order (kafka.controller.KafkaController.onControllerFailover, 3.9)."""
 
 from __future__ import annotations
 
@@ -18,14 +18,12 @@ from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, LOG_DIR
 
 
 async def fail_over(term: Term) -> None:
-    """What is known, who is live sent to all first (KAFKA-4443), replicas, partitions, reassignments,
-    deletions.
-
-    Raises what a store raises.
+    """Loads the cluster state, starts the state machines, and resumes reassignments and deletions. Store errors
+    propagate.
     """
-    began = term.runtime.clock.now_us()
-    for above in (LOG_DIR_EVENT_NOTIFICATION, ISR_CHANGE_NOTIFICATION):
-        await forget_notifications(term, above)
+    start_us = term.runtime.clock.now_us()
+    for parent in (LOG_DIR_EVENT_NOTIFICATION, ISR_CHANGE_NOTIFICATION):
+        await forget_notifications(term, parent)
     await term.configs.skip_changes()
     await term.configs.load_default()
     await load(term)
@@ -41,7 +39,7 @@ async def fail_over(term: Term) -> None:
         ControllerFailover(
             epoch=term.context.epoch,
             partitions=len(term.context.assignments),
-            duration_us=term.runtime.clock.now_us() - began,
+            duration_us=term.runtime.clock.now_us() - start_us,
             zxid=term.store.session.last_zxid,
         )
     )
@@ -49,14 +47,14 @@ async def fail_over(term: Term) -> None:
 
 @seam("controller.start-machines")
 async def start_machines(term: Term) -> None:
-    """Who is live is sent to all first: a broker follows nobody whom it does not know (KAFKA-4443)."""
+    """Starts the state machines. UpdateMetadata goes first: a broker cannot follow an unknown leader (KAFKA-4443)."""
     await term.requests.update_metadata(term.context.registered_ids())
     await term.replicas.start()
     await term.partitions.start()
 
 
 async def load(term: Term) -> None:
-    """Fills the context with what ZooKeeper has, and sets the watches."""
+    """Loads the context from ZooKeeper and sets the watches."""
     context, breather = term.context, Yielder()
     for broker in (await registered_brokers(term)).values():
         context.register(broker)
@@ -68,5 +66,5 @@ async def load(term: Term) -> None:
         await breather.after(len(topic.partitions))
     await term.states.load(context.partitions())
     context.strays = {
-        tp: left async for piece in Chunks(context.leadership) for tp in piece if (left := strangers(context, tp))
+        tp: strays async for chunk in Chunks(context.leadership) for tp in chunk if (strays := strangers(context, tp))
     }

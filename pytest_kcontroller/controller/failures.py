@@ -1,21 +1,21 @@
-"""What an exception does: one table, asked when an event has failed.
+"""Defines what happens when a controller event raises an exception.
 
-| exception | the event | the term | the node |
-|---|---|---|---|
-| SessionExpiredError | ends; who asked gets NOT_CONTROLLER | ends with the Expire that is on its way | opens a session |
-| FencedError | ends, as above | ends if /controller is not ours any more (it is read), or it just begins | goes on |
-| ConnectionLossError | recorded and logged | stays | goes on |
-| CorruptZnodeError | recorded and logged, with the znode's path | stays | goes on |
-| anything else: a bug, ours or a plugin's | recorded, logged with its traceback | stays | goes on |
+| Exception | Event | Term |
+|---|---|---|
+| SessionExpiredError | a caller gets NOT_CONTROLLER | ends with the following Expire; the node opens a new session |
+| FencedError | a caller gets NOT_CONTROLLER | ends if the session no longer owns /controller, or during failover |
+| ConnectionLossError | recorded and logged | continues |
+| CorruptZnodeError | recorded and logged with the znode's path | continues |
+| any other (a bug here or in a plugin) | recorded, and logged with its traceback | continues |
 
-An event that fails otherwise than by the first two, after it has prepared requests and before they are sent, ends the term
-by force: only a new one tells the brokers what ZooKeeper holds (KAFKA-2300).
+The last three do end the term in two cases: during failover, and if the event leaves requests unsent, because only a
+new term would bring the brokers up to date (KAFKA-2300). The controller then deletes /controller to force an election.
 
-While a term begins (failover) all but the first two end it, and /controller is given back, so that somebody else may try.
-A selector that raises is no failure of an event: the stock rule decides in its place (decide.leader). A single corrupt
-state or topic znode is none either: it costs only itself.
+A selector that raises does not fail the event; the default selector decides instead (decide.leader). Nor does a corrupt
+state or topic znode, which is skipped.
 
-Source: kafka.controller.KafkaController.process and QueuedEvent (3.9): ControllerMovedException resigns, all else is logged.
+Source: kafka.controller.KafkaController.process and QueuedEvent (3.9), which resign on ControllerMovedException and log
+everything else.
 """
 
 from __future__ import annotations
@@ -33,15 +33,15 @@ _log = logging.getLogger(__name__)
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Consequence:
     recorded: bool = True
-    """In the history and in the node's log: nobody else tells of it."""
+    """Write the exception to the history and the node's log, because nothing else reports it."""
     traceback: bool = False
-    """The log has it with its traceback: the message alone does not say where to look."""
+    """Log the traceback too, because the message alone does not locate the problem."""
     recheck: bool = False
-    """The term may be over: /controller is read."""
+    """Reread /controller, because the term may be over."""
     ends_term: bool = False
-    """Nothing that is still to be done in it can be."""
+    """No further work can succeed in this term."""
     ends_failover: bool = True
-    """A term that begins with it ends, and gives /controller back."""
+    """During failover, resign and delete /controller."""
 
 
 TABLE: tuple[tuple[type[Exception], Consequence], ...] = (
@@ -51,14 +51,14 @@ TABLE: tuple[tuple[type[Exception], Consequence], ...] = (
     (CorruptZnodeError, Consequence()),
     (Exception, Consequence(traceback=True)),
 )
-"""The first that fits counts."""
+"""The first match applies."""
 
 
-def consequence(failed: Exception) -> Consequence:
-    return next(consequence for kind, consequence in TABLE if isinstance(failed, kind))
+def consequence(error: Exception) -> Consequence:
+    return next(consequence for kind, consequence in TABLE if isinstance(error, kind))
 
 
-def log_failure(event: str, failed: Exception) -> None:
-    """Into the node's log (logs/ of a run)."""
-    trace = failed if consequence(failed).traceback else None
-    _log.error("the controller's event %s failed: %s", event, failed if trace is None else repr(failed), exc_info=trace)
+def log_failure(event: str, error: Exception) -> None:
+    """Writes an event's failure to the node's log (logs/ in a run directory)."""
+    trace = error if consequence(error).traceback else None
+    _log.error("the controller's event %s failed: %s", event, error if trace is None else repr(error), exc_info=trace)

@@ -1,4 +1,4 @@
-"""What each kind of a controller's writes is fenced with (KAFKA-6082)."""
+"""The controller epoch check for each kind of write (KAFKA-6082). Each is a seam, so that a mutant can remove it."""
 
 from __future__ import annotations
 
@@ -9,35 +9,35 @@ from pytest_kcontroller.zookeeper.store import Fence, Store
 
 @seam("controller.fence-states")
 async def fence_of_states(context: Context, store: Store) -> Fence:
-    """Partition states: with the epoch that was won, which is never read again (KAFKA-1096)."""
+    """Fences partition state writes. Uses the epoch from the election and never rereads it (KAFKA-1096)."""
     return Fence(context.epoch_version)
 
 
 @seam("controller.fence-topics")
 def fence_of_topics(context: Context) -> Fence:
-    """Topic znodes."""
+    """Fences topic znode writes."""
     return Fence(context.epoch_version)
 
 
 @seam("controller.fence-deleted-topics")
 def fence_of_deleted_topics(context: Context) -> Fence:
-    """Topics that are deleted, with all that is below their znodes, and their configs."""
+    """Fences the deletion of a topic's znodes and config."""
     return Fence(context.epoch_version)
 
 
 @seam("controller.fence-deletion-markers")
 def fence_of_deletion_markers(context: Context) -> Fence:
-    """The markers that ask for the deletion of a topic."""
+    """Fences the removal of markers in /admin/delete_topics."""
     return Fence(context.epoch_version)
 
 
 @seam("controller.fence-notifications")
 def fence_of_notifications(context: Context) -> Fence:
-    """What asked for something, and is deleted when it has been done: notifications, preferred elections, reassignments."""
+    """Fences the removal of handled notifications, preferred election requests and reassignment requests."""
     return Fence(context.epoch_version)
 
 
 @seam("controller.fence-producer-ids")
 def fence_of_producer_ids(context: Context) -> Fence:
-    """The last block of producer ids. Kafka's is not fenced, and compares the znode's version only."""
+    """Fences producer id block writes. Kafka checks only the znode's version."""
     return Fence(context.epoch_version)

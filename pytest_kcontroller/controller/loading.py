@@ -1,4 +1,4 @@
-"""Reading the cluster out of ZooKeeper, with the watches that tell of its changes. One corrupt znode costs only itself."""
+"""Reads brokers and topics from ZooKeeper and watches them. A corrupt znode is reported and skipped."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pytest_kcontroller.zookeeper.znodes import (
 
 
 async def registered_brokers(term: Term) -> dict[int, Broker]:
-    """By id, ascending. All are read, since a bounced one differs from before in nothing but its epoch; all are watched."""
+    """Reads and watches all brokers, sorted by id. Only the broker epoch reveals a bounce, so every znode is read."""
     children = await term.store.children(BROKER_IDS, watch=True)
     ids: list[int] = []
     for name in sorted(children.names if children else ()):
@@ -40,42 +40,41 @@ async def registered_brokers(term: Term) -> dict[int, Broker]:
 
 
 async def read_brokers(term: Term, ids: Sequence[int]) -> dict[int, Broker]:
-    """Those of `ids` that are registered; each is watched."""
+    """Reads and watches the registered brokers among `ids`."""
     brokers: dict[int, Broker] = {}
     nodes = await term.store.get_watched([broker_path(broker) for broker in ids])
     for broker, node in zip(ids, nodes, strict=True):
         if node is None:
-            continue  # gone since: its own event will come
+            continue  # unregistered meanwhile; a BrokerChange will follow
         try:
             brokers[broker] = decode_broker(broker, node.data, node.stat.czxid)
-        except CorruptZnodeError as bad:
-            term.skipped.unreadable(bad, node)
+        except CorruptZnodeError as error:
+            term.skipped.unreadable(error, node)
     return brokers
 
 
 async def topic_names(term: Term) -> Sequence[str]:
-    """All topics by name, those too whose znode is corrupt: they are not gone. Creation and deletion are watched."""
+    """Lists and watches the topic names, including those whose znode is corrupt."""
     children = await term.store.children(TOPICS, watch=True)
     return children.names if children else ()
 
 
 async def topics_to_delete(term: Term) -> Sequence[str]:
-    """The names of the topics that somebody wants to be deleted; new ones are watched."""
+    """Lists and watches the topics marked for deletion."""
     children = await term.store.children(DELETE_TOPICS, watch=True)
     return children.names if children else ()
 
 
 async def existing_topics(term: Term, names: Sequence[str]) -> list[str]:
-    """Those of `names` that have a znode, whatever it holds."""
+    """Returns the topics among `names` that have a znode, readable or not."""
     nodes = await term.store.get_many([topic_path(name) for name in names])
     return [name for name, node in zip(names, nodes, strict=True) if node is not None]
 
 
 async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
-    """Those of `names` that can be read; each is watched. Gives an id to topics that have none (KIP-516).
+    """Reads and watches the readable topics among `names`, and assigns missing topic ids (KIP-516). Raises FencedError.
 
-    A known topic keeps its id: a tool of before Kafka 2.8 that adds partitions has dropped it (KAFKA-14190). Raises
-    FencedError.
+    A known topic gets its id back if a tool older than Kafka 2.8 dropped it while adding partitions (KAFKA-14190).
     """
     topics: list[TopicState] = []
     without_id: list[TopicState] = []
@@ -86,8 +85,8 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
             continue
         try:
             topic = decode_topic(name, node.data)
-        except CorruptZnodeError as bad:
-            term.skipped.unreadable(bad, node)
+        except CorruptZnodeError as error:
+            term.skipped.unreadable(error, node)
             continue
         if topic.topic_id is None:
             topic = replace(topic, topic_id=term.context.topic_id(name) or _new_id(name, node.stat.czxid))
@@ -96,13 +95,13 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
         await breather.after(len(topic.partitions))
     if without_id:
         await term.runtime.holds.reach(BEFORE_TOPIC_WRITE)
-        # Any version: a blind overwrite behind the fence, as Kafka's.
+        # As in Kafka, the write is fenced but does not check the znode's version.
         ops = [SetData(topic_path(topic.name), encode_topic(topic)) for topic in without_id]
         await term.store.write_each(ops, fence=fence_of_topics(term.context))
     return topics
 
 
 def _new_id(topic: str, czxid: int) -> str:
-    """16 bytes that no other topic has (a name is created once per zxid), and the same again after a lost answer."""
+    """Derives a unique 16-byte topic id from the name and czxid, so that a retry after a lost response is idempotent."""
     digest = hashlib.sha256(f"{topic}/{czxid}".encode()).digest()[:16]
     return base64.urlsafe_b64encode(digest).rstrip(b"=").decode()

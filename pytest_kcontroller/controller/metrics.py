@@ -1,7 +1,7 @@
-"""What a controller counts, by Kafka's names.
+"""Controller metrics, under Kafka's names.
 
-Source: kafka.controller.ControllerStats, KafkaController, ControllerEventManager (3.9). Rates are counts here, since whoever
-reads them twice has the rate; of times there are how many, all of them, the longest.
+Rates are reported as counts, and times as count, total and maximum. Source: kafka.controller.ControllerStats,
+KafkaController, ControllerEventManager (3.9).
 """
 
 from __future__ import annotations
@@ -18,53 +18,53 @@ QUEUE_TIME = "EventQueueTimeMs"
 
 @dataclass(slots=True)
 class Timer:
-    """Microseconds."""
+    """The count, total and maximum of durations."""
 
     count: int = 0
     total_us: int = 0
-    longest_us: int = 0
+    max_us: int = 0
 
-    def took(self, us: int) -> None:
-        self.count, self.total_us, self.longest_us = self.count + 1, self.total_us + us, max(self.longest_us, us)
+    def add(self, us: int) -> None:
+        self.count, self.total_us, self.max_us = self.count + 1, self.total_us + us, max(self.max_us, us)
 
     def to_json(self) -> dict[str, object]:
-        return {"count": self.count, "total_ms": self.total_us / 1000, "longest_ms": self.longest_us / 1000}
+        return {"count": self.count, "total_ms": self.total_us / 1000, "longest_ms": self.max_us / 1000}
 
 
 @dataclass(slots=True)
 class Metrics:
-    """Since the node's process began."""
+    """The timers since the node's process started."""
 
     timers: dict[str, Timer] = field(default_factory=lambda: {QUEUE_TIME: Timer()})
 
     def waited(self, us: int) -> None:
-        """So long an event was in the queue."""
-        self.timers[QUEUE_TIME].took(us)
+        """Adds the time that an event spent in the queue."""
+        self.timers[QUEUE_TIME].add(us)
 
     def handled(self, event: Event, us: int) -> None:
-        """Handling it took so long, whatever became of it."""
+        """Adds the time taken to handle an event, whether or not it failed."""
         if event.metric is not None:
-            self.timers.setdefault(event.metric, Timer()).took(us)
+            self.timers.setdefault(event.metric, Timer()).add(us)
 
-    def to_json(self, context: Context | None, waiting: int) -> dict[str, object]:
-        """Name -> value. `context` None: not the active controller, which knows of nothing: all are 0, as Kafka's."""
+    def to_json(self, context: Context | None, queue_size: int) -> dict[str, object]:
+        """Returns all metrics by name. Without a `context` (not the active controller) the gauges are 0, as in Kafka."""
         timers = {name: timer.to_json() for name, timer in sorted(self.timers.items())}
-        return {**_gauges(context), "EventQueueSize": waiting, **timers}
+        return {**_gauges(context), "EventQueueSize": queue_size, **timers}
 
 
 def _gauges(context: Context | None) -> dict[str, int]:
     known = Context(0, 0) if context is None else context
     deletions = known.deletions
-    doomed = known.replicas_of(deletions.queued)
-    deleted = [known.replica_state(tp, broker) for broker, hosted in doomed.items() for tp in hosted]
+    to_delete = known.replicas_of(deletions.queued)
+    deleted = [known.replica_state(tp, broker) for broker, hosted in to_delete.items() for tp in hosted]
     return {
         "ActiveControllerCount": int(context is not None),
         "ActiveBrokerCount": len(known.brokers),
-        "FencedBrokerCount": 0,  # of KRaft alone
+        "FencedBrokerCount": 0,  # KRaft only
         "GlobalTopicCount": len(known.topics()),
         "GlobalPartitionCount": len(known.leadership),
         "OfflinePartitionsCount": known.offline_partition_count,
-        "PreferredReplicaImbalanceCount": sum(_misled(known, tp) for tp in known.leadership),
+        "PreferredReplicaImbalanceCount": sum(_is_imbalanced(known, tp) for tp in known.leadership),
         "TopicsToDeleteCount": len(deletions.queued),
         "TopicsIneligibleToDeleteCount": len(deletions.ineligible),
         "ReplicasToDeleteCount": sum(state is not ReplicaState.DELETION_SUCCESSFUL for state in deleted),
@@ -72,8 +72,8 @@ def _gauges(context: Context | None) -> dict[str, int]:
     }
 
 
-def _misled(context: Context, tp: TopicPartition) -> bool:
-    """By another than its first replica. One that is being added does not count before it is in sync."""
+def _is_imbalanced(context: Context, tp: TopicPartition) -> bool:
+    """Whether the preferred replica is not the leader. One that is being added counts only once it is in sync."""
     if (assignment := context.assignments.get(tp)) is None or not assignment.replicas or context.to_be_deleted(tp):
         return False
     preferred, state = assignment.replicas[0], context.leadership[tp]

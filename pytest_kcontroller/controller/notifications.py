@@ -1,4 +1,4 @@
-"""Znodes that brokers write to tell the controller something, numbered by ZooKeeper: read, acted upon, deleted."""
+"""Reads and deletes the sequential znodes with which brokers notify the controller."""
 
 from __future__ import annotations
 
@@ -15,36 +15,36 @@ T = TypeVar("T")
 
 
 @asynccontextmanager
-async def notifications(term: Term, above: str, decode: Callable[[bytes, str], T]) -> AsyncIterator[list[T]]:
-    """What the children of `above` say, in their order; they are deleted at the end of the block, also when it fails.
+async def notifications(term: Term, parent: str, decode: Callable[[bytes, str], T]) -> AsyncIterator[list[T]]:
+    """Yields the decoded children of `parent` in order, and deletes them when the block ends, even on failure.
 
-    `above` is watched again. One that cannot be understood is named, and goes with the others: nobody will write it anew.
+    Renews the watch on `parent`. An unreadable child is reported and deleted too, because nothing will rewrite it.
     """
-    paths = await _watch(term, above)
+    paths = await _watch(term, parent)
     try:
         yield [read for read in await _read(term, paths, decode) if read is not None]
     finally:
         await _delete(term, paths)
 
 
-async def forget_notifications(term: Term, above: str) -> None:
-    """At failover: what they tell of is read next anyway."""
-    await _delete(term, await _watch(term, above))
+async def forget_notifications(term: Term, parent: str) -> None:
+    """Deletes all notifications unread. Used at failover, which reloads the state anyway."""
+    await _delete(term, await _watch(term, parent))
 
 
-async def _watch(term: Term, above: str) -> list[str]:
-    children = await term.store.children(above, watch=True)
-    return [f"{above}/{name}" for name in sorted(children.names)] if children else []
+async def _watch(term: Term, parent: str) -> list[str]:
+    children = await term.store.children(parent, watch=True)
+    return [f"{parent}/{name}" for name in sorted(children.names)] if children else []
 
 
 async def _read(term: Term, paths: list[str], decode: Callable[[bytes, str], T]) -> list[T | None]:
-    said: list[T | None] = []
+    decoded: list[T | None] = []
     for path, node in zip(paths, await term.store.get_many(paths), strict=True):
         try:
-            said.append(None if node is None else decode(node.data, path))
-        except CorruptZnodeError as bad:
-            term.skipped.unreadable(bad, node)
-    return said
+            decoded.append(None if node is None else decode(node.data, path))
+        except CorruptZnodeError as error:
+            term.skipped.unreadable(error, node)
+    return decoded
 
 
 async def _delete(term: Term, paths: list[str]) -> None:

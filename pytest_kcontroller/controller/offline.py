@@ -1,4 +1,4 @@
-"""What is done when replicas go offline, because their brokers have gone or the disks that they are on."""
+"""Handles replicas that go offline because their broker or log directory has failed."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ from pytest_kcontroller.controller.transitions import (
 
 
 async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> None:
-    """Others lead what they led, and they leave the ISR; the context knows already that they are offline. The deletion of
-    those that are being deleted waits.
+    """Elects new leaders, shrinks ISRs and pauses affected deletions. The context must already show the replicas
+    offline.
 
-    Who is live is told to all even if nothing else is (KAFKA-13225). Source: KafkaController.onReplicasBecomeOffline.
+    All brokers get the new list of live brokers even if nothing else changed (KAFKA-13225). Source:
+    KafkaController.onReplicasBecomeOffline.
     """
     context = term.context
     leaderless = [
@@ -25,7 +26,7 @@ async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> Non
     ]
     await term.partitions.transition(leaderless, PartitionTransition(target=PartitionState.OFFLINE, cause=cause))
     any_elected = await term.partitions.trigger_online(cause)
-    kept = {broker: left for broker, tps in replicas.items() if (left := context.not_deleted(list(tps)))}
+    kept = {broker: remaining for broker, tps in replicas.items() if (remaining := context.not_deleted(list(tps)))}
     await term.replicas.transition(kept, ReplicaTransition(target=ReplicaState.OFFLINE, cause=cause))
     await topic_deletion.fail_replica_deletion(term, replicas)
     if not kept and not any_elected:

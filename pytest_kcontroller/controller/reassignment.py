@@ -1,8 +1,8 @@
-"""A partition gets other replicas (KIP-455). Its phases are those of docs/reassignment.md: U, then A or B.
+"""Partition reassignment (KIP-455), in the phases of docs/reassignment.md: U, then A or B.
 
-U: the topic znode says where from and where to. A: while the target is not in sync, its replicas are told to follow. B: once
-it is in sync, it leads, and the rest is removed. The topic znode has the target alone only at the end, so that whoever takes
-over in the middle finds where it began. Each step can be done again.
+U writes the origin and target to the topic znode. A starts the new replicas while the target is not in sync. B moves
+leadership to the target once it is in sync, and removes the old replicas. The topic znode keeps the origin until the
+end, so that a new controller can resume. Every step is idempotent.
 
 Source: kafka.controller.KafkaController.onPartitionReassignment (3.9).
 """
@@ -40,26 +40,28 @@ CAUSE = "PartitionReassignment"
 
 
 class CannotReassignError(Exception):
-    """A step of one partition's reassignment cannot be done now: it waits for one of its brokers, or a failover."""
+    """A reassignment step cannot run now. It is retried when one of its brokers starts, or at failover."""
 
 
-async def start(term: Term, wanted: Mapping[TopicPartition, Assignment]) -> dict[TopicPartition, ApiError]:
-    """Each on its way, one after the other; one that fails costs the others nothing.
+async def start(term: Term, assignments: Mapping[TopicPartition, Assignment]) -> dict[TopicPartition, ApiError]:
+    """Starts reassignments one at a time and returns each one's result. A failure does not affect the others.
 
-    Source: KafkaController.maybeTriggerPartitionReassignment. Raises FencedError, SessionExpiredError.
+    Raises FencedError and SessionExpiredError. Source: KafkaController.maybeTriggerPartitionReassignment.
     """
-    return {tp: await _advance_or_fail(term, tp, assignment) for tp, assignment in wanted.items()}
+    return {tp: await _advance_or_fail(term, tp, assignment) for tp, assignment in assignments.items()}
 
 
-async def resume(term: Term, which: Callable[[TopicPartition, Assignment], bool]) -> None:
-    """Those that have begun, from the step that is due (KafkaController.maybeResumeReassignments). Raises as `start`."""
+async def resume(term: Term, predicate: Callable[[TopicPartition, Assignment], bool]) -> None:
+    """Resumes the matching reassignments (KafkaController.maybeResumeReassignments). Raises as `start`."""
     for tp in term.context.reassigning():
-        if which(tp, assignment := term.context.assignments[tp]):
+        if predicate(tp, assignment := term.context.assignments[tp]):
             await _advance_or_fail(term, tp, assignment)
 
 
 async def complete(term: Term, tps: Iterable[TopicPartition]) -> None:
-    """Those of them whose target is in sync by now (KafkaController.maybeCompleteReassignment). Raises as `start`."""
+    """Finishes the reassignments whose target is in sync (KafkaController.maybeCompleteReassignment). Raises as
+    `start`.
+    """
     for tp in tps:
         if term.context.is_reassigning(tp) and await _in_sync(term, tp):
             await _advance_or_fail(term, tp, term.context.assignments[tp])
@@ -75,46 +77,48 @@ async def complete_elected(term: Term) -> None:
 
 
 async def resume_with(term: Term, brokers: Sequence[int]) -> None:
-    """These have come: those whose target has one of them. So do those that need nobody any more: a partition that never
-    had a leader may have got it only now."""
+    """Resumes the reassignments whose target includes one of these newly started brokers.
 
-    def waited_for_them(tp: TopicPartition, assignment: Assignment) -> bool:
+    Also resumes those that are already complete, because a partition may only now have got its first leader.
+    """
+
+    def is_unblocked(tp: TopicPartition, assignment: Assignment) -> bool:
         return any(broker in assignment.target for broker in brokers) or is_complete(term.context, tp)
 
-    await resume(term, waited_for_them)
+    await resume(term, is_unblocked)
 
 
-async def resume_at_failover(term: Term, but: Iterable[TopicPartition]) -> None:
-    """What the topic znodes say is under way, and what was cancelled and not done.
+async def resume_at_failover(term: Term, exclude: Iterable[TopicPartition]) -> None:
+    """Resumes the reassignments in the topic znodes, and unfinished cancellations.
 
-    But for those that the request in /admin has started again already, and for what is to be deleted.
+    Skips topics queued for deletion, and `exclude`: those already restarted from /admin/reassign_partitions.
     """
-    context, started = term.context, frozenset(but)
-    left = {tp: context.assignments[tp] for tp in context.strays}
-    due = {tp: a for tp, a in (left | under_way(term)).items() if tp not in started and not context.to_be_deleted(tp)}
+    context, started = term.context, frozenset(exclude)
+    strays = {tp: context.assignments[tp] for tp in context.strays}
+    due = {tp: a for tp, a in (strays | under_way(term)).items() if tp not in started and not context.to_be_deleted(tp)}
     await start(term, due)
 
 
 @seam("controller.reassignments-under-way")
 def under_way(term: Term) -> dict[TopicPartition, Assignment]:
-    """At the beginning of a term: as ZooKeeper has them, whatever an earlier term knew (KAFKA-5310)."""
+    """Returns the reassignments in progress according to ZooKeeper, ignoring earlier terms (KAFKA-5310)."""
     return {tp: term.context.assignments[tp] for tp in term.context.reassigning()}
 
 
 async def _advance_or_fail(term: Term, tp: TopicPartition, assignment: Assignment) -> ApiError:
     if tp.topic in term.context.deletions.started:
-        return ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "its topic is being deleted")
+        return ApiError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "the topic is being deleted")
     try:
         await _advance(term, tp, assignment)
-    except Exception as failed:
-        if consequence(failed).ends_term:
+    except Exception as error:
+        if consequence(error).ends_term:
             raise
         term.record(
             ReassignmentFailed(
-                topic=tp.topic, partition=tp.partition, target=list(assignment.target), why=safe_repr(failed, str)
+                topic=tp.topic, partition=tp.partition, target=list(assignment.target), why=safe_repr(error, str)
             )
         )
-        return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, safe_repr(failed, str))
+        return ApiError(ErrorCode.UNKNOWN_SERVER_ERROR, safe_repr(error, str))
     return ApiError()
 
 
@@ -128,7 +132,7 @@ async def _advance(term: Term, tp: TopicPartition, assignment: Assignment) -> No
 
 
 async def _in_sync(term: Term, tp: TopicPartition) -> bool:
-    """By the state as ZooKeeper has it: a leader of before AlterPartition may have written it."""
+    """Whether the target is in sync. Rereads the state, because leaders before Kafka 2.7 write it directly."""
     await term.states.load([tp])
     return is_complete(term.context, tp)
 
@@ -137,24 +141,24 @@ async def _in_sync(term: Term, tp: TopicPartition) -> bool:
 
 
 async def _update(term: Term, tp: TopicPartition, assignment: Assignment) -> None:
-    """U1 to U3. Replicas that an earlier reassignment has added, and that this one does not need, are stopped."""
+    """Steps U1 to U3. Stops the replicas that an earlier reassignment added and this one does not need."""
     context = term.context
     current = context.assignments[tp]
     if current != assignment:
-        await _write(term, tp, assignment)
+        await _write_assignment(term, tp, assignment)
         context.reassign(tp, assignment)
-    left = strangers(context, tp)
-    for replica in (r for r in left if r not in current.replicas):
+    strays = strangers(context, tp)
+    for replica in (r for r in strays if r not in current.replicas):
         context.set_replica_state(replica, [tp], ReplicaState.DELETION_INELIGIBLE)
     dropped = [r for r in current.replicas if r not in assignment.replicas]
-    leaving = dict.fromkeys((*dropped, *left))
-    await _hand_over(term, tp, leaving)
-    await _stop(term, tp, leaving)
+    leaving = dict.fromkeys((*dropped, *strays))
+    await _replace_leaving_leader(term, tp, leaving)
+    await _stop_replicas(term, tp, leaving)
     context.strays.pop(tp, None)
     context.begin_reassignment(tp)
 
 
-async def _hand_over(term: Term, tp: TopicPartition, leaving: Collection[int]) -> None:
+async def _replace_leaving_leader(term: Term, tp: TopicPartition, leaving: Collection[int]) -> None:
     """Replaces a leader that U3 is about to stop: by a replica of the target if one is in sync, else by one of the origin.
 
     Kafka stops the leader first, which leaves the partition offline.
@@ -174,20 +178,20 @@ async def _hand_over(term: Term, tp: TopicPartition, leaving: Collection[int]) -
 
 
 async def _prepare(term: Term, tp: TopicPartition) -> None:
-    """A1 and A2. A partition that never had a leader gets replicas all the same: it may be deleted, or be led one day."""
+    """Steps A1 and A2. A partition that never had a leader still gets its replicas, for a later election or deletion."""
     context = term.context
-    led = tp in context.leadership
-    if led:
+    has_state = tp in context.leadership
+    if has_state:
         await raise_leader_epoch(term, tp)
     adding = sorted(context.assignments[tp].adding)
     new = [r for r in adding if context.replica_state(tp, r) is ReplicaState.NON_EXISTENT]
     await term.replicas.transition({r: [tp] for r in new}, ReplicaTransition(target=ReplicaState.NEW, cause=CAUSE))
-    if not led:
+    if not has_state:
         raise CannotReassignError(f"{tp} has no leader yet")
 
 
 async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:
-    """The leader stays, and learns who is a replica now. Raises CannotReassignError, FencedError."""
+    """Increments the leader epoch and sends the current replica list. Raises CannotReassignError and FencedError."""
     context, rewrite = term.context, term.states.rewrite([tp])
     before = context.leadership.get(tp)
     while states := await rewrite.states():
@@ -206,24 +210,24 @@ async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:
 
 @seam("controller.keep-bumped")
 def keep_bumped(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> None:
-    """What was written is in the context, so that UpdateMetadata has the new leader epoch too (KAFKA-9212)."""
+    """Leaves the incremented leader epoch in the context, so that UpdateMetadata carries it too (KAFKA-9212)."""
 
 
 # --- B
 
 
 async def _finish(term: Term, tp: TopicPartition) -> None:
-    """B1 to B8."""
+    """Steps B1 to B8."""
     context, assignment = term.context, term.context.assignments[tp]
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition({r: [tp] for r in sorted(assignment.adding)}, online)
     done = Assignment(assignment.target)
     tell_target(context, tp, done)
-    if not await _lead_from(term, tp, done.replicas) and _in_sync_among(context, tp, assignment.removing):
+    if not await _move_leader_if_required(term, tp, done.replicas) and _in_sync_among(context, tp, assignment.removing):
         context.reassign(tp, assignment)
-        raise CannotReassignError(f"of its target {list(done.replicas)} nobody can lead {tp} now")
-    await _stop(term, tp, assignment.removing)
-    await _write(term, tp, done)
+        raise CannotReassignError(f"no replica in the target {list(done.replicas)} can lead {tp} now")
+    await _stop_replicas(term, tp, assignment.removing)
+    await _write_assignment(term, tp, done)
     context.reassign(tp, done)
     await take_out(term, lambda other, target: other == tp and target == done.replicas)
     context.end_reassignment(tp)
@@ -233,12 +237,14 @@ async def _finish(term: Term, tp: TopicPartition) -> None:
 
 @seam("controller.tell-target")
 def tell_target(context: Context, tp: TopicPartition, done: Assignment) -> None:
-    """From B3 on the leader knows the target alone, so that nobody else comes back into the ISR (KAFKA-9672)."""
+    """Caches the target as the assignment, so that from B3 on the leader cannot re-add removed replicas (KAFKA-9672)."""
     context.reassign(tp, done)
 
 
-async def _lead_from(term: Term, tp: TopicPartition, target: Sequence[int]) -> bool:
-    """Whether one of `target` leads it now (KafkaController.moveReassignedPartitionLeaderIfRequired)."""
+async def _move_leader_if_required(term: Term, tp: TopicPartition, target: Sequence[int]) -> bool:
+    """Moves leadership to `target` if needed; returns success
+    (KafkaController.moveReassignedPartitionLeaderIfRequired).
+    """
     context = term.context
     if (known := context.leadership.get(tp)) is None:
         raise CannotReassignError(f"{tp} has no leader yet")
@@ -250,15 +256,15 @@ async def _lead_from(term: Term, tp: TopicPartition, target: Sequence[int]) -> b
 
 
 def _in_sync_among(context: Context, tp: TopicPartition, replicas: Sequence[int]) -> bool:
-    """Whether one of `replicas` is live and in sync: then it could lead."""
+    """Whether any of `replicas` is online and in sync, and so could lead."""
     return any(context.online(tp, replica) for replica in context.leadership[tp].isr if replica in replicas)
 
 
-# --- what several phases do
+# --- shared steps
 
 
-async def _stop(term: Term, tp: TopicPartition, replicas: Iterable[int]) -> None:
-    """They leave the ISR, and are deleted. Whether their brokers do it is not waited for."""
+async def _stop_replicas(term: Term, tp: TopicPartition, replicas: Iterable[int]) -> None:
+    """Removes replicas from the ISR and deletes them, without waiting for their brokers."""
     for target in (
         ReplicaState.OFFLINE,
         ReplicaState.DELETION_STARTED,
@@ -269,17 +275,17 @@ async def _stop(term: Term, tp: TopicPartition, replicas: Iterable[int]) -> None
         await term.replicas.transition({replica: [tp] for replica in sorted(replicas)}, move)
 
 
-async def _write(term: Term, tp: TopicPartition, assignment: Assignment) -> None:
-    """Into the topic znode. Partitions that have been added to it meanwhile stay: Kafka overwrites them.
+async def _write_assignment(term: Term, tp: TopicPartition, assignment: Assignment) -> None:
+    """Writes an assignment to the topic znode. Unlike Kafka, keeps partitions that were added meanwhile.
 
-    Raises CannotReassignError, CorruptZnodeError, FencedError.
+    Raises CannotReassignError, CorruptZnodeError and FencedError.
     """
     path, context = topic_path(tp.topic), term.context
     await term.runtime.holds.reach(BEFORE_TOPIC_WRITE)
     while (node := await term.store.get(path)) is not None:
         topic = decode_topic(tp.topic, node.data)
         if topic.topic_id not in (None, context.topic_id(tp.topic)):
-            raise CannotReassignError(f"{tp.topic} has been deleted, and made again")
+            raise CannotReassignError(f"the topic {tp.topic} has been deleted and recreated")
         topic = replace(
             topic,
             topic_id=context.topic_id(tp.topic),
@@ -291,5 +297,5 @@ async def _write(term: Term, tp: TopicPartition, assignment: Assignment) -> None
             term.record(ReplicasReassigned.to(tp, assignment, epoch=context.epoch))
             return
         if not isinstance(result, Stale):
-            raise CannotReassignError(f"the assignment of {tp.topic} is over ZooKeeper's packet limit")
+            raise CannotReassignError(f"the assignment of {tp.topic} exceeds ZooKeeper's packet limit")
     raise CannotReassignError(f"the topic {tp.topic} has been deleted")

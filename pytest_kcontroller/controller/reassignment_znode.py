@@ -1,8 +1,7 @@
-"""/admin/reassign_partitions: what tools write there is started, and what is done is taken out again.
+"""Reads reassignment requests from /admin/reassign_partitions and removes the finished ones.
 
-Kafka looks at it when it is created, and overwrites it blindly: what a tool writes while a reassignment is under way is
-never acted on, and stays there for ever (KAFKA-9478). Here every change is looked at, and what is taken out is taken out of
-what was read.
+Kafka reads the znode only when it is created and overwrites it unconditionally, so entries added during a reassignment
+never run (KAFKA-9478). This controller handles every change and writes conditionally.
 """
 
 from __future__ import annotations
@@ -26,7 +25,7 @@ Targets = Mapping[TopicPartition, tuple[int, ...]]
 
 
 async def read_requested(term: Term) -> Targets:
-    """What is to be started now: entries that are new, or other than before. Its next change is watched."""
+    """Returns the entries that are new or changed since the last read, and renews the watch."""
     node = await term.store.get(REASSIGN_PARTITIONS, watch=True)
     entries, before = _entries(term, node), term.context.requested
     term.context.requested = entries
@@ -34,7 +33,7 @@ async def read_requested(term: Term) -> Targets:
 
 
 async def take_out(term: Term, done: Callable[[TopicPartition, tuple[int, ...]], bool]) -> None:
-    """The entries that are `done`; an empty request is deleted, and so makes room for the next one. Raises FencedError.
+    """Removes the entries that match `done`, and deletes the znode when it is empty. Raises FencedError.
 
     Source: KafkaController.maybeRemoveFromZkReassignment.
     """
@@ -58,22 +57,24 @@ async def take_out(term: Term, done: Callable[[TopicPartition, tuple[int, ...]],
 
 @seam("controller.remaining-reassignments")
 def remaining(term: Term, rest: Targets) -> Targets:
-    """What stays in the request: all that is not done, whether it has been started yet or not (KAFKA-6193)."""
+    """Returns the entries to keep: all unfinished ones, whether started or not (KAFKA-6193)."""
     return rest
 
 
 @seam("controller.reassignments-version")
 def version_to_replace(node: Node) -> int:
-    """Only what was read is replaced (KAFKA-9478)."""
+    """Returns the version that was read, so that a concurrent change is not overwritten (KAFKA-9478)."""
     return node.stat.version
 
 
 def _entries(term: Term, node: Node | None) -> Targets:
-    """One that cannot be understood is as good as empty, as in Kafka: it is recorded, and goes with the next change."""
+    """Decodes the znode. As in Kafka, an unreadable one counts as empty; it is reported, and removed by the next
+    update.
+    """
     if node is None:
         return {}
     try:
         return decode_reassignments(node.data)
-    except CorruptZnodeError as bad:
-        term.skipped.unreadable(bad, node)
+    except CorruptZnodeError as error:
+        term.skipped.unreadable(error, node)
         return {}

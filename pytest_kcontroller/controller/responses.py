@@ -1,4 +1,4 @@
-"""What brokers answer: recorded at once, in no event's turn, since the time of it is what matters."""
+"""Records broker responses in the history on arrival, bypassing the event queue so that their times are accurate."""
 
 from __future__ import annotations
 
@@ -16,8 +16,9 @@ from pytest_kcontroller.wire.messages import (
 
 
 def record_answer(record: Record, broker: int, request: Any, response: Any) -> None:
-    """`leader.answered` for the partitions that `broker` leads now without an error, `replicas.deleted` for those that it
-    has deleted, if there are any."""
+    """Records `leader.answered` for the partitions that `broker` now leads, and `replicas.deleted` for deleted
+    replicas.
+    """
     if response.error_code != ErrorCode.NONE:
         return
     if isinstance(request, LeaderAndIsrRequest):

@@ -14,9 +14,9 @@ class Skipped:
         self._record = record
         self._reported: set[tuple[str, object]] = set()
 
-    def unreadable(self, bad: CorruptZnodeError, node: Node | None, *, event: str = "load") -> None:
+    def unreadable(self, error: CorruptZnodeError, node: Node | None, *, event: str = "load") -> None:
         """Reports `node`, which cannot be decoded. It is reported again if it is rewritten and still unreadable."""
-        self._once(event, str(bad), None if node is None else node.stat.mzxid)
+        self._once(event, str(error), None if node is None else node.stat.mzxid)
 
     def report(self, path: str, why: str, *, version: object = None) -> None:
         """Reports valid content that the controller does not act on. Another `version` makes it a new occurrence."""

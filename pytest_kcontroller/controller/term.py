@@ -1,4 +1,4 @@
-"""One term: what exists only while this node is the active controller, and ends with it (KAFKA-5310)."""
+"""The state that exists only while this node is the active controller, and is discarded when it resigns (KAFKA-5310)."""
 
 from __future__ import annotations
 
@@ -27,39 +27,39 @@ if TYPE_CHECKING:
 
 
 class Term:
-    """Its epoch is Kafka's controller epoch, and `context.epoch` here."""
+    """One period as the active controller. `context.epoch` is its controller epoch."""
 
     def __init__(
         self,
         runtime: Runtime,
         node: int,
-        won: ElectedEpoch,
+        elected: ElectedEpoch,
         store: Store,
         elections: Elections,
         channels: ChannelManager,
         put: Callable[[Event], None],
         config: Mapping[str, Any],
     ) -> None:
-        """`put` gives an event its place at the end of the controller's queue; `config` has Kafka's names."""
+        """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
         self.runtime, self.store, self.channels, self.put, self.config = runtime, store, channels, put, config
         self._timer: asyncio.TimerHandle | None = None
-        self.context = context = Context(won.epoch, won.epoch_version)
+        self.context = context = Context(elected.epoch, elected.epoch_version)
         self.requests = Requests(node, context, channels.send)
         self.skipped = skipped = Skipped(runtime.record)
         self.states = StateZnodes(context, store, runtime.holds, runtime.record, skipped)
-        refusals = Refusals(context, runtime.record)
+        state_change_log = Refusals(context, runtime.record)
         unclean = UNCLEAN_LEADER_ELECTION.of(config)
         self.configs = configs = Configs(store, node, skipped, unclean=unclean)
         self.partitions = PartitionMachine(
-            context, self.states, elections, self.requests, configs, refusals, runtime.record, skipped
+            context, self.states, elections, self.requests, configs, state_change_log, runtime.record, skipped
         )
-        self.replicas = ReplicaMachine(context, self.states, self.requests, refusals)
+        self.replicas = ReplicaMachine(context, self.states, self.requests, state_change_log)
 
     def record(self, event: HistoryEvent) -> None:
         self.runtime.record(event)
 
     def put_later(self, seconds: float, event: Event) -> None:
-        """Puts it when so much time has passed, unless the term has ended by then. One at a time."""
+        """Enqueues `event` after a delay, unless the term ends first. Only one event may be scheduled at a time."""
         self._timer = asyncio.get_running_loop().call_later(seconds, self.put, event)
 
     def end(self, reason: str) -> None:

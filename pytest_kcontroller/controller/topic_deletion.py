@@ -1,11 +1,11 @@
-"""A topic that is to be deleted, from its marker in /admin/delete_topics until nothing is left of it.
+"""Topic deletion, from the marker in /admin/delete_topics to the removal of the topic's znodes.
 
-Queued, it has no leaders any more; started, its partitions exist no more and its replicas are being deleted, by StopReplica;
-when all brokers have said that they have done it, its znode, its config and its marker go, in this order. A replica whose
-broker is away, or could not delete it, makes the topic ineligible until a broker of it comes.
+A queued topic gets no elections. Once deletion has started, its partitions are NonExistent and StopReplica deletes its
+replicas. When every broker has confirmed, the topic znode, config and marker are removed, in that order. An offline or
+failed replica makes the topic ineligible until one of its brokers starts.
 
-Each function goes on with whatever is due then, and raises FencedError and SessionExpiredError.
-Source: kafka.controller.TopicDeletionManager (3.9).
+The public functions also run any step that has become due, and raise FencedError and SessionExpiredError. Source:
+kafka.controller.TopicDeletionManager (3.9).
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ DISABLED = f"{DELETE_TOPIC.name} is false"
 
 
 async def load(term: Term) -> None:
-    """At failover: queues what is marked. One of whose brokers is away has to wait.
+    """Queues the marked topics at failover. A topic with an offline replica is ineligible.
 
-    Kafka lets those wait too whose replicas are being reassigned, and goes on with that, though a topic without leaders may
-    never get to its end: then it is never deleted. Here nobody reassigns what is to be deleted.
+    Kafka also waits for a topic's reassignment, which may never finish without leaders, and then never deletes the
+    topic. This controller does not reassign topics that are queued for deletion.
     """
     marked = await topics_to_delete(term)
     if not DELETE_TOPIC.of(term.config):
@@ -49,23 +49,23 @@ async def load(term: Term) -> None:
         return
     deletions = term.context.deletions
     deletions.queue(marked)
-    deletions.mark_ineligible(topic for topic in marked if _anyone_offline(term.context, topic))
+    deletions.mark_ineligible(topic for topic in marked if _has_offline_replica(term.context, topic))
 
 
 @seam("controller.resume-deletions-at-start")
 async def resume_at_failover(term: Term) -> None:
-    """What an earlier controller has not finished goes on, or waits for an event that may never come (KAFKA-1681)."""
+    """Resumes an earlier controller's deletions, which otherwise wait for an event that may never come (KAFKA-1681)."""
     await resume(term)
 
 
 async def enqueue(term: Term, topics: Collection[str]) -> None:
-    """These are marked."""
+    """Queues topics for deletion."""
     term.context.deletions.queue(topics)
     await resume(term)
 
 
 async def resume_with(term: Term, brokers: Iterable[int]) -> None:
-    """These have come: topics with replicas there need not wait any more."""
+    """Resumes the deletion of topics that have replicas on these newly started brokers."""
     context = term.context
     if not context.deletions.queued:
         return
@@ -74,7 +74,7 @@ async def resume_with(term: Term, brokers: Iterable[int]) -> None:
 
 
 async def resume_for_topics(term: Term, topics: Sequence[str]) -> None:
-    """What these have waited for is over."""
+    """Makes these topics eligible again and resumes their deletion."""
     queued = [topic for topic in topics if topic in term.context.deletions.queued]
     if queued:
         term.context.deletions.release(queued)
@@ -82,27 +82,28 @@ async def resume_for_topics(term: Term, topics: Sequence[str]) -> None:
 
 
 async def fail_replica_deletion(term: Term, replicas: Replicas) -> None:
-    """They cannot be deleted now."""
+    """Marks replicas, and their topics, as ineligible for deletion."""
     if failed := _queued(term.context, replicas):
-        await _move(term, failed, ReplicaState.DELETION_INELIGIBLE)
+        await _transition(term, failed, ReplicaState.DELETION_INELIGIBLE)
         term.context.deletions.mark_ineligible(_topics(failed))
         await resume(term)
 
 
 async def complete_replica_deletion(term: Term, replicas: Replicas) -> None:
-    """Their brokers have deleted them."""
-    await _move(term, _queued(term.context, replicas), ReplicaState.DELETION_SUCCESSFUL)
+    """Marks replicas as deleted by their brokers."""
+    await _transition(term, _queued(term.context, replicas), ReplicaState.DELETION_SUCCESSFUL)
     await resume(term)
 
 
 async def resume(term: Term) -> None:
-    """Whatever is due: topics of which nothing is left but znodes, replicas that failed, topics that may start.
+    """Completes topics whose replicas are all deleted, retries failed replicas and starts eligible topics.
 
-    A replica that failed is not tried again while others of its topic are at work (Kafka's unit tests call that undesired).
+    A failed replica is not retried while other replicas of its topic are being deleted; Kafka's unit tests call such a
+    retry undesired.
     """
     context = term.context
     done: list[str] = []
-    again: list[str] = []
+    retry: list[str] = []
     eligible: list[str] = []
     for topic in sorted(context.deletions.queued):
         states = _replica_states(context, topic)
@@ -110,14 +111,14 @@ async def resume(term: Term) -> None:
             done.append(topic)
         elif ReplicaState.DELETION_STARTED not in states:
             if ReplicaState.DELETION_INELIGIBLE in states:
-                again.append(topic)
+                retry.append(topic)
             if topic not in context.deletions.ineligible:
                 eligible.append(topic)
     if done:
-        await _end(term, done)
-    if again:
-        ineligible = _in_state(context, again, lambda state: state is ReplicaState.DELETION_INELIGIBLE)
-        await _move(term, ineligible, ReplicaState.OFFLINE)
+        await _complete_deletion(term, done)
+    if retry:
+        ineligible = _in_state(context, retry, lambda state: state is ReplicaState.DELETION_INELIGIBLE)
+        await _transition(term, ineligible, ReplicaState.OFFLINE)
     if eligible:
         await _start(term, eligible)
 
@@ -131,7 +132,7 @@ async def reject(term: Term, topics: Sequence[str], why: str) -> None:
 
 
 async def remove_markers(term: Term, topics: Iterable[str]) -> None:
-    """Nobody asks for their deletion any more."""
+    """Removes the topics' markers from /admin/delete_topics."""
     if ops := [Delete(delete_topic_path(topic)) for topic in sorted(topics)]:
         await term.runtime.holds.reach(BEFORE_MARKER_DELETE)
         await term.store.write_each(ops, fence=fence_of_deletion_markers(term.context))
@@ -146,32 +147,33 @@ async def _start(term: Term, topics: Sequence[str]) -> None:
         await term.partitions.transition(partitions, PartitionTransition(target=target, cause=CAUSE))
     context.deletions.start(new)
     await term.requests.update_metadata(context.registered_ids(), _partitions(context, topics))
-    _take_over(context, topics)
+    _adopt_stateless_replicas(context, topics)
     replicas = context.replicas_of(topics)
-    away = {b: off for b, tps in replicas.items() if (off := [tp for tp in tps if not context.online(tp, b)])}
-    await _move(term, away, ReplicaState.DELETION_INELIGIBLE)
-    left = _in_state(context, topics, lambda state: state is not ReplicaState.DELETION_SUCCESSFUL)
-    there = {b: on for b, tps in left.items() if (on := [tp for tp in tps if context.online(tp, b)])}
-    await _move(term, there, ReplicaState.OFFLINE)
-    await _move(term, there, ReplicaState.DELETION_STARTED)
-    context.deletions.mark_ineligible(_topics(away))
+    offline = {b: off for b, tps in replicas.items() if (off := [tp for tp in tps if not context.online(tp, b)])}
+    await _transition(term, offline, ReplicaState.DELETION_INELIGIBLE)
+    undeleted = _in_state(context, topics, lambda state: state is not ReplicaState.DELETION_SUCCESSFUL)
+    online = {b: on for b, tps in undeleted.items() if (on := [tp for tp in tps if context.online(tp, b)])}
+    await _transition(term, online, ReplicaState.OFFLINE)
+    await _transition(term, online, ReplicaState.DELETION_STARTED)
+    context.deletions.mark_ineligible(_topics(offline))
 
 
-def _take_over(context: Context, topics: Sequence[str]) -> None:
-    """Replicas that a reassignment has added before it failed: they have no state yet, and Kafka waits for them for ever."""
+def _adopt_stateless_replicas(context: Context, topics: Sequence[str]) -> None:
+    """Marks replicas that a failed reassignment added as offline. They have no state, so Kafka waits for them forever."""
     for broker, tps in _in_state(context, topics, lambda state: state is ReplicaState.NON_EXISTENT).items():
         context.set_replica_state(broker, tps, ReplicaState.OFFLINE)
 
 
-async def _end(term: Term, topics: Sequence[str]) -> None:
-    """Nothing of them is left on any broker. Whoever is interrupted here leaves the markers, and the next one goes on.
+async def _complete_deletion(term: Term, topics: Sequence[str]) -> None:
+    """Removes the znodes of topics whose replicas are all deleted. Markers go last, so that a new controller can
+    resume.
 
-    Source: completeDeleteTopic. (What Kafka mutes, the watch of the topic's znode, does no harm here.)
+    Source: completeDeleteTopic. Kafka first mutes the watch on the topic znode, which is harmless here.
     """
     context = term.context
     replicas = {str(tp): list(context.assignments[tp].replicas) for tp in _partitions(context, topics)}
     term.record(TopicDeletionComplete(epoch=context.epoch, topics=list(topics), replicas=replicas))
-    await _move(term, context.replicas_of(topics), ReplicaState.NON_EXISTENT)
+    await _transition(term, context.replicas_of(topics), ReplicaState.NON_EXISTENT)
     await term.runtime.holds.reach(BEFORE_TOPIC_DELETE)
     fence = fence_of_deleted_topics(context)
     await delete_recursively(term.store, [topic_path(topic) for topic in topics], fence=fence)
@@ -184,12 +186,12 @@ async def _end(term: Term, topics: Sequence[str]) -> None:
         await take_out(term, lambda tp, _: tp.topic in topics)
 
 
-async def _move(term: Term, replicas: Replicas, target: ReplicaState) -> None:
+async def _transition(term: Term, replicas: Replicas, target: ReplicaState) -> None:
     if replicas:
         await term.replicas.transition(replicas, ReplicaTransition(target=target, cause=CAUSE))
 
 
-def _anyone_offline(context: Context, topic: str) -> bool:
+def _has_offline_replica(context: Context, topic: str) -> bool:
     return any(context.offline_of(tp) for tp in context.partitions_of(topic))
 
 
@@ -202,7 +204,7 @@ def _topics(replicas: Replicas) -> list[str]:
 
 
 def _queued(context: Context, replicas: Replicas) -> Replicas:
-    """Those of topics that are queued."""
+    """Returns the replicas whose topics are queued for deletion."""
     if not context.deletions.queued:
         return {}
     return {b: queued for b, tps in replicas.items() if (queued := [tp for tp in tps if context.to_be_deleted(tp)])}
@@ -216,10 +218,10 @@ def _replica_states(context: Context, topic: str) -> list[ReplicaState]:
     ]
 
 
-def _in_state(context: Context, topics: Iterable[str], wanted: Callable[[ReplicaState], bool]) -> Replicas:
-    """The replicas of these topics in a state that is wanted."""
+def _in_state(context: Context, topics: Iterable[str], predicate: Callable[[ReplicaState], bool]) -> Replicas:
+    """Returns the replicas of these topics whose state matches `predicate`."""
     return {
         broker: found
         for broker, tps in context.replicas_of(topics).items()
-        if (found := [tp for tp in tps if wanted(context.replica_state(tp, broker))])
+        if (found := [tp for tp in tps if predicate(context.replica_state(tp, broker))])
     }

@@ -1,7 +1,7 @@
-"""The partition and the replica state machine as tables, and a transition as a value.
+"""The states and transition tables of the partition and replica state machines.
 
-An illegal transition changes nothing and is reported; the other members of a batch go on.
-Source: kafka.controller.PartitionStateMachine, ReplicaStateMachine (3.9), `validPreviousStates`.
+An illegal transition changes nothing and is reported; the rest of its batch continues. Source: `validPreviousStates` in
+kafka.controller.PartitionStateMachine and ReplicaStateMachine (3.9).
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ PARTITION_FROM: Final[Mapping[PartitionState, frozenset[PartitionState]]] = {
     _P.OFFLINE: frozenset({_P.NEW, _P.ONLINE, _P.OFFLINE}),
     _P.NON_EXISTENT: frozenset({_P.OFFLINE}),
 }
-"""Target -> the states from which it may be reached."""
+"""Target state -> its valid previous states."""
 
 REPLICA_FROM: Final[Mapping[ReplicaState, frozenset[ReplicaState]]] = {
     _R.NEW: frozenset({_R.NON_EXISTENT}),
@@ -54,37 +54,37 @@ REPLICA_FROM: Final[Mapping[ReplicaState, frozenset[ReplicaState]]] = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PartitionTransition:
-    """`cause` is Kafka's name of the event that wants it; `election`, how a leader is found, is needed for Online."""
+    """A requested partition state change. `cause` names the triggering event. An Online target requires `election`."""
 
     target: PartitionState
     cause: str
     election: ElectionReason | None = None
     unclean: bool = False
-    """An admin wants a leader from outside the ISR if no member of it is live, whatever the configuration says."""
+    """Allow an unclean election regardless of the topic config, as requested by an admin."""
 
     def __post_init__(self) -> None:
-        """Kafka's own argument check, since 1.1: before, a missing selector left the partition as it was."""
+        """Rejects a missing election reason, as Kafka does since 1.1. Earlier versions left the partition unchanged."""
         if self.target is PartitionState.ONLINE and self.election is None:
-            raise ValueError(f"{self.cause}: a partition becomes {self.target} only by an election, and none is named")
+            raise ValueError(f"{self.cause}: a transition to {self.target} requires an election reason")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReplicaTransition:
-    """`cause` is Kafka's name of the event that wants it."""
+    """A requested replica state change. `cause` names the triggering event."""
 
     target: ReplicaState
     cause: str
 
 
 class FailureReason(StrEnum):
-    """Why a partition or a replica stayed as it was (Kafka: StateChangeFailedException)."""
+    """Why a partition or replica state change failed (Kafka: StateChangeFailedException)."""
 
-    ILLEGAL = "it cannot go there from its state"
-    NO_LEADER = "no replica may lead it"
-    LEADS = "it is the leader"
-    NO_CONFIG = "the configuration of its topic cannot be read, so nobody knows whether an unclean election is allowed"
-    NO_STATE = "its state is unknown: there is no znode of it, or none that can be read"
-    VANISHED = "its state znode is gone"
-    EXISTS = "its state znode is there already"
-    TOO_BIG = "its state is over ZooKeeper's packet limit"
-    SUPERSEDED = "a newer controller has written its state"
+    ILLEGAL = "the transition is not valid from the current state"
+    NO_LEADER = "no replica is eligible to lead"
+    LEADS = "the replica is the leader"
+    NO_CONFIG = "the topic config is unreadable, so it is unknown whether an unclean election is allowed"
+    NO_STATE = "the state znode is missing or unreadable"
+    VANISHED = "the state znode was deleted"
+    EXISTS = "the state znode already exists"
+    TOO_BIG = "the state exceeds ZooKeeper's packet limit"
+    SUPERSEDED = "a newer controller has written the state"

@@ -1,7 +1,8 @@
-"""One node: a broker and a candidate controller in one process, as in Kafka.
+"""A built-in node: a broker and a controller candidate in one process, as in Kafka.
 
-settings    what a node is told at its start
-main        `async def main(runtime, settings)`: how broker and controller are put together
-process     the real process around it: `python -m pytest_kcontroller.node SETTINGS.json`
-control     the control socket: status, hold, release
+settings  the node's start-up settings
+main      `Node`, which assembles the broker and the controller
+process   runs a node as a process: `python -m pytest_kcontroller.node SETTINGS.json`
+control   the control socket for test harnesses
+requests  hold points for incoming requests
 """

@@ -1,4 +1,4 @@
-"""`python -m pytest_kcontroller.node SETTINGS.json`: one node in the foreground."""
+"""`python -m pytest_kcontroller.node SETTINGS.json` runs one node in the foreground."""
 
 from __future__ import annotations
 

@@ -1,18 +1,17 @@
-"""The control socket of a node: a Unix socket, one JSON object a line each way. For harnesses, not for clients.
+"""A node's control socket for test harnesses: a Unix socket with one JSON object per line in each direction.
 
-    {"cmd": "status"}               {"ok": true, "node": 0, "active": true, "epoch": 3, ...}   see NodeReport
-    {"cmd": "catch-up"}             as status, after a round trip to ZooKeeper: watches that came meanwhile are pending
-    {"cmd": "hold", "point": P}     {"ok": true}
-    {"cmd": "release", "point": P}  {"ok": true}
-    {"cmd": "lose", "point": P, "count": 1}   {"ok": true}: so many answers at P are lost
-    {"cmd": "close-session"}        {"ok": true}: it is being closed, and another one opened
-    {"cmd": "jump", "by_ms": 3600000}   {"ok": true}: so much later it is, for this node
-    {"cmd": "metadata"}             {"ok": true, "metadata": {...}}
-    {"cmd": "metrics"}              {"ok": true, "metrics": {...}}: what its controller counts, by Kafka's names
-    {"cmd": "link", "node": "3", "plane": "control", "address": "HOST:PORT"}   {"ok": true}: a node that joins is there
-    anything else                   {"ok": false, "error": "..."}
+    {"cmd": "status"}                         returns the fields of NodeReport
+    {"cmd": "catch-up"}                       as status, after a ZooKeeper round trip that flushes fired watches
+    {"cmd": "hold", "point": P}               arms a hold point
+    {"cmd": "release", "point": P}            releases a hold point
+    {"cmd": "lose", "point": P, "count": 1}   drops the next `count` responses at P
+    {"cmd": "close-session"}                  starts closing the ZooKeeper session; the node opens a new one
+    {"cmd": "jump", "by_ms": 3600000}         shifts the node's wall clock
+    {"cmd": "metadata"}                       returns the metadata cache as "metadata"
+    {"cmd": "metrics"}                        returns the controller metrics as "metrics"
+    {"cmd": "link", "node": "3", "plane": "control", "address": "HOST:PORT"}   sets the address of a joining node
 
-It works whatever state ZooKeeper and the network are in, since it needs neither.
+A response has "ok": true, or "ok": false and an "error". The socket works even if ZooKeeper or the network is down.
 """
 
 from __future__ import annotations
@@ -38,9 +37,11 @@ MAX_SOCKET_PATH_BYTES = 100
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeReport:
-    """What a node says of itself. Session id and password are in hexadecimal; the session is "0x0" when there is none.
-    `pending` is what its controller has yet to do: events, and requests that are not answered. `waiting` are the hold points
-    at which a task waits, `armed` those at which one would, or an answer would be lost.
+    """A node's status.
+
+    `session` and `password` are hexadecimal; `session` is "0x0" if there is none. `pending` counts the controller's
+    unfinished events and requests. `waiting` lists the hold points that block a task now, and `armed` those that will
+    block one or drop a response.
     """
 
     node: int
@@ -65,7 +66,7 @@ class NodeReport:
 
 
 class Reporting(Protocol):
-    """What the socket needs of a node."""
+    """The node methods that the control socket calls."""
 
     def report(self) -> NodeReport: ...
     async def caught_up(self) -> NodeReport: ...
@@ -77,11 +78,11 @@ class Reporting(Protocol):
 
 
 class ControlError(EnvironmentFailure):
-    """A node's control socket refused a command, or gave no answer in time."""
+    """A node's control socket rejected a command or did not respond in time."""
 
 
 class ControlServer:
-    """`async with ControlServer(path, node, holds):` listens while the block runs."""
+    """An async context manager that serves a node's control socket."""
 
     def __init__(self, path: Path, node: Reporting, holds: Holds) -> None:
         self._path = path
@@ -108,11 +109,11 @@ class ControlServer:
                 where=str(self._path),
                 hint="shorten it",
             )
-        self._path.unlink(missing_ok=True)  # a killed node left it
+        self._path.unlink(missing_ok=True)  # left over from a killed node
         try:
             self._server = await asyncio.start_unix_server(self._serve, self._path, limit=LONGEST_LINE)
-        except OSError as bad:
-            raise UsageError(f"no control socket can be made: {bad}", where=str(self._path)) from None
+        except OSError as error:
+            raise UsageError(f"cannot create the control socket: {error}", where=str(self._path)) from None
         return self
 
     async def __aexit__(self, *_: object) -> None:
@@ -126,9 +127,9 @@ class ControlServer:
         self._clients.append(writer)
         try:
             while line := await reader.readline():
-                writer.write(json.dumps(await self._answer(line), separators=(",", ":")).encode() + b"\n")
+                writer.write(json.dumps(await self._respond(line), separators=(",", ":")).encode() + b"\n")
                 await writer.drain()
-        except (OSError, ValueError):  # gone, or a line without an end
+        except (OSError, ValueError):  # the client disconnected, or the line is too long
             return
         finally:
             self._clients.remove(writer)
@@ -143,7 +144,6 @@ class ControlServer:
         return {}
 
     def _lose(self, command: Mapping[str, Any]) -> dict[str, object]:
-        """Raises ValueError."""
         self._holds.lose(_point(command), int(str(command.get("count", 1))))
         return {}
 
@@ -152,78 +152,79 @@ class ControlServer:
         return {}
 
     def _jump(self, command: Mapping[str, Any]) -> dict[str, object]:
-        """Raises ValueError."""
         self._node.jump(int(str(command.get("by_ms"))))
         return {}
 
     def _link(self, command: Mapping[str, Any]) -> dict[str, object]:
-        """Raises ValueError."""
         address = Address.parse(str(command.get("address")))
         self._node.add_link(int(str(command.get("node"))), str(command.get("plane")), address)
         return {}
 
-    async def _answer(self, line: bytes) -> dict[str, object]:
+    async def _respond(self, line: bytes) -> dict[str, object]:
         try:
             command = json.loads(line)
             name = str(command.get("cmd")) if isinstance(command, dict) else ""
             if name == CATCH_UP:
                 return {"ok": True, **(await self._node.caught_up()).to_json()}
             if (handle := self._commands.get(name)) is None:
-                return {"ok": False, "error": f"the commands are: {', '.join([*self._commands, CATCH_UP])}"}
+                return {
+                    "ok": False,
+                    "error": f"unknown command; the commands are: {', '.join([*self._commands, CATCH_UP])}",
+                }
             return {"ok": True, **handle(command)}
-        except (ValueError, UnknownHoldPointError) as bad:
-            return {"ok": False, "error": str(bad)}
+        except (ValueError, UnknownHoldPointError) as error:
+            return {"ok": False, "error": str(error)}
 
 
 class ControlClient:
-    """Talks to one node's control socket; a connection per command, so that a restarted node needs no care.
+    """A client for one node's control socket. It connects for each command, so it survives node restarts.
 
-    `timeout_s` is in seconds, already scaled. Every method raises ControlError.
+    `timeout_s` must already be scaled. Every method raises ControlError on failure.
     """
 
     def __init__(self, path: Path | str, *, timeout_s: float = 2.0) -> None:
         self._path, self._timeout_s = Path(path), timeout_s
 
     async def status(self) -> dict[str, Any]:
-        """The fields of NodeReport, and "ok"."""
+        """Returns the fields of NodeReport, plus "ok"."""
         return await self.send({"cmd": "status"})
 
     async def metadata(self) -> dict[str, Any]:
-        """What UpdateMetadata said; equal on two nodes if and only if they were told the same."""
-        answer = await self.send({"cmd": "metadata"})
-        metadata: dict[str, Any] = answer["metadata"]
+        """Returns the node's metadata cache; see MetadataCache.to_json."""
+        response = await self.send({"cmd": "metadata"})
+        metadata: dict[str, Any] = response["metadata"]
         return metadata
 
     async def hold(self, point: str) -> None:
-        """The next task that reaches `point` waits there."""
+        """Makes the next task that reaches `point` wait there."""
         await self.send({"cmd": "hold", "point": point})
 
     async def release(self, point: str) -> None:
         await self.send({"cmd": "release", "point": point})
 
     async def send(self, command: Mapping[str, object]) -> dict[str, Any]:
-        """Sends one command and returns its answer, whose "ok" is true."""
+        """Sends one command and returns its successful response."""
         name = str(command.get("cmd"))
         try:
             async with within(self._timeout_s):
                 line = await self._exchange(json.dumps(command).encode() + b"\n")
-            answer: dict[str, Any] = json.loads(line)
+            response: dict[str, Any] = json.loads(line)
         except TimeoutError:
-            raise ControlError(f"no answer to {name!r} in {self._timeout_s:g} s", where=str(self._path)) from None
-        except (OSError, ValueError) as bad:
-            raise ControlError(f"no answer to {name!r}: {bad}", where=str(self._path)) from None
-        if not answer.get("ok"):
-            raise ControlError(f"{name!r} was refused: {answer.get('error')}", where=str(self._path))
-        return answer
+            raise ControlError(f"no response to {name!r} within {self._timeout_s:g} s", where=str(self._path)) from None
+        except (OSError, ValueError) as error:
+            raise ControlError(f"no response to {name!r}: {error}", where=str(self._path)) from None
+        if not response.get("ok"):
+            raise ControlError(f"{name!r} was rejected: {response.get('error')}", where=str(self._path))
+        return response
 
     async def _exchange(self, line: bytes) -> bytes:
         reader, writer = await asyncio.open_unix_connection(self._path, limit=LONGEST_LINE)
         try:
             writer.write(line)
             await writer.drain()
-            if not (answer := await reader.readline()):
+            if not (response := await reader.readline()):
                 raise ConnectionError("the node closed the connection")
-            return answer
+            return response
         finally:
             writer.close()
             with contextlib.suppress(OSError):

@@ -1,8 +1,8 @@
-"""How a node is put together: one session after the other, a broker, a candidate controller, one listener.
+"""Assembles a node from a broker, a controller and one listener, and renews its ZooKeeper session.
 
-The order at the end of a session is Kafka's (kafka.controller.KafkaController, Expire and RegisterBrokerAndReelect): the
-controller processes the expiry first, only then is a new session opened, in it the broker registers (a new broker
-epoch), and only then is there a new election.
+After a session ends, the order is Kafka's (kafka.controller.KafkaController, Expire and RegisterBrokerAndReelect): the
+controller handles the expiry, the node opens a new session, the broker registers with a new epoch, and the controller
+runs for election.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ CONTROL_PLANE, CLIENT_PLANE = "control", "client"
 
 
 class Node:
-    """One node. `run` is its life; the rest may be called at any time of it."""
+    """One built-in node. The other methods may be called at any time while `run` is running."""
 
     def __init__(self, runtime: Runtime, settings: NodeSettings, plugins: Plugins) -> None:
         self._runtime, self._settings = runtime, settings
@@ -86,22 +86,22 @@ class Node:
             lambda broker: self._link(broker, CONTROL_PLANE),
             plugin_limit_s=settings.plugin_limit_s,
         )
-        self._tried = plugins.selectors_for(settings.selectors)
-        self._clients = self._broker.clients = self._client_side(plugins)
+        self._preflight_selectors = plugins.selectors_for(settings.selectors)
+        self._clients = self._broker.clients = self._client_context(plugins)
         self._limits = ShutdownLimits.of(settings.config)
         self._stopping = self._halted = False
-        self._farewell: Timeout | None = None
-        """The time that is left for a controlled shutdown, while there is one."""
+        self._shutdown_timeout: Timeout | None = None
+        """The timeout of the controlled shutdown in progress, if any."""
         self._start_limit_s = ZOOKEEPER_CONNECTION_TIMEOUT_MS.of(settings.config) / 1000
         self._session: ZkSession | None = None
-        self._heard = 0
-        """How many watch events have come."""
-        self._ended = asyncio.Event()
+        self._watch_count = 0
+        """The number of watch events received."""
+        self._session_ended = asyncio.Event()
         self._registered = asyncio.Event()
         self._address = self._listen_at
         self._phase = "connecting"
 
-    def _client_side(self, plugins: Plugins) -> ClientSide:
+    def _client_context(self, plugins: Plugins) -> ClientSide:
         settings, rng, record = self._settings, self._runtime.rng, self._runtime.record
         draw = rng.stream("assignment").randrange
         limit_s = settings.plugin_limit_s
@@ -123,7 +123,7 @@ class Node:
         )
 
     async def run_recorded(self, pid: int, ready: Callable[[Address], None]) -> None:
-        """`run`, with its beginning and its end in the history."""
+        """Calls `run`, and records the node's start and stop in the history."""
         self._runtime.record(NodeStarted(node=self._settings.node_id, pid=pid))
         try:
             await self.run(ready)
@@ -132,12 +132,12 @@ class Node:
                 self._runtime.record(NodeStopping(node=self._settings.node_id, pid=pid))
 
     async def run(self, ready: Callable[[Address], None]) -> None:
-        """Until it is cancelled: then everything ends and the session is closed. See `stop` for an orderly end.
+        """Runs the node until cancelled, then closes its session. Use `stop` for a controlled shutdown.
 
-        `ready` is called once, when the broker is registered. Raises UsageError and EnvironmentFailure at the start, and
-        LogDirFailedError at any time: then the session is left alone, as by a process that is killed.
+        Calls `ready` once, when the broker is registered. Raises UsageError or EnvironmentFailure at start-up. May
+        raise LogDirFailedError at any time, which leaves the session open, as a killed process would.
         """
-        self._controller.try_out(self._tried)
+        self._controller.try_out(self._preflight_selectors)
         try:
             async with within(self._start_limit_s):
                 store = await self._open()
@@ -145,7 +145,7 @@ class Node:
             raise EnvironmentFailure(
                 f"no ZooKeeper session within {self._start_limit_s:g} s",
                 where=self._settings.zookeeper,
-                hint="start ZooKeeper, or name another with the setting `zookeeper`",
+                hint="start ZooKeeper, or correct the setting `zookeeper`",
             ) from None
         try:
             self._log_dirs.load()
@@ -154,14 +154,14 @@ class Node:
                 async with Nursery() as tasks:
                     tasks.start(self._broker.run(), name="broker")
                     tasks.start(self._controller.run(), name="controller")
-                    tasks.start(self._keep(), name="log dir")
+                    tasks.start(self._write_checkpoints(), name="log dir")
                     tasks.start(self._log_dirs.until_all_failed(), name="last log dir")
                     if self._log_dirs.several:
-                        tasks.start(self._log_dirs.announce(self._tell_of_failure), name="failed log dirs")
+                        tasks.start(self._log_dirs.announce(self._notify_log_dir_failure), name="failed log dirs")
                     try:
-                        await self._sessions(store, ready)
+                        await self._run_sessions(store, ready)
                     except asyncio.CancelledError:
-                        await self._shut_down()  # all tasks of the node still run
+                        await self._shut_down()  # the node's other tasks are still running
                         raise
             finally:
                 await listening.close()
@@ -172,30 +172,30 @@ class Node:
             if not self._halted:
                 await self._close()
 
-    def stop(self, life: asyncio.Task[Any], *, controlled: bool = True) -> None:
-        """Ends `life`, the task that runs this node: `controlled`, the controller is asked for a controlled shutdown first.
+    def stop(self, task: asyncio.Task[Any], *, controlled: bool = True) -> None:
+        """Stops `task`, which runs this node. If `controlled`, requests a controlled shutdown first.
 
-        That takes a few seconds at most, whatever the controller does. Asked again, or if the session ends, it ends at once.
+        The controlled shutdown takes a few seconds at most. A second call, or the end of the session, aborts it.
         """
         if self._stopping:
             self._limits = None
-            self._end_farewell()
+            self._abort_shutdown()
             return
         self._stopping = True
         if not controlled:
             self._limits = None
-        life.cancel()
+        task.cancel()
 
     async def _shut_down(self) -> None:
-        limits, farewell = self._limits, within(None)
-        if not self._stopping or limits is None or self._phase != "running" or self._ended.is_set():
+        limits, timeout = self._limits, within(None)
+        if not self._stopping or limits is None or self._phase != "running" or self._session_ended.is_set():
             return
         try:
-            async with farewell:
-                self._farewell = farewell
+            async with timeout:
+                self._shutdown_timeout = timeout
                 result = await self._broker.ask_for_shutdown(self._runtime.clock, limits)
         except TimeoutError:
-            why = "the session ended" if self._ended.is_set() else "asked to end at once"
+            why = "the session ended" if self._session_ended.is_set() else "an immediate stop was requested"
             self._runtime.record(BrokerControlledShutdown(done=False, tries=0, remaining=[], why=why))
         else:
             self._runtime.record(
@@ -207,14 +207,14 @@ class Node:
                 )
             )
         finally:
-            self._farewell = None
+            self._shutdown_timeout = None
 
-    def _end_farewell(self) -> None:
-        if self._farewell is not None:
-            self._farewell.reschedule(asyncio.get_running_loop().time())
+    def _abort_shutdown(self) -> None:
+        if self._shutdown_timeout is not None:
+            self._shutdown_timeout.reschedule(asyncio.get_running_loop().time())
 
-    async def _sessions(self, store: Store, ready: Callable[[Address], None] | None) -> None:
-        """One session after the other."""
+    async def _run_sessions(self, store: Store, ready: Callable[[Address], None] | None) -> None:
+        """Registers the broker in each session, and opens a new session whenever one ends."""
         previous = 0
         while True:
             try:
@@ -231,9 +231,9 @@ class Node:
                     ready(self._address)
                     ready = None
                 await self._controller.on_new_session(store, epoch)
-                await self._ended.wait()
+                await self._session_ended.wait()
             except SessionExpiredError:
-                await self._ended.wait()
+                await self._session_ended.wait()
             self._phase = "expired"
             self._clients.store = None
             await self._controller.on_session_expired()
@@ -241,14 +241,14 @@ class Node:
             self._phase = "connecting"
             store = await self._open()
 
-    async def _keep(self) -> None:
-        """What the broker writes down, from its first registration on."""
+    async def _write_checkpoints(self) -> None:
+        """Writes the log directory checkpoints, starting after the first registration."""
         await self._registered.wait()
         every_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(self._settings.config) * 1000
         await self._log_dirs.keep(self._runtime.clock, every_us)
 
-    async def _tell_of_failure(self) -> bool:
-        """The controller, that a log directory has failed. False: our session has ended."""
+    async def _notify_log_dir_failure(self) -> bool:
+        """Notifies the controller of a failed log directory. Returns False if there is no session."""
         if (store := self._clients.store) is None:
             return False
         try:
@@ -258,18 +258,18 @@ class Node:
         return True
 
     async def _open(self) -> Store:
-        """A new session and its store. What its predecessor still says is not listened to any more."""
-        self._ended = ended = asyncio.Event()
+        """Opens a session and returns its store. The controller gets no further events from earlier sessions."""
+        self._session_ended = ended = asyncio.Event()
 
         def on_event(store: Store, event: SessionEvent) -> None:
             if isinstance(event, StateEvent):
                 self._record_state(event.state, store.session)
                 if event.state in (SessionState.EXPIRED, SessionState.CLOSED):
                     ended.set()
-                    self._end_farewell()
+                    self._abort_shutdown()
             else:
-                self._heard += 1
-            if ended is self._ended:
+                self._watch_count += 1
+            if ended is self._session_ended:
                 self._controller.on_zookeeper_event(event)
 
         store = await Store.open(self._runtime.zookeeper, on_event)
@@ -283,9 +283,10 @@ class Node:
         self._runtime.record(ZkState(state=state.value, session=hex(session.session_id)))
 
     async def _listen(self) -> Listening:
-        """Serves both halves on one address, once it is registered: what comes before was meant for a former life.
+        """Listens for broker and controller requests on one address.
 
-        Kafka starts to process requests then, too (kafka.server.KafkaServer.startup).
+        As in Kafka (kafka.server.KafkaServer.startup), requests wait until the broker has registered, so that those for
+        an earlier broker epoch can be recognised.
         """
         service = Service(
             handlers=with_faults({**self._broker.handlers(), **self._controller.handlers()}, self._runtime.holds),
@@ -295,16 +296,16 @@ class Node:
 
         async def serve_one(stream: Stream) -> None:
             await self._registered.wait()
-            with contextlib.suppress(LogDirFailedError):  # until_all_failed has it too
+            with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
                 await serve(stream, service)
 
         try:
             listening = await self._runtime.transport.listen(self._listen_at, serve_one)
-        except OSError as taken:
+        except OSError as error:
             raise EnvironmentFailure(
-                f"cannot listen on {self._listen_at}: {taken.strerror or taken}",
+                f"cannot listen on {self._listen_at}: {error.strerror or error}",
                 where="setting `listen`",
-                hint="stop what listens there, or choose another port (0: any free one)",
+                hint="stop the process that uses this port, or choose another port (0 picks a free one)",
             ) from None
         self._address = self._advertised or listening.address
         return listening
@@ -325,12 +326,12 @@ class Node:
             await self._session.close()
 
     def close_session(self) -> None:
-        """In the background, as a client that is stopped does; the node opens another one."""
+        """Closes the ZooKeeper session in the background. The node then opens a new one."""
         if self._session is not None:
             self._session.abandon()
 
     def report(self) -> NodeReport:
-        """What the node says of itself. A session that has ended is none."""
+        """Returns the node's status. An ended session is reported as no session."""
         session = self._session
         if session is not None and session.state in (SessionState.EXPIRED, SessionState.CLOSED):
             session = None
@@ -353,44 +354,40 @@ class Node:
         )
 
     async def caught_up(self) -> NodeReport:
-        """Once ZooKeeper has answered in its session: the watches that had fired by now came before that, and count as
-        pending, as what they put may have been handled meanwhile."""
-        before, session = self._heard, self._session
+        """Returns the status after a ZooKeeper round trip, which delivers all watches that have already fired.
+
+        Watches received meanwhile count as pending, even if their events have been handled.
+        """
+        before, session = self._watch_count, self._session
         if session is not None:
             with contextlib.suppress(ZkError):
                 await session.submit(Exists(CONTROLLER))
         report = self.report()
-        return replace(report, pending=report.pending + self._heard - before)
+        return replace(report, pending=report.pending + self._watch_count - before)
 
     def _link(self, broker: int, plane: str) -> Address | None:
-        """The proxy in front of it, or None: go straight."""
+        """Returns the address of a broker's proxy, or None to connect directly."""
         text = self._links.get(f"{broker}/{plane}")
         return None if text is None else Address.parse(text)
 
     def add_link(self, broker: int, plane: str, address: Address) -> None:
-        """A node that joins is reached there, from now on."""
+        """Sets the address at which a joining node is reached."""
         self._links[f"{broker}/{plane}"] = str(address)
 
     def metrics(self) -> dict[str, object]:
-        """See Controller.metrics."""
         return self._controller.metrics()
 
     def jump(self, by_ms: int) -> None:
-        """Its wall clock does."""
+        """Shifts the node's wall clock."""
         self._runtime.clock.jump(by_ms)
 
     def metadata(self) -> dict[str, object]:
-        """What UpdateMetadata said, for comparisons between nodes."""
+        """Returns the metadata cache, for comparisons between nodes."""
         return self._broker.state.metadata.to_json()
-
-
-async def main(runtime: Runtime, settings: NodeSettings, plugins: Plugins) -> None:
-    """One node's life in any runtime; whoever needs more of it makes a Node."""
-    await Node(runtime, settings, plugins).run(ready=lambda _: None)
 
 
 def _address(text: str, key: str) -> Address:
     try:
         return Address.parse(text)
-    except ValueError as bad:
-        raise UsageError(str(bad), where=f"setting `{key}`") from None
+    except ValueError as error:
+        raise UsageError(str(error), where=f"setting `{key}`") from None

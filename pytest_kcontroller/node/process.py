@@ -1,4 +1,4 @@
-"""The real process around a node: runtime, plugins, mutant, signals, exit status, one sentence for a bad start."""
+"""Runs a node as a process: sets up the runtime, plugins, mutant and signal handlers, and reports start-up errors."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from pytest_kcontroller.seams import Mutant, MutantDoesNotApplyError, counts, in
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
 
 MUTANTS = "kcontroller_chaos.mutants"
-"""Loaded by import name, and only when a mutant is asked for."""
+"""The module with the built-in mutants. It is imported only if the settings name a mutant."""
 COUNTS_EVERY_S = 0.1
 INTERRUPTED = 130
 
@@ -57,27 +57,26 @@ def command(arguments: Sequence[str]) -> int:
     except KControllerError as error:
         print(f"node: {error}", file=sys.stderr)
         return error.exit_status
-    except Exception as bug:  # noqa: BLE001 - the last place where it can be said; the log is for us
+    except Exception as bug:  # noqa: BLE001 - last resort: log the traceback for a bug report
         traceback.print_exc()
         print(f"node: internal error: {bug!r}\n  -> please report it as a bug, with this log", file=sys.stderr)
         return KControllerError.exit_status
 
 
 def run_node(settings: NodeSettings) -> int:
-    """Until SIGTERM or SIGHUP (status 0; after a controlled shutdown), or SIGINT (130; without one), all after closing the
-    session.
+    """Runs a node until a signal stops it, closes its session and returns the exit status. Raises KControllerError.
 
-    Raises KControllerError.
+    SIGTERM and SIGHUP cause a controlled shutdown and status 0. SIGINT skips the controlled shutdown and gives 130.
     """
     _log_to_stderr()
     if os.environ.get("KCONTROLLER_DEBUG") != "1":
-        # kazoo logs every refused connection; what matters of it is in our own messages and in the history.
+        # kazoo logs every refused connection; the node's own messages and the history cover what matters.
         logging.getLogger("kazoo").addHandler(logging.NullHandler())
     plugins = load_plugins((*settings.plugins, *((MUTANTS,) if settings.mutant or settings.kafka_compat else ())))
     mutant = plugins.mutant(settings.mutant, where="setting `mutant`")
-    kafkas = plugins.compat_mutants(settings.kafka_compat, where="setting `kafka_compat`")
+    compat_mutants = plugins.compat_mutants(settings.kafka_compat, where="setting `kafka_compat`")
     clock = RealClock(_run_start(settings))
-    with _recorder(settings, clock) as record, _installed(mutant, kafkas):
+    with _recorder(settings, clock) as record, _installed(mutant, compat_mutants):
         runtime = RealRuntime(
             clock=clock,
             rng=NamedRng(settings.seed).child(f"node-{settings.node_id}"),
@@ -91,21 +90,21 @@ def run_node(settings: NodeSettings) -> int:
 
 
 def _log_to_stderr() -> None:
-    """Warnings and errors of ours, with their tracebacks; whoever started the process keeps that as the node's log."""
+    """Sends this package's warnings and errors to stderr, which the parent process stores as the node's log."""
     handler = logging.StreamHandler()
     handler.setFormatter(logging.Formatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
     logging.getLogger("pytest_kcontroller").addHandler(handler)
 
 
 async def _run(node: Node, runtime: RealRuntime, settings: NodeSettings, mutant: Mutant | None) -> int:
-    life = asyncio.current_task()
-    assert life is not None
-    asked: list[int] = []
+    task = asyncio.current_task()
+    assert task is not None
+    signals: list[int] = []
 
     def stop(number: int) -> None:
-        """A second signal cuts a controlled shutdown short; nothing interrupts the closing of the session."""
-        asked.append(number)
-        node.stop(life, controlled=number != signal.SIGINT)
+        """A second signal aborts a controlled shutdown, but never interrupts closing the session."""
+        signals.append(number)
+        node.stop(task, controlled=number != signal.SIGINT)
 
     loop = asyncio.get_running_loop()
     hangup = () if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN else (signal.SIGHUP,)  # it is ignored under nohup
@@ -119,45 +118,47 @@ async def _run(node: Node, runtime: RealRuntime, settings: NodeSettings, mutant:
             tasks.start(collect_garbage(), name="garbage")
             if mutant is not None:
                 tasks.start(_watch_counts(mutant, runtime.record), name="mutant counts")
-            await node.run_recorded(os.getpid(), ready=lambda address: _say_ready(settings.node_id, address))
+            await node.run_recorded(os.getpid(), ready=lambda address: _print_ready(settings.node_id, address))
     except asyncio.CancelledError:
-        if not asked:
+        if not signals:
             raise
     finally:
         if mutant is not None:
             runtime.record(MutantCounts(mutant=mutant.name, counts=counts()))
-    return INTERRUPTED if asked[0] == signal.SIGINT else 0
+    return INTERRUPTED if signals[0] == signal.SIGINT else 0
 
 
 async def collect_garbage() -> None:
-    """Looks for cycles of rubbish between two turns, in place of Python, which does so in the middle of anything.
+    """Replaces Python's automatic garbage collection with periodic collection between event loop iterations.
 
-    A controller keeps some objects for each partition and leaves hardly a cycle behind: a term that has ended is none. To
-    look through them takes hundreds of milliseconds, in which nothing else runs. So when many have been made, or looking
-    took long, what is there is set aside (gc.freeze), and never looked at again: the rubbish in it is little, and stays.
+    A controller keeps several objects per partition and creates few cycles; even an ended term is not one. Scanning
+    them all blocks the loop for hundreds of milliseconds. So after many allocations or a slow collection, all existing
+    objects are frozen (gc.freeze) and never scanned again. The little garbage among them is leaked.
     """
     gc.disable()
     try:
         while True:
             await asyncio.sleep(GARBAGE_EVERY_S)
-            began = time.thread_time()
-            if not (many := _made_since() >= MANY_OBJECTS):
+            start_s = time.thread_time()
+            if not (many := _new_object_count() >= MANY_OBJECTS):
                 gc.collect()
-            if many or time.thread_time() - began > LONG_S:
+            if many or time.thread_time() - start_s > LONG_S:
                 gc.freeze()
     finally:
         gc.enable()
 
 
-def _made_since() -> int:
-    """Objects since the last look. Python's own count is less those that have been freed, old ones too: it is exact if it is
-    great, and then there is no need to go through them."""
+def _new_object_count() -> int:
+    """Returns the number of objects allocated since the last collection.
+
+    Python's own count subtracts freed objects, including old ones. It is a lower bound, so a high count needs no scan.
+    """
     net = gc.get_count()[0]
     return net if net >= MANY_OBJECTS else len(gc.get_objects(generation=0))
 
 
 async def _watch_counts(mutant: Mutant, record: Record) -> None:
-    """Records the counts whenever they have changed, since a killed node says nothing at its end."""
+    """Records the mutant's counts whenever they change, because a killed node cannot record them on exit."""
     last: dict[str, int] = {}
     while True:
         if (now := counts()) != last:
@@ -166,7 +167,7 @@ async def _watch_counts(mutant: Mutant, record: Record) -> None:
         await asyncio.sleep(COUNTS_EVERY_S)
 
 
-def _say_ready(node: int, address: Address) -> None:
+def _print_ready(node: int, address: Address) -> None:
     print(json.dumps({"ready": True, "node": node, "address": str(address)}), flush=True)
 
 
@@ -174,41 +175,40 @@ def _run_start(settings: NodeSettings) -> RunStart:
     try:
         return RunStart.now() if settings.run_start is None else RunStart.decode(settings.run_start)
     except ValueError:
-        raise UsageError(f"{settings.run_start!r} is no run start", where="setting `run_start`") from None
+        raise UsageError(f"{settings.run_start!r} is not a valid run start time", where="setting `run_start`") from None
 
 
 @contextlib.contextmanager
 def _recorder(settings: NodeSettings, clock: RealClock) -> Iterator[Record]:
-    """The history is written under its file's name: a restarted node writes a file of its own."""
+    """Opens the history recorder, whose source name is the file's stem. A restarted node gets a new file."""
     if settings.history is None:
-        yield _kept_nowhere
+        yield _discard
         return
     path = Path(settings.history)
     try:
         recorder = Recorder(path, path.stem, clock)
-    except OSError as bad:
-        raise UsageError(f"no history can be written: {bad}", where="setting `history`") from None
+    except OSError as error:
+        raise UsageError(f"cannot write the history: {error}", where="setting `history`") from None
     try:
         yield recorder
     finally:
         recorder.close()
 
 
-def _kept_nowhere(event: HistoryEvent, /) -> None:
-    """The history of a node that nobody reads."""
+def _discard(event: HistoryEvent, /) -> None: ...
 
 
 @contextlib.contextmanager
-def _installed(mutant: Mutant | None, kafkas: Sequence[Mutant]) -> Iterator[None]:
+def _installed(mutant: Mutant | None, compat_mutants: Sequence[Mutant]) -> Iterator[None]:
     try:
-        with installed(mutant, kafkas):
+        with installed(mutant, compat_mutants):
             yield
-    except MutantDoesNotApplyError as stale:
-        raise UsageError(str(stale), where="setting `mutant`") from None
+    except MutantDoesNotApplyError as error:
+        raise UsageError(str(error), where="setting `mutant`") from None
 
 
 def _connector(settings: NodeSettings) -> KazooConnector:
-    """The proxy in front of ZooKeeper, if there is one, takes the place of its host and port; the chroot stays."""
+    """Returns the ZooKeeper connector. A configured proxy replaces the host and port, but not the chroot."""
     servers, slash, chroot = settings.zookeeper.partition("/")
     if (link := settings.link("zookeeper", "zk")) is not None:
         servers = str(link)

@@ -1,4 +1,4 @@
-"""What can be made to happen to a request that has come: it waits before it is handled, or its answer is lost."""
+"""Injects faults into incoming requests: holds a request before it is handled, or drops its response."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pytest_kcontroller.wire.server import Handler
 
 
 def with_faults(handlers: Mapping[int, Handler], holds: Holds) -> Mapping[int, Handler]:
-    """The same, where those of REQUESTS pass the hold points of their API."""
+    """Returns `handlers` with hold points added for the APIs in REQUESTS."""
     return {
         key: _with_faults(handler, name, holds) if (name := kafkas(APIS[key].name)) in REQUESTS else handler
         for key, handler in handlers.items()
@@ -21,7 +21,7 @@ def with_faults(handlers: Mapping[int, Handler], holds: Holds) -> Mapping[int, H
 
 
 def kafkas(name: str) -> str:
-    """LEADER_AND_ISR, as Kafka's classes call it: LeaderAndIsr."""
+    """Converts an API key name to Kafka's class name style: LEADER_AND_ISR -> LeaderAndIsr."""
     return "".join(word.capitalize() for word in name.split("_"))
 
 
@@ -29,11 +29,13 @@ def _with_faults(handler: Handler, api: str, holds: Holds) -> Handler:
     request_point, reply_point = f"{REQUEST}:{api}", f"{REPLY}:{api}"
 
     async def handle(request: Any) -> Response:
-        """Raises ConnectionClosedError, which ends the connection: the answer is lost, what was done is not."""
+        """Handles the request. To drop the response afterwards, raises ConnectionClosedError, which closes the
+        connection.
+        """
         await holds.reach(request_point)
         response = await handler(request)
         if holds.loses(reply_point):
-            raise ConnectionClosedError(f"the answer to {api} is lost")
+            raise ConnectionClosedError(f"the response to {api} was dropped")
         return response
 
     return handle

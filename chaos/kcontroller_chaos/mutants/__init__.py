@@ -1,4 +1,4 @@
-"""Known bugs that can be put back, one module each, offered through the public hook.
+"""The built-in mutants: known Kafka bugs that can be reintroduced, one per module.
 
 A node loads this package only when its settings name a mutant.
 """
@@ -14,6 +14,6 @@ from pytest_kcontroller.seams import Mutant
 
 @hookimpl
 def kcontroller_mutants() -> list[Mutant]:
-    """The `MUTANT` of every module here, by module name."""
+    """Returns the `MUTANT` of every module in this package, sorted by module name."""
     modules = sorted(module.name for module in pkgutil.iter_modules(__path__, f"{__name__}."))
     return [importlib.import_module(name).MUTANT for name in modules]

@@ -1,4 +1,4 @@
-"""KAFKA-1096: a controller that was replaced takes over its successor's epoch (before Kafka 0.8.2)."""
+"""KAFKA-1096: a deposed controller adopts its successor's epoch (before Kafka 0.8.2)."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ SEAM = "controller.fence-states"
 
 
 async def newest_epoch(context: Context, store: Store) -> Fence:
-    """The epoch as it is in ZooKeeper now, as a watch on it kept it up to date."""
-    there = await store.get(CONTROLLER_EPOCH)
-    if there is None or there.stat.version == context.epoch_version:
+    """Fences with the epoch currently in ZooKeeper, as if a watch kept it up to date."""
+    znode = await store.get(CONTROLLER_EPOCH)
+    if znode is None or znode.stat.version == context.epoch_version:
         unchanged(SEAM)
     else:
-        context.epoch, context.epoch_version = decode_controller_epoch(there.data), there.stat.version
+        context.epoch, context.epoch_version = decode_controller_epoch(znode.data), znode.stat.version
     return Fence(context.epoch_version)
 
 
 MUTANT = Mutant(
     name="KAFKA-1096",
-    description="A controller follows /controller_epoch, so a deposed one looks current to ZooKeeper and to the brokers.",
+    description="A deposed controller adopts the new /controller_epoch, so ZooKeeper and the brokers accept it.",
     source="https://issues.apache.org/jira/browse/KAFKA-1096",
     replacements=((SEAM, newest_epoch),),
     breaks=("no-stale-epoch-write",),

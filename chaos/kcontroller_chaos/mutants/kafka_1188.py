@@ -1,4 +1,4 @@
-"""KAFKA-1188: only the leader heard that a follower had left the in-sync replicas (before Kafka 0.8.2)."""
+"""KAFKA-1188: only the leader is notified when a follower leaves the ISR (before Kafka 0.8.2)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ SEAM = "controller.told-of-removal"
 
 
 def only_the_leader(replicas: tuple[int, ...], broker: int, state: LeaderAndIsr) -> list[int]:
-    """The leader, if there is one; the other followers keep the old leader epoch."""
+    """Returns only the leader, if any, so the other followers keep the old leader epoch."""
     recipients = [r for r in replicas if r == state.leader]
     if recipients == original(SEAM)(replicas, broker, state):
         unchanged(SEAM)
@@ -18,7 +18,7 @@ def only_the_leader(replicas: tuple[int, ...], broker: int, state: LeaderAndIsr)
 
 MUTANT = Mutant(
     name="KAFKA-1188",
-    description="Followers do not hear of a leader epoch that rose because another follower died.",
+    description="Followers are not sent the new leader epoch when another follower dies.",
     source="https://issues.apache.org/jira/browse/KAFKA-1188",
     replacements=((SEAM, only_the_leader),),
     breaks=("replicas-hosted-after-healing",),

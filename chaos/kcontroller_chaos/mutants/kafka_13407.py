@@ -1,7 +1,6 @@
-"""KAFKA-13407: a broker that found its own id in /controller took no office. Kafka's own rule until 3.9; ours is the mend.
+"""KAFKA-13407: a broker that finds its own id in /controller does not become active. Kafka 3.9 still has this bug.
 
-Reported after restarts of ZooKeeper's leader; it takes a lost answer to an election that went through. Then the broker is
-named as the controller, and does nothing.
+It was reported after restarts of the ZooKeeper leader, and needs a successful election whose response is lost.
 """
 
 from __future__ import annotations
@@ -13,7 +12,7 @@ SEAM = "election.is-won"
 
 
 def never(controller: Node, session_id: int) -> bool:
-    """Somebody has /controller, so the election is over, whoever it is."""
+    """Treats any existing /controller as a lost election, even if this session owns it."""
     if not original(SEAM)(controller, session_id):
         unchanged(SEAM)
     return False
@@ -21,7 +20,7 @@ def never(controller: Node, session_id: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-13407",
-    description="A node whose election went through without an answer does not act, although /controller names it.",
+    description="A node whose election response is lost stays inactive, although /controller names it.",
     source="https://issues.apache.org/jira/browse/KAFKA-13407",
     replacements=((SEAM, never),),
     breaks=("one-controller-after-healing",),

@@ -1,6 +1,7 @@
-"""KAFKA-13972: a replica that a cancelled reassignment had added went on running (Kafka 2.6 to 3.4).
+"""KAFKA-13972: a replica added by a cancelled reassignment keeps running (Kafka 2.6 to 3.4).
 
-It was never in sync, so it was removed without a new leader epoch; a broker took a StopReplica with that for an old one.
+The replica was never in sync, so it is removed without a new leader epoch, and the broker treats the StopReplica as
+stale.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ def unless_newer(leader_epoch: int, known: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-13972",
-    description="A broker refuses StopReplica with the leader epoch that it knows.",
+    description="A broker rejects a StopReplica that has the current leader epoch.",
     source="https://issues.apache.org/jira/browse/KAFKA-13972",
     replacements=((SEAM, unless_newer),),
     breaks=("removed-replicas-are-gone",),

@@ -1,4 +1,4 @@
-"""KAFKA-14140: a leader could take a broker back into the ISR that was shutting down (before Kafka 3.4)."""
+"""KAFKA-14140: a leader can add a broker in controlled shutdown back to the ISR (before Kafka 3.4)."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 SEAM = "controller.may-be-in-sync"
 
 
-def anybody(context: Context, replica: int) -> bool:
-    """The controller takes the leader's word for who is in sync."""
+def always(context: Context, replica: int) -> bool:
+    """Accepts every ISR member that the leader requests."""
     if original(SEAM)(context, replica):
         unchanged(SEAM)
     return True
@@ -17,8 +17,8 @@ def anybody(context: Context, replica: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-14140",
-    description="A broker that is dead or shutting down is taken back into the ISR when the leader asks for it.",
+    description="A dead or shutting-down broker rejoins the ISR when the leader requests it.",
     source="https://issues.apache.org/jira/browse/KAFKA-14140",
-    replacements=((SEAM, anybody),),
+    replacements=((SEAM, always),),
     breaks=("relieved-stay-out-of-isr",),
 )

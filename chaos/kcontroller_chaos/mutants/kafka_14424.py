@@ -1,7 +1,4 @@
-"""KAFKA-14424: a reassignment is cancelled although its new replicas are the only ones that could lead.
-
-Kafka 3.9 checks nothing.
-"""
+"""KAFKA-14424: a reassignment is cancelled although only its new replicas could lead. Kafka 3.9 still has this bug."""
 
 from __future__ import annotations
 
@@ -20,7 +17,7 @@ def unchecked(context: Context, tp: TopicPartition, assignment: Assignment) -> b
 
 MUTANT = Mutant(
     name="KAFKA-14424",
-    description="A reassignment is cancelled although nobody could lead the partition then.",
+    description="A reassignment is cancelled although that leaves the partition with no possible leader.",
     source="https://issues.apache.org/jira/browse/KAFKA-14424",
     replacements=((SEAM, unchecked),),
     breaks=("isr-keeps-a-replica",),

@@ -1,7 +1,7 @@
-"""KAFKA-14845: a broker's registration is blocked by a session of its own whose id it has never learnt. Not mended in Kafka.
+"""KAFKA-14845: a broker's registration is blocked by an earlier session whose id it does not know. Not fixed in Kafka.
 
-A process that was killed has left one, or the answer to a registration was lost. It ends by itself: who waits can register.
-Kafka does not wait; its broker does not start, or goes on without being registered.
+The session belongs to a killed process, or to a registration whose response was lost, and expires by itself. Kafka does
+not wait for that, so the broker fails to start or runs unregistered.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ def never(left_us: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-14845",
-    description="A node whose id is still registered by an earlier session does not wait until that has ended.",
+    description="A node does not wait for the earlier session that still holds its registration to expire.",
     source="https://issues.apache.org/jira/browse/KAFKA-14845",
     replacements=((SEAM, never),),
     breaks=("nodes-stay-up",),

@@ -1,4 +1,4 @@
-"""KAFKA-1681: a new controller did not go on with the deletion of topics (before Kafka 0.9)."""
+"""KAFKA-1681: a new controller does not resume topic deletions (before Kafka 0.9)."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from pytest_kcontroller.seams import Mutant, unchanged
 SEAM = "controller.resume-deletions-at-start"
 
 
-async def wait(term: Term) -> None:
-    """Until something else sets it going: another deletion, or a broker that comes."""
+async def do_not_resume(term: Term) -> None:
+    """Does nothing, so deletions wait for another deletion or a broker start."""
     if not term.context.deletions.queued:
         unchanged(SEAM)
 
 
 MUTANT = Mutant(
     name="KAFKA-1681",
-    description="A topic whose controller died while it was deleted stays, until another one is deleted.",
+    description="A topic deletion interrupted by a failover does not resume until another topic is deleted.",
     source="https://issues.apache.org/jira/browse/KAFKA-1681",
-    replacements=((SEAM, wait),),
+    replacements=((SEAM, do_not_resume),),
     breaks=("deleted-topics-are-gone",),
 )

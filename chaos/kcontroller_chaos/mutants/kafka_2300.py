@@ -1,4 +1,4 @@
-"""KAFKA-2300: after one batch of requests that failed half way, no other could be made (before Kafka 0.9)."""
+"""KAFKA-2300: after one request batch fails halfway, all later batches fail too (before Kafka 0.9)."""
 
 from __future__ import annotations
 
@@ -11,26 +11,26 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 RECIPIENTS, RESIGN = "controller.reachable-recipients", "controller.resign-with-unsent-requests"
 
 
-def all_must_be_there(recipients: Iterable[int], registered: Mapping[int, Broker]) -> list[int]:
-    """One that has gone since makes the whole batch fail."""
-    wanted = sorted(recipients)
-    if gone := [broker for broker in wanted if broker not in registered]:
-        raise LookupError(f"broker {gone[0]} has gone")
+def require_all_registered(recipients: Iterable[int], registered: Mapping[int, Broker]) -> list[int]:
+    """Fails the whole batch if any recipient is no longer registered."""
+    brokers = sorted(recipients)
+    if unregistered := [broker for broker in brokers if broker not in registered]:
+        raise LookupError(f"broker {unregistered[0]} is not registered")
     unchanged(RECIPIENTS)
-    reachable: list[int] = original(RECIPIENTS)(wanted, registered)
+    reachable: list[int] = original(RECIPIENTS)(brokers, registered)
     return reachable
 
 
-async def stay(controller: Controller) -> None:
-    """It stays in office with a batch that is half full, so that each one after it fails too."""
+async def stay_active(controller: Controller) -> None:
+    """Stays active with a half-sent batch, which makes every later batch fail."""
     if controller.term is None or not controller.term.requests.unsent:
         unchanged(RESIGN)
 
 
 MUTANT = Mutant(
     name="KAFKA-2300",
-    description="A broker that has gone makes a batch of requests fail, and whatever the controller does after it.",
+    description="A dead broker fails a request batch, and every later batch of that controller.",
     source="https://issues.apache.org/jira/browse/KAFKA-2300",
-    replacements=((RECIPIENTS, all_must_be_there), (RESIGN, stay)),
+    replacements=((RECIPIENTS, require_all_registered), (RESIGN, stay_active)),
     breaks=("metadata-agrees-after-healing",),
 )

@@ -1,4 +1,4 @@
-"""KAFKA-3143: a new controller did not look for replicas that had died before it (before Kafka 2.3, with KAFKA-8152)."""
+"""KAFKA-3143: a new controller ignores replicas that died before its election (before Kafka 2.3; also KAFKA-8152)."""
 
 from __future__ import annotations
 
@@ -9,16 +9,15 @@ from pytest_kcontroller.seams import Mutant, unchanged
 SEAM = "controller.offline-at-start"
 
 
-async def leave_them(machine: ReplicaMachine, replicas: Replicas) -> None:
-    """Dead replicas stay in the ISR, and a partition of dead replicas keeps its dead leader."""
+async def ignore_dead_replicas(machine: ReplicaMachine, replicas: Replicas) -> None:
     if not replicas:
         unchanged(SEAM)
 
 
 MUTANT = Mutant(
     name="KAFKA-3143",
-    description="After a failover dead followers stay in the ISR, and partitions without a live replica keep their leader.",
+    description="After a failover, dead followers stay in the ISR and partitions with no live replica keep a leader.",
     source="https://issues.apache.org/jira/browse/KAFKA-3143",
-    replacements=((SEAM, leave_them),),
+    replacements=((SEAM, ignore_dead_replicas),),
     breaks=("dead-leave-isr-at-failover",),
 )

@@ -1,7 +1,6 @@
-"""KAFKA-4229: after several expiries a second callback ended the term that the first one had begun (before Kafka 0.11).
+"""KAFKA-4229: after several session expiries, a second callback ends the term that the first began (before Kafka 0.11).
 
-Each expiry had a callback of its own, and none of them was dropped when the next expiry came first: all of them ran in the
-session that there was in the end.
+Each expiry queued its own callback, and all of them ran in the final session.
 """
 
 from __future__ import annotations
@@ -17,7 +16,7 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 END, ANNOUNCE = "controller.end-session", "controller.announce-session"
 
 _expired: WeakKeyDictionary[Controller, int] = WeakKeyDictionary()
-"""How many sessions of each controller have ended since a callback ran last."""
+"""Controller -> the number of its sessions that have expired since the last callback."""
 
 
 def count_expiry(controller: Controller) -> None:
@@ -36,7 +35,7 @@ def one_callback_per_expiry(controller: Controller) -> None:
 
 @dataclass(frozen=True, slots=True)
 class ResignAndElect(Event):
-    """An elector that finds its own id in /controller stops there: then nobody acts."""
+    """The old expiry callback. After resigning, it finds its own id in /controller and stops, so no node is active."""
 
     name = RegisterBrokerAndReelect.name
     metric = RegisterBrokerAndReelect.metric
@@ -51,7 +50,7 @@ class ResignAndElect(Event):
 
 MUTANT = Mutant(
     name="KAFKA-4229",
-    description="After two expiries in a row a node resigns what it has just won, and /controller stays its own.",
+    description="After two session expiries in a row, a node resigns right after its election but keeps /controller.",
     source="https://issues.apache.org/jira/browse/KAFKA-4229",
     replacements=(
         (END, count_expiry),

@@ -1,4 +1,4 @@
-"""KAFKA-4443: a new controller told who leads before it told who is live (before Kafka 0.10.2, with KAFKA-3042)."""
+"""KAFKA-4443: a new controller announces leaders before live brokers (before Kafka 0.10.2; also KAFKA-3042)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pytest_kcontroller.seams import Mutant
 
 
 async def machines_first(term: Term) -> None:
-    """A broker that has just started knows nobody, so it follows nobody, and is not told again."""
+    """Sends UpdateMetadata last. A newly started broker does not know its leaders yet, and so never follows them."""
     await term.replicas.start()
     await term.partitions.start()
     await term.requests.update_metadata(term.context.registered_ids())
@@ -15,7 +15,7 @@ async def machines_first(term: Term) -> None:
 
 MUTANT = Mutant(
     name="KAFKA-4443",
-    description="A new controller sends LeaderAndIsr before brokers that have just started know who is live.",
+    description="A new controller sends LeaderAndIsr before newly started brokers know the live brokers.",
     source="https://issues.apache.org/jira/browse/KAFKA-4443",
     replacements=(("controller.start-machines", machines_first),),
     breaks=("replicas-hosted-after-healing",),

@@ -1,4 +1,4 @@
-"""KAFKA-5083: the last in-sync replica left the ISR when it died (before Kafka 1.1, with KAFKA-708)."""
+"""KAFKA-5083: the last in-sync replica leaves the ISR when it dies (before Kafka 1.1; also KAFKA-708)."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ SEAM = "controller.isr-without"
 
 
 def without(isr: tuple[int, ...], broker: int, replicas: tuple[int, ...]) -> tuple[int, ...]:
-    """Even the last one goes, and with it the knowledge of who could lead without loss."""
-    left = tuple(r for r in isr if r != broker)
-    if left == original(SEAM)(isr, broker, replicas):
+    """Removes even the last member, which loses track of the replica that could lead without data loss."""
+    new_isr = tuple(r for r in isr if r != broker)
+    if new_isr == original(SEAM)(isr, broker, replicas):
         unchanged(SEAM)
-    return left
+    return new_isr
 
 
 MUTANT = Mutant(
     name="KAFKA-5083",
-    description="The ISR of a partition becomes empty with its last member, so no clean election is possible any more.",
+    description="The ISR becomes empty when its last member dies, so no clean election is possible.",
     source="https://issues.apache.org/jira/browse/KAFKA-5083",
     replacements=((SEAM, without),),
     breaks=("isr-keeps-last-member",),

@@ -1,4 +1,4 @@
-"""KAFKA-5310: a controller that was elected again went on with reassignments of its earlier term (before Kafka 1.0)."""
+"""KAFKA-5310: a re-elected controller resumes the reassignments of its earlier term (before Kafka 1.0)."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 SEAM = "controller.reassignments-under-way"
 
 _contexts: WeakKeyDictionary[Any, Context] = WeakKeyDictionary()
-"""Process -> what it knew in its last term: nobody cleared it."""
+"""Node runtime -> the context of its last term, which was never cleared."""
 
 
-def with_those_of_before(term: Term) -> dict[TopicPartition, Assignment]:
+def including_earlier_term(term: Term) -> dict[TopicPartition, Assignment]:
     now: dict[TopicPartition, Assignment] = original(SEAM)(term)
     before, _contexts[term.runtime] = _contexts.get(term.runtime), term.context
     if before is None:
@@ -24,16 +24,16 @@ def with_those_of_before(term: Term) -> dict[TopicPartition, Assignment]:
         return now
     known = term.context.assignments
     targets = {tp: before.assignments[tp].target for tp in before.reassigning() if tp in known}
-    again = {tp: known[tp].reassigned_to(target) for tp, target in targets.items() if known[tp].target != target}
-    if not again:
+    repeated = {tp: known[tp].reassigned_to(target) for tp, target in targets.items() if known[tp].target != target}
+    if not repeated:
         unchanged(SEAM)
-    return now | again
+    return now | repeated
 
 
 MUTANT = Mutant(
     name="KAFKA-5310",
-    description="A controller that is elected again repeats the reassignments that its earlier term did not end.",
+    description="A re-elected controller repeats the unfinished reassignments of its earlier term.",
     source="https://issues.apache.org/jira/browse/KAFKA-5310",
-    replacements=((SEAM, with_those_of_before),),
+    replacements=((SEAM, including_earlier_term),),
     breaks=("reassignments-end-in-target",),
 )

@@ -1,4 +1,4 @@
-"""KAFKA-6082: controllers did not fence what they write (before Kafka 2.1)."""
+"""KAFKA-6082: controllers do not fence their writes (before Kafka 2.1)."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pytest_kcontroller.zookeeper.store import Fence
 
 
 def unfenced(ops: tuple[WriteOp, ...], fence: Fence) -> tuple[WriteOp, ...]:
-    """The writes as they are, without the check of /controller_epoch in front of them."""
+    """Returns the writes without the version check on /controller_epoch."""
     return ops
 
 
 MUTANT = Mutant(
     name="KAFKA-6082",
-    description="A deposed controller's writes are accepted, since nothing checks /controller_epoch with them.",
+    description="A deposed controller's writes succeed, because they do not check /controller_epoch.",
     source="https://issues.apache.org/jira/browse/KAFKA-6082",
     replacements=(("store.fence", unfenced),),
     breaks=("no-stale-epoch-write",),

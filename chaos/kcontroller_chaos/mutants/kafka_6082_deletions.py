@@ -1,4 +1,4 @@
-"""KAFKA-6082, only where topics are deleted from ZooKeeper: every other write of a controller stays fenced."""
+"""KAFKA-6082 for the deletion of topic znodes only. All other writes stay fenced."""
 
 from __future__ import annotations
 
@@ -9,13 +9,12 @@ from pytest_kcontroller.zookeeper.store import Fence
 
 
 def any_epoch(context: Context) -> Fence:
-    """A check that every version passes."""
     return Fence(ANY_VERSION)
 
 
 MUTANT = Mutant(
     name="KAFKA-6082-deletions",
-    description="A deposed controller deletes znodes and configs of topics; its other writes are fenced.",
+    description="A deposed controller deletes topic znodes and configs; its other writes are fenced.",
     source="https://issues.apache.org/jira/browse/KAFKA-6082",
     replacements=(("controller.fence-deleted-topics", any_epoch),),
     breaks=("no-stale-epoch-write",),

@@ -1,4 +1,4 @@
-"""KAFKA-6082, only where the requests to delete topics are removed: every other write of a controller stays fenced."""
+"""KAFKA-6082 for the removal of topic deletion markers only. All other writes stay fenced."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from pytest_kcontroller.zookeeper.store import Fence
 
 
 def any_epoch(context: Context) -> Fence:
-    """A check that every version passes."""
     return Fence(ANY_VERSION)
 
 

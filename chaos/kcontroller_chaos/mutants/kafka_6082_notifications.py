@@ -1,4 +1,4 @@
-"""KAFKA-6082, only where notifications and preferred elections end: every other write of a controller stays fenced."""
+"""KAFKA-6082 for the removal of notifications and admin requests only. All other writes stay fenced."""
 
 from __future__ import annotations
 
@@ -9,13 +9,12 @@ from pytest_kcontroller.zookeeper.store import Fence
 
 
 def any_epoch(context: Context) -> Fence:
-    """A check that every version passes."""
     return Fence(ANY_VERSION)
 
 
 MUTANT = Mutant(
     name="KAFKA-6082-notifications",
-    description="A deposed controller deletes notifications and requests for preferred elections that are its successor's.",
+    description="A deposed controller deletes notifications and preferred election requests meant for its successor.",
     source="https://issues.apache.org/jira/browse/KAFKA-6082",
     replacements=(("controller.fence-notifications", any_epoch),),
     breaks=("no-stale-epoch-write",),

@@ -1,4 +1,4 @@
-"""KAFKA-6082, only where topic znodes are written: every other write of a controller stays fenced."""
+"""KAFKA-6082 for topic znode writes only. All other writes stay fenced."""
 
 from __future__ import annotations
 
@@ -9,13 +9,12 @@ from pytest_kcontroller.zookeeper.store import Fence
 
 
 def any_epoch(context: Context) -> Fence:
-    """A check that every version passes."""
     return Fence(ANY_VERSION)
 
 
 MUTANT = Mutant(
     name="KAFKA-6082-topics",
-    description="A deposed controller's writes of topic znodes are accepted; its other writes are fenced.",
+    description="A deposed controller's topic znode writes succeed; its other writes are fenced.",
     source="https://issues.apache.org/jira/browse/KAFKA-6082",
     replacements=(("controller.fence-topics", any_epoch),),
     breaks=("no-stale-epoch-write",),

@@ -1,6 +1,6 @@
-"""KAFKA-6193: a request for several partitions was over when the first was done (before Kafka 1.1).
+"""KAFKA-6193: a reassignment request for several partitions ends when the first one completes (before Kafka 1.1).
 
-What had not been started yet was not known to be requested when that one was taken out, and a new controller found nothing.
+Removing the completed entry also drops those not yet started, so a new controller does not find them.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ def only_started(term: Term, rest: Mapping[TopicPartition, tuple[int, ...]]) -> 
 
 MUTANT = Mutant(
     name="KAFKA-6193",
-    description="The first of several reassignments that is done takes those that are not started out of the request.",
+    description="Completing one reassignment removes those that have not started from the request.",
     source="https://issues.apache.org/jira/browse/KAFKA-6193",
     replacements=((SEAM, only_started),),
     breaks=("reassignments-end-in-target",),

@@ -1,4 +1,4 @@
-"""KAFKA-7235: a controller compared only the ids of brokers, so it overlooked a fast restart (before Kafka 2.2)."""
+"""KAFKA-7235: the controller compares brokers by id only, and so misses a fast restart (before Kafka 2.2)."""
 
 from __future__ import annotations
 
@@ -10,8 +10,7 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 SEAM = "controller.bounced-brokers"
 
 
-def nobody(before: Mapping[int, Broker], now: Mapping[int, Broker]) -> list[int]:
-    """Whoever is there before and after has been there all the time."""
+def ignore_bounces(before: Mapping[int, Broker], now: Mapping[int, Broker]) -> list[int]:
     if not original(SEAM)(before, now):
         unchanged(SEAM)
     return []
@@ -19,8 +18,8 @@ def nobody(before: Mapping[int, Broker], now: Mapping[int, Broker]) -> list[int]
 
 MUTANT = Mutant(
     name="KAFKA-7235",
-    description="A broker that restarts between two looks of the controller is told nothing, and hosts nothing.",
+    description="A broker that restarts between two reads of /brokers/ids gets no requests and hosts no replicas.",
     source="https://issues.apache.org/jira/browse/KAFKA-7235",
-    replacements=((SEAM, nobody),),
+    replacements=((SEAM, ignore_bounces),),
     breaks=("replicas-hosted-after-healing", "metadata-agrees-after-healing"),
 )

@@ -1,4 +1,4 @@
-"""KAFKA-7235, on the broker's side: it does what it was told in its former life (before Kafka 2.2, with KAFKA-1120)."""
+"""KAFKA-7235, broker side: a broker accepts requests from before its restart (before Kafka 2.2; also KAFKA-1120)."""
 
 from __future__ import annotations
 
@@ -7,8 +7,7 @@ from pytest_kcontroller.seams import Mutant, original, unchanged
 SEAM = "broker.is-for-earlier-life"
 
 
-def never(broker_epoch: int, own_broker_epoch: int) -> bool:
-    """Every order is taken as meant for this life."""
+def never_stale(broker_epoch: int, own_broker_epoch: int) -> bool:
     if not original(SEAM)(broker_epoch, own_broker_epoch):
         unchanged(SEAM)
     return False
@@ -16,8 +15,8 @@ def never(broker_epoch: int, own_broker_epoch: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-7235-broker",
-    description="A broker that has restarted carries out orders that were meant for it before.",
+    description="A restarted broker applies controller requests that have its previous broker epoch.",
     source="https://issues.apache.org/jira/browse/KAFKA-7235",
-    replacements=((SEAM, never),),
+    replacements=((SEAM, never_stale),),
     breaks=("orders-of-this-life",),
 )

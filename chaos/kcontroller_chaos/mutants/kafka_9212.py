@@ -1,4 +1,4 @@
-"""KAFKA-9212: while a reassignment waited, UpdateMetadata had the leader epoch of before it (Kafka 2.4.0)."""
+"""KAFKA-9212: during a reassignment, UpdateMetadata carries the previous leader epoch (Kafka 2.4.0)."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ SEAM = "controller.keep-bumped"
 
 
 def forget(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> None:
-    """What was written is not what the controller knows, and UpdateMetadata is made of that."""
+    """Restores the old state in the context, from which UpdateMetadata is built."""
     context.set_leadership({tp: before})
 
 
 MUTANT = Mutant(
     name="KAFKA-9212",
-    description="The controller does not remember the leader epoch that a reassignment has raised.",
+    description="The controller forgets the leader epoch that a reassignment has raised.",
     source="https://issues.apache.org/jira/browse/KAFKA-9212",
     replacements=((SEAM, forget),),
     breaks=("metadata-agrees-after-healing",),

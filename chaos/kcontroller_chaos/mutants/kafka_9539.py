@@ -1,4 +1,4 @@
-"""KAFKA-9539: a StopReplica that came late stopped a replica that was assigned to the broker again (before Kafka 2.6)."""
+"""KAFKA-9539: a delayed StopReplica stops a replica that was assigned to the broker again (before Kafka 2.6)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ SEAM = "broker.is-outdated-stop"
 
 
 def never(leader_epoch: int, known: int) -> bool:
-    """There was no leader epoch in the request."""
+    """Accepts every StopReplica, as when the request had no leader epoch."""
     if not original(SEAM)(leader_epoch, known):
         unchanged(SEAM)
     return False
@@ -16,7 +16,7 @@ def never(leader_epoch: int, known: int) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-9539",
-    description="A broker stops or deletes a replica however old the order is.",
+    description="A broker stops or deletes a replica even if the StopReplica has a stale leader epoch.",
     source="https://issues.apache.org/jira/browse/KAFKA-9539",
     replacements=((SEAM, never),),
     breaks=("replicas-hosted-after-healing",),

@@ -1,6 +1,6 @@
-"""KAFKA-9672: a replica that had been removed came back into the ISR (KAFKA-1097, 1170, 6638; mended in Kafka 3.0).
+"""KAFKA-9672: a removed replica rejoins the ISR (also KAFKA-1097, 1170, 6638; fixed in Kafka 3.0).
 
-The leader was told of the target alone only after the removed replicas had left the ISR: until then it took them back.
+The leader gets the final replica list only after the removed replicas have left the ISR, so it adds them back.
 """
 
 from __future__ import annotations
@@ -12,23 +12,23 @@ from pytest_kcontroller.seams import Mutant, unchanged
 SEAM, ASSIGNED = "controller.tell-target", "controller.is-assigned"
 
 
-def tell_all(context: Context, tp: TopicPartition, done: Assignment) -> None:
-    """The controller goes on with the replicas of before and after."""
+def keep_all_replicas(context: Context, tp: TopicPartition, done: Assignment) -> None:
+    """Keeps both the old and the new replicas in the cached assignment."""
 
 
-def anybody(context: Context, tp: TopicPartition, replica: int) -> bool:
-    """Kafka's controller has never asked."""
-    unchanged(ASSIGNED)  # that alone is no bug
+def always_assigned(context: Context, tp: TopicPartition, replica: int) -> bool:
+    """Skips the check, which Kafka's controller has never had."""
+    unchanged(ASSIGNED)  # not counted: this alone is not the bug
     return True
 
 
 MUTANT = Mutant(
     name="KAFKA-9672",
-    description="While a reassignment ends, the leader still takes the removed replicas for its own.",
+    description="At the end of a reassignment, the leader still treats the removed replicas as assigned.",
     source="https://issues.apache.org/jira/browse/KAFKA-9672",
     replacements=(
-        (ASSIGNED, anybody),
-        (SEAM, tell_all),
+        (ASSIGNED, always_assigned),
+        (SEAM, keep_all_replicas),
     ),
     breaks=("leader-in-isr", "reassignments-end-in-target"),
 )

@@ -1,4 +1,4 @@
-"""KAFKA-9946: every answer to a StopReplica counted as a deletion (before Kafka 2.6)."""
+"""KAFKA-9946: every StopReplica response counts as a deletion (before Kafka 2.6)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ SEAM = "controller.counts-as-deleted"
 
 
 def always(delete: bool) -> bool:
-    """The replica was told to stop, before it was told to delete: the first answer is taken for the second one's."""
+    """Mistakes the response to the first StopReplica, which only stops the replica, for that to the deleting one."""
     if delete:
         unchanged(SEAM)
     return True
@@ -16,7 +16,7 @@ def always(delete: bool) -> bool:
 
 MUTANT = Mutant(
     name="KAFKA-9946",
-    description="A topic is gone while brokers that were only told to stop its replicas still have them.",
+    description="A topic deletion completes while brokers have only stopped its replicas, not deleted them.",
     source="https://issues.apache.org/jira/browse/KAFKA-9946",
     replacements=((SEAM, always),),
     breaks=("deleted-by-every-replica", "deleted-topics-are-gone"),

@@ -1,7 +1,7 @@
-"""A preferred election for a partition without a state ends every controller. Kafka 2.8 to 3.9; no issue is known.
+"""A preferred election for a partition with no state fails every controller (Kafka 2.8 to 3.9; no known issue).
 
-The controller takes it for granted that each partition has a leader in its memory (NoSuchElementException: None.get); the
-znode stays, and whoever is elected next finds it in its failover, fails, and gives /controller back.
+The controller assumes that every partition has a cached leader (NoSuchElementException: None.get). The request znode
+stays, so each new controller finds it during failover, fails and deletes /controller.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ def leader_in_memory(context: Context, tp: TopicPartition) -> int:
 
 MUTANT = Mutant(
     name="PREFERRED-ELECTION-LOOP",
-    description="The controller fails over a preferred election of a partition that never had a leader.",
+    description="A preferred election for a partition that never had a leader fails every controller in turn.",
     source="Apache Kafka 2.8.2 and 3.9.1: kafka.controller.KafkaController.processReplicaLeaderElection",
     replacements=((SEAM, leader_in_memory),),
     breaks=("failovers-end",),

@@ -1,9 +1,8 @@
-"""A /controller that goes while its failover lasts is nobody's business. Kafka 3.9; no issue is known.
+"""The controller misses a deletion of /controller during its failover (Kafka 3.9; no known issue).
 
-The watch of the election has told of its creation, and the next one is set when ControllerChange is handled, after the
-failover. A deletion in between tells nobody; ControllerChange finds nothing, resigns, and does not elect. Seen with 3.9.1:
-a broker was elected, /controller was deleted 18 ms later, and there was no controller for a minute, until other
-brokers came.
+The election's watch fires on creation, and is renewed only by ControllerChange after the failover. That event finds no
+znode and resigns, but does not run for election. Observed with 3.9.1: /controller was deleted 18 ms after an election,
+and there was no controller for a minute, until other brokers started.
 """
 
 from __future__ import annotations
@@ -13,12 +12,12 @@ from pytest_kcontroller.seams import Mutant
 
 
 async def resign_only(controller: Controller) -> None:
-    """It has resigned, and waits for a deletion that has been."""
+    """Does not run for election, and so waits for a deletion that has already happened."""
 
 
 MUTANT = Mutant(
     name="UNWATCHED-CONTROLLER",
-    description="A controller whose /controller is deleted during its failover resigns, and stands for no election.",
+    description="A controller whose /controller is deleted during failover resigns and does not run for election.",
     source="Apache Kafka 3.9.1: kafka.controller.KafkaController.processControllerChange, maybeResign",
     replacements=(("controller.elect-when-gone", resign_only),),
     breaks=("one-controller-after-healing",),

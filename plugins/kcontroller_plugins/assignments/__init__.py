@@ -1,1 +1,1 @@
-"""Stock replica assignment strategies, one file each, offered through the public hook."""
+"""The built-in replica assignment strategies, one per module."""

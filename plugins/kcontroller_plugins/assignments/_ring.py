@@ -1,4 +1,4 @@
-"""What both stock strategies share: Kafka's ring of brokers."""
+"""Kafka's round-robin broker arithmetic, shared by both built-in strategies."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pytest_kcontroller.model.assignment import AssignmentRequest
 
 @dataclass(frozen=True, slots=True)
 class Ring:
-    """`size` brokers in a ring; `start` is where the first replica of partition 0 would go."""
+    """A ring of `size` brokers. `start` is the index of partition 0's first replica."""
 
     size: int
     start: int
@@ -19,17 +19,16 @@ class Ring:
 
     @classmethod
     def of(cls, request: AssignmentRequest, size: int, draw: Callable[[int], int]) -> Ring:
-        """A fixed start index is the first shift too; without one both are drawn, independently."""
+        """Uses the request's start index as both start and shift. Without one, chooses each at random."""
         fixed = request.start_index
         start = draw(size) if fixed is None else fixed
         shift = draw(size) if fixed is None else fixed
         return cls(size, start, shift, max(0, request.first_partition))
 
     def partitions(self, count: int) -> Iterator[tuple[int, int, int]]:
-        """Partition, index of its first replica, shift of its followers.
+        """Yields (partition, index of its first replica, shift of its followers).
 
-        The shift grows whenever a partition's number is a multiple of the ring's size, for the first one of this request
-        too; number 0 is no such multiple.
+        The shift grows at every positive partition number that is a multiple of `size`, including the request's first.
         """
         shift = self.shift
         for partition in range(self.first_partition, self.first_partition + count):
@@ -38,5 +37,5 @@ class Ring:
             yield partition, (partition + self.start) % self.size, shift
 
     def follower(self, first: int, shift: int, number: int) -> int:
-        """Index of the `number`-th follower's candidate: never the first replica itself. Needs a ring of two or more."""
+        """Returns the index of follower candidate `number`, which is never `first`. Requires at least two brokers."""
         return (first + 1 + (shift + number) % (self.size - 1)) % self.size

@@ -1,4 +1,4 @@
-"""`rack-aware`: Kafka 3.9's assignment over racks."""
+"""`rack-aware`: Kafka 3.9's rack-aware replica assignment."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequ
 
 
 class RackAwareStrategy:
-    """The replicas of a partition live in as many racks as possible. Without any rack it is `striped`.
+    """Spreads each partition's replicas over as many racks as possible. Without racks, it behaves like `striped`.
 
-    (org.apache.kafka.admin.AdminUtils.assignReplicasToBrokersRackAware; racks known for some brokers only are an error,
-    as in Kafka's mode Enforced)
+    As in Kafka's Enforced mode, it is an error if only some brokers have a rack. Source:
+    org.apache.kafka.admin.AdminUtils.assignReplicasToBrokersRackAware.
     """
 
     name = "rack-aware"
 
     def assign(self, request: AssignmentRequest, draw: Callable[[int], int]) -> dict[int, tuple[int, ...]]:
         check_request(request)
-        without = [broker.id for broker in request.brokers if broker.rack is None]
-        if len(without) == len(request.brokers):
+        rackless = [broker.id for broker in request.brokers if broker.rack is None]
+        if len(rackless) == len(request.brokers):
             return StripedStrategy().assign(request, draw)
-        if without:
+        if rackless:
             raise PartialRacksError(
-                f"brokers without a rack: {without}", hint="give every broker a rack, or use the strategy 'striped'"
+                f"brokers without a rack: {rackless}", hint="give every broker a rack, or use the strategy 'striped'"
             )
         brokers = _alternating(request.brokers)
         ring = Ring.of(request, len(brokers), draw)
@@ -51,7 +51,7 @@ def _candidates(ring: Ring, brokers: list[AssignableBroker], first: int, shift: 
 
 
 def _fits(candidate: AssignableBroker, chosen: list[AssignableBroker], racks: int, brokers: int) -> bool:
-    """A new rack while there is one, a new broker always."""
+    """Whether the candidate is an unused broker in an unused rack. A rack may repeat once all racks are used."""
     used_racks = {broker.rack for broker in chosen}
     if candidate.rack in used_racks and len(used_racks) < racks:
         return False
@@ -60,7 +60,7 @@ def _fits(candidate: AssignableBroker, chosen: list[AssignableBroker], racks: in
 
 
 def _alternating(brokers: tuple[AssignableBroker, ...]) -> list[AssignableBroker]:
-    """Racks by name in turn, brokers of a rack by id; an exhausted rack is skipped."""
+    """Orders brokers by cycling through the racks by name, taking each rack's brokers by id."""
     by_rack: dict[str, list[AssignableBroker]] = {}
     for broker in sorted(brokers, key=lambda b: (b.rack or "", b.id)):
         by_rack.setdefault(broker.rack or "", []).append(broker)

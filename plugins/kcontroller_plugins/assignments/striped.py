@@ -1,4 +1,4 @@
-"""`striped`: Kafka 3.9's assignment without racks."""
+"""`striped`: Kafka 3.9's rack-unaware replica assignment."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ from pytest_kcontroller.model.assignment import AssignmentRequest, check_request
 
 
 class StripedStrategy:
-    """First replicas go round the brokers; followers are shifted by one more each time the round is complete.
+    """Assigns first replicas round-robin, and shifts the followers by one more broker after each round.
 
-    Racks are not looked at. (org.apache.kafka.admin.AdminUtils.assignReplicasToBrokersRackUnaware)
+    Ignores racks. Source: org.apache.kafka.admin.AdminUtils.assignReplicasToBrokersRackUnaware.
     """
 
     name = "striped"

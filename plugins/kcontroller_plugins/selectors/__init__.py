@@ -1,1 +1,1 @@
-"""Stock leader selectors, one file each, offered through the public hook."""
+"""The built-in leader selectors, one per module."""

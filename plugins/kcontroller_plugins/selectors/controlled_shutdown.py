@@ -1,4 +1,4 @@
-"""`controlled-shutdown`: Kafka 3.9's rule for a partition whose leader asked to be relieved."""
+"""`controlled-shutdown`: Kafka 3.9's rule for a partition whose leader is in controlled shutdown."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class ControlledShutdownSelector:
-    """The first assigned replica that is registered, in the ISR and not shutting down.
+    """Elects the first assigned replica that is registered, in the ISR and not shutting down.
 
-    All brokers that are shutting down leave the ISR (dead ones stay: removing those is not this rule's business). The
-    one that is shutting down is told too, so that it stops leading at once (KAFKA-7482).
-    (kafka.controller.PartitionLeaderElectionAlgorithms.controlledShutdownPartitionLeaderElection)
+    All shutting-down brokers leave the ISR; dead ones are removed elsewhere. The old leader is notified too, so that it
+    stops leading at once (KAFKA-7482). Source:
+    kafka.controller.PartitionLeaderElectionAlgorithms.controlledShutdownPartitionLeaderElection.
     """
 
     name = "controlled-shutdown"

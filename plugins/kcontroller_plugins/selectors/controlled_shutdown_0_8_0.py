@@ -1,4 +1,4 @@
-"""`controlled-shutdown@0.8.0`: the rule of Kafka 0.8.0 for a partition whose leader asked to be relieved."""
+"""`controlled-shutdown@0.8.0`: Kafka 0.8.0's rule for a partition whose leader is in controlled shutdown."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class ControlledShutdownSelector080:
-    """Kafka 0.8.0: as `controlled-shutdown`, but in the order of the *ISR*, not of the assignment; and the present
-    leader leaves the ISR even if it is not the one that is shutting down.
+    """Like `controlled-shutdown`, but uses ISR order instead of assignment order. The current leader leaves the ISR
+    even if it is not shutting down.
 
-    (kafka.controller.ControlledShutdownLeaderSelector, 0.8.0.)
+    Source: kafka.controller.ControlledShutdownLeaderSelector (0.8.0).
     """
 
     name = "controlled-shutdown@0.8.0"

@@ -1,4 +1,4 @@
-"""`controlled-shutdown@0.8.2`: the rule of Kafka 0.8.2 and 0.9 for a partition whose leader asked to be relieved."""
+"""`controlled-shutdown@0.8.2`: the rule of Kafka 0.8.2 and 0.9 for a partition whose leader is in controlled shutdown."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class ControlledShutdownSelector082:
-    """Kafka 0.8.2 and 0.9: as `controlled-shutdown`, but the first that stays in the order of the *ISR*, not of the
-    assignment (KAFKA-3670), whether it is registered or not.
+    """Like `controlled-shutdown`, but elects the first remaining ISR member in ISR order (KAFKA-3670), even if it is
+    not registered. Kafka 0.9 has the same rule.
 
-    One that is not is a bad answer, so that the stock rule decides then.
-    (kafka.controller.ControlledShutdownLeaderSelector, 0.8.2 and 0.9.)
+    The controller rejects an unregistered leader and uses the default selector. Source:
+    kafka.controller.ControlledShutdownLeaderSelector (0.8.2 and 0.9).
     """
 
     name = "controlled-shutdown@0.8.2"

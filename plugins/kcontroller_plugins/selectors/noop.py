@@ -1,4 +1,4 @@
-"""`noop`: leaves a partition as it is."""
+"""`noop`: leaves a partition unchanged."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class NoopSelector:
-    """The present leader and ISR again, if there is a leader (Kafka's NoOpLeaderSelector, up to 1.0).
+    """Keeps the current leader and ISR, if there is a leader (Kafka's NoOpLeaderSelector, up to 1.0).
 
-    A dead leader is a bad answer, so the stock rule of the reason decides then.
+    The controller rejects a dead leader and uses the default selector.
     """
 
     name = "noop"

@@ -7,10 +7,10 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class OfflineSelector:
-    """The first live assigned replica that is in the ISR; the ISR becomes its live members, in their old order.
+    """Elects the first live assigned replica that is in the ISR, and removes dead members from the ISR.
 
-    Without a live ISR member: nobody, or, if an unclean election is allowed, the first live assigned replica, alone.
-    (kafka.controller.PartitionLeaderElectionAlgorithms.offlinePartitionLeaderElection; clean beats unclean always.)
+    If no ISR member is live and unclean elections are allowed, the first live assigned replica becomes the leader and
+    the only ISR member. Source: kafka.controller.PartitionLeaderElectionAlgorithms.offlinePartitionLeaderElection.
     """
 
     name = "offline"

@@ -1,4 +1,4 @@
-"""`offline@0.8.0`: the rule of Kafka 0.8.0 for a partition that lost its leader."""
+"""`offline@0.8.0`: Kafka 0.8.0's rule for a partition that lost its leader."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class OfflineSelector080:
-    """Kafka 0.8.0: as `offline`, but the first live member in the order of the *ISR*, not of the assignment, so that
-    leaders pile up on the brokers that came back first; and an unclean election is always allowed.
+    """Like `offline`, but uses ISR order instead of assignment order, so leaders pile up on the brokers that returned
+    first. Always allows an unclean election.
 
-    Where unclean elections are not allowed by the configuration, its answer is refused, and the stock rule decides.
-    (kafka.controller.OfflinePartitionLeaderSelector, 0.8.0.)
+    If the config forbids unclean elections, the controller rejects such a choice and uses the default selector. Source:
+    kafka.controller.OfflinePartitionLeaderSelector (0.8.0).
     """
 
     name = "offline@0.8.0"

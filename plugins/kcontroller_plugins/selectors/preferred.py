@@ -1,4 +1,4 @@
-"""`preferred`: Kafka 3.9's rule for giving a partition back to its first replica."""
+"""`preferred`: Kafka 3.9's rule for moving leadership back to a partition's first replica."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class PreferredSelector:
-    """The first assigned replica, if it is live and in the ISR; the ISR stays as it is.
+    """Elects the first assigned replica if it is live and in the ISR. The ISR is unchanged.
 
-    It chooses the present leader again without saying so: who asks filters those out (Kafka 1.1+).
-    (kafka.controller.PartitionLeaderElectionAlgorithms.preferredReplicaPartitionLeaderElection)
+    It may re-elect the current leader; since Kafka 1.1, the caller filters out those partitions. Source:
+    kafka.controller.PartitionLeaderElectionAlgorithms.preferredReplicaPartitionLeaderElection.
     """
 
     name = "preferred"

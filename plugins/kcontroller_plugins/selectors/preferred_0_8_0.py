@@ -1,4 +1,4 @@
-"""`preferred@0.8.0`: the rule of Kafka 0.8.0 to 1.0 for giving a partition back to its first replica."""
+"""`preferred@0.8.0`: the rule of Kafka 0.8.0 to 1.0 for moving leadership back to a partition's first replica."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class PreferredSelector080:
-    """Kafka 0.8.0 to 1.0: as `preferred`, but it says so if the first replica leads already, and there is no election
-    (LeaderElectionNotNeeded). Since Kafka 1.1 the controller finds that out before.
+    """Like `preferred`, but elects no leader if the first replica already leads (LeaderElectionNotNeeded). Since Kafka
+    1.1, the controller checks that before the election.
 
-    (kafka.controller.PreferredReplicaPartitionLeaderSelector, 0.8.0 to 1.0.)
+    Source: kafka.controller.PreferredReplicaPartitionLeaderSelector (0.8.0 to 1.0).
     """
 
     name = "preferred@0.8.0"

@@ -1,4 +1,4 @@
-"""`reassigned`: Kafka 3.9's rule for a partition whose leader is not among the targets of its reassignment."""
+"""`reassigned`: Kafka 3.9's rule for a partition whose leader is not in the target of its reassignment."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class ReassignedSelector:
-    """The first target replica that is live and in the ISR; the ISR stays as it is.
+    """Elects the first target replica that is live and in the ISR. The ISR is unchanged.
 
-    (kafka.controller.PartitionLeaderElectionAlgorithms.reassignPartitionLeaderElection)
+    Source: kafka.controller.PartitionLeaderElectionAlgorithms.reassignPartitionLeaderElection.
     """
 
     name = "reassigned"

@@ -1,5 +1,4 @@
-"""`reassigned@0.8.0`: the rule of Kafka 0.8.0 for a partition whose leader is not among the targets of its
-reassignment."""
+"""`reassigned@0.8.0`: Kafka 0.8.0's rule for a partition whose leader is not in the target of its reassignment."""
 
 from __future__ import annotations
 
@@ -8,10 +7,10 @@ from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, Part
 
 
 class ReassignedSelector080:
-    """Kafka 0.8.0: as `reassigned`, but the first target that lives, whether it is in sync or not: records can be lost.
+    """Like `reassigned`, but elects the first live target replica even if it is out of sync, which can lose records.
 
-    One that is not in sync is a bad answer, so that the stock rule decides then.
-    (kafka.controller.ReassignedPartitionLeaderSelector, 0.8.0.)
+    The controller rejects an out-of-sync leader and uses the default selector. Source:
+    kafka.controller.ReassignedPartitionLeaderSelector (0.8.0).
     """
 
     name = "reassigned@0.8.0"

@@ -1,12 +1,7 @@
-"""What Kafka's clients and tools ask of a broker. One module for each request: `handle` answers it.
+"""Handlers for the requests of Kafka clients and tools: one module per request, each with a `handle` function.
 
-A new request is a line in HANDLERS besides its module; its messages come from two files in wire/schemas. What only the
-controller can answer is an event of it (controller/events).
-
-side     what a broker has for them: the session, the controller's state, the addresses that clients are told
-configs  which settings there are, and where their values come from
-znodes   how what they ask for is written
-refused  why it is not
+To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas. Requests that are
+controller events are in controller/requests instead.
 """
 
 from __future__ import annotations
@@ -54,17 +49,19 @@ CONTROLLER_ONLY_APIS: tuple[ApiKey, ...] = (
     ApiKey.ALTER_PARTITION,
     ApiKey.ALLOCATE_PRODUCER_IDS,
 )
-"""What any other node answers with NOT_CONTROLLER."""
+"""The requests that every node except the active controller rejects with NOT_CONTROLLER."""
 
 
-def handlers_of(side: ClientSide) -> Mapping[int, Handler]:
-    """For wire.server.serve."""
-    return {key: partial(_answer, handle, side) for key, handle in HANDLERS.items()}
+def handlers_of(context: ClientSide) -> Mapping[int, Handler]:
+    """Returns the handlers for wire.server.serve."""
+    return {key: partial(_handle, handle, context) for key, handle in HANDLERS.items()}
 
 
-async def _answer(handle: Callable[[ClientSide, Any], Awaitable[Response]], side: ClientSide, request: Any) -> Response:
-    """NOT_CONTROLLER if there is no ZooKeeper session, or it ends meanwhile: then this node is not the controller either."""
+async def _handle(
+    handle: Callable[[ClientSide, Any], Awaitable[Response]], context: ClientSide, request: Any
+) -> Response:
+    """Runs a handler. Responds with NOT_CONTROLLER if the node has no ZooKeeper session or loses it meanwhile."""
     try:
-        return await handle(side, request)
+        return await handle(context, request)
     except (NoSessionError, SessionExpiredError):
         return error_response(APIS[request.API_KEY].response, ErrorCode.NOT_CONTROLLER)

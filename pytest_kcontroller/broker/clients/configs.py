@@ -1,7 +1,7 @@
-"""The settings of topics and brokers as clients see them: which there are, their values, and where those come from.
+"""Topic and broker configs as clients see them: names, values and sources.
 
-Of a topic there is what changes what a controller does; of a broker, what nodes know of Kafka's settings
-(model.kafka_config). Sources: kafka.server.ConfigHelper, kafka.server.DynamicBrokerConfig (3.9), KIP-226.
+Topics have only the configs that affect the controller. Brokers have those in model.kafka_config. Sources:
+kafka.server.ConfigHelper, kafka.server.DynamicBrokerConfig (3.9), KIP-226.
 """
 
 from __future__ import annotations
@@ -19,25 +19,25 @@ from pytest_kcontroller.zookeeper.config_znodes import parse_bool
 
 
 class Resource(IntEnum):
-    """What has settings (org.apache.kafka.common.config.ConfigResource.Type)."""
+    """The type of a config resource (org.apache.kafka.common.config.ConfigResource.Type)."""
 
     TOPIC = 2
     BROKER = 4
 
 
 class Source(IntEnum):
-    """Where a value comes from (org.apache.kafka.clients.admin.ConfigEntry.ConfigSource)."""
+    """The source of a config value (org.apache.kafka.clients.admin.ConfigEntry.ConfigSource)."""
 
     TOPIC = 1
     BROKER = 2
     ALL_BROKERS = 3
     NODE = 4
-    """The node's own settings, given at its start."""
+    """The node's static settings."""
     DEFAULT = 5
 
 
 class Type(IntEnum):
-    """Of a value (DescribeConfigsResponse.ConfigType)."""
+    """The type of a config value (DescribeConfigsResponse.ConfigType)."""
 
     BOOLEAN = 1
     INT = 3
@@ -45,12 +45,12 @@ class Type(IntEnum):
 
 Values = Mapping[str, str]
 Layer = tuple[Source, Values]
-"""Where values come from, and which those are."""
+"""A config source and the values that it sets."""
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One setting. `synonyms`: every value that it has somewhere, with its source, the one that counts first."""
+    """One config. `synonyms` lists its (value, source) pairs, highest precedence first."""
 
     setting: KafkaSetting[Any]
     synonyms: tuple[tuple[str, Source], ...]
@@ -73,7 +73,7 @@ class Entry:
 
 
 def topic_entries(config: Mapping[str, Any], *layers: Values) -> list[Entry]:
-    """Of a topic: what it says itself, then its broker, then all brokers, as far as given; then the node's `config`."""
+    """Returns a topic's configs. `layers` are the topic, broker and cluster-wide values; trailing ones are optional."""
     return _entries(DYNAMIC, config, zip((Source.TOPIC, Source.BROKER, Source.ALL_BROKERS), layers, strict=False))
 
 
@@ -82,7 +82,7 @@ def broker_entries(config: Mapping[str, Any], own: Values, common: Values) -> li
 
 
 def common_entries(common: Values) -> list[Entry]:
-    """What is said for all brokers, and no more."""
+    """Returns only the configs that are set cluster-wide."""
     return [Entry(each, ((common[each.name], Source.ALL_BROKERS),)) for each in DYNAMIC if each.name in common]
 
 
@@ -92,36 +92,36 @@ def _entries(settings: Iterable[KafkaSetting[Any]], config: Mapping[str, Any], l
     for setting in settings:
         synonyms = [(values[setting.name], source) for source, values in known if setting.name in values]
         if setting.name in config:
-            synonyms.append((_text(setting.of(config)), Source.NODE))
-        synonyms.append((_text(setting.default), Source.DEFAULT))
+            synonyms.append((_format_value(setting.of(config)), Source.NODE))
+        synonyms.append((_format_value(setting.default), Source.DEFAULT))
         found.append(Entry(setting, tuple(synonyms)))
     return found
 
 
-def _text(value: bool | int) -> str:
+def _format_value(value: bool | int) -> str:
     return str(value).lower()
 
 
 def check_topic_config(values: Values) -> None:
-    """Raises RefusedError."""
+    """Raises RejectedError if a topic config is unknown or has an invalid value."""
     _check(values, "topic ")
 
 
 def check_broker_config(values: Values) -> None:
-    """Only what can be changed while nodes run. Raises RefusedError."""
-    fixed = sorted(each.name for each in KAFKA_CONFIG if not each.dynamic and each.name in values)
-    if fixed:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {', '.join(fixed)}")
+    """Raises RejectedError if a broker config is static, unknown or has an invalid value."""
+    static = sorted(each.name for each in KAFKA_CONFIG if not each.dynamic and each.name in values)
+    if static:
+        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {', '.join(static)}")
     _check(values, "")
 
 
-def _check(values: Values, of: str) -> None:
+def _check(values: Values, prefix: str) -> None:
     known = {setting.name: setting for setting in DYNAMIC}
     for name, value in values.items():
         if (setting := known.get(name)) is None:
             raise RefusedError(
                 ErrorCode.INVALID_CONFIG,
-                f"Unknown {of}config name: {safe_repr(name, str)}. No other than {', '.join(known)} would have an effect.",
+                f"Unknown {prefix}config name: {safe_repr(name, str)}. Supported configs: {', '.join(known)}.",
             )
         if parse_bool(value) is None:
             raise RefusedError(

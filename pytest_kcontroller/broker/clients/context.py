@@ -1,4 +1,4 @@
-"""What a broker has for its clients, besides what controllers have told it."""
+"""The broker state and services that client request handlers use."""
 
 from __future__ import annotations
 
@@ -17,13 +17,15 @@ from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.store import Store
 
 Assign = Callable[[str, AssignmentRequest], Mapping[int, tuple[int, ...]]]
-"""Places partitions of a topic on brokers. Raises AssignmentError."""
+"""Assigns a topic's partitions to brokers. Raises AssignmentError."""
 
 
 @dataclass(slots=True, kw_only=True)
 class ClientSide:
-    """`address_of` gives the proxy in front of a node for clients, None: they go to where it is registered. `active`: is
-    this node the controller? `draw(n)` is one of n numbers from 0.
+    """The first argument of every client request handler.
+
+    `address_of` returns the address of a node's client proxy, or None to use its registered address. `active` returns
+    whether this node is the controller. `draw(n)` returns a random integer in range(n).
     """
 
     state: BrokerState
@@ -33,17 +35,19 @@ class ClientSide:
     assign: Assign
     draw: Callable[[int], int]
     store: Store | None = None
-    """Of the session; None: there is none now."""
+    """The store of the current ZooKeeper session, if there is one."""
     cluster_id: str = ""
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
 
     def changed(self) -> None:
-        """The metadata may have changed."""
+        """Wakes `wait_until` callers after a possible metadata change."""
         self._changed.set()
         self._changed = asyncio.Event()
 
     async def wait_until(self, ready: Callable[[], bool], *, timeout_ms: int) -> bool:
-        """Whether the metadata satisfy `ready` within that time (Kafka's purgatory)."""
+        """Waits until `ready()` holds, checking after each metadata change. Returns False on timeout (Kafka's
+        purgatory).
+        """
         try:
             async with within(max(0, timeout_ms) / 1000):
                 while not ready():
@@ -53,23 +57,23 @@ class ClientSide:
         return True
 
     def answered(self, api: str, znode: str, **holds: object) -> None:
-        """A request is answered without an error: this is in the znode by now."""
+        """Records a successful response, with the content that `znode` must now have."""
         self.state.record(BrokerAnsweredClient(api=api, znode=znode, holds=holds))
 
     def session_store(self) -> Store:
-        """Raises NoSessionError."""
+        """Returns the current session's store. Raises NoSessionError."""
         if self.store is None:
             raise NoSessionError
         return self.store
 
     def assignable(self) -> tuple[AssignableBroker, ...]:
-        """The brokers that live, by id; without racks if some have none (Kafka's mode Safe)."""
+        """Returns the live brokers, sorted by id. Drops all racks if some brokers have none (Kafka's Safe mode)."""
         brokers = [broker for _, broker in sorted(self.state.metadata.brokers.items())]
         racks = all(broker.rack is not None for broker in brokers)
         return tuple(AssignableBroker(broker.id, broker.rack if racks else None) for broker in brokers)
 
     def brokers(self) -> list[Broker]:
-        """Those that live, by id, with the addresses that clients shall use."""
+        """Returns the live brokers, sorted by id, with the addresses for clients."""
         known = self.state.metadata.brokers
         return [
             Broker(id=number, address=self.address_of(number) or broker.address, rack=broker.rack)
@@ -78,6 +82,6 @@ class ClientSide:
 
     @property
     def controller(self) -> int:
-        """That the newest metadata name, if it lives; -1: none."""
+        """The controller's id according to the metadata cache, or -1 if it is not live."""
         metadata = self.state.metadata
         return metadata.controller if metadata.live(metadata.controller) else NO_CONTROLLER

@@ -1,4 +1,4 @@
-"""CreatePartitions: topics get more partitions, and the controller answers when those are led.
+"""CreatePartitions: adds partitions to topics, and responds once they have leaders.
 
 Sources: kafka.server.KafkaApis.handleCreatePartitionsRequest, kafka.server.ZkAdminManager.createPartitions,
 kafka.zk.AdminZkClient.createNewPartitionsAssignment (3.9).
@@ -37,7 +37,7 @@ from pytest_kcontroller.zookeeper.znodes import (
 Replicas = dict[int, tuple[int, ...]]
 
 
-async def handle(side: ClientSide, request: CreatePartitionsRequest) -> CreatePartitionsResponse:
+async def handle(context: ClientSide, request: CreatePartitionsRequest) -> CreatePartitionsResponse:
     counts = Counter(topic.name for topic in request.topics)
     results: dict[str, RefusedError | None] = {}
     added: list[TopicPartition] = []
@@ -45,68 +45,68 @@ async def handle(side: ClientSide, request: CreatePartitionsRequest) -> CreatePa
         if topic.name in results:
             continue
         try:
-            if not side.active():
+            if not context.active():
                 raise RefusedError(ErrorCode.NOT_CONTROLLER)
             if counts[topic.name] > 1:
                 raise RefusedError(ErrorCode.INVALID_REQUEST, "Duplicate topic in request.")
-            numbers = await _add(side, topic, write=not request.validate_only)
+            numbers = await _add(context, topic, write=not request.validate_only)
             added += [TopicPartition(topic.name, number) for number in numbers]
             results[topic.name] = None
-        except AssignmentError as why:
-            results[topic.name] = RefusedError.of(why)
-        except RefusedError as why:
-            results[topic.name] = why
+        except AssignmentError as error:
+            results[topic.name] = RefusedError.of(error)
+        except RefusedError as error:
+            results[topic.name] = error
     if not request.validate_only:
-        for name in await _not_led(side, added, request.timeout_ms):
+        for name in await _wait_for_leaders(context, added, request.timeout_ms):
             results[name] = RefusedError(ErrorCode.REQUEST_TIMED_OUT)
         for topic in request.topics:
             if results[topic.name] is None:
-                side.answered("CreatePartitions", topic_path(topic.name), partitions=topic.count)
+                context.answered("CreatePartitions", topic_path(topic.name), partitions=topic.count)
     return CreatePartitionsResponse(
         throttle_time_ms=0,
         results=[
             CreatePartitionsTopicResult(
                 name=name,
-                error_code=int(ErrorCode.NONE if why is None else why.error),
-                error_message=None if why is None else why.message,
+                error_code=int(ErrorCode.NONE if error is None else error.error),
+                error_message=None if error is None else error.message,
             )
-            for name, why in results.items()
+            for name, error in results.items()
         ],
     )
 
 
-async def _add(side: ClientSide, asked: CreatePartitionsTopic, *, write: bool) -> Replicas:
-    """Raises RefusedError and AssignmentError."""
-    if not is_topic_name(asked.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(asked.name)} is no name of a topic")
-    store, path, added = side.session_store(), topic_path(asked.name), Replicas()
-    if await store.exists(delete_topic_path(asked.name)) is not None:
+async def _add(context: ClientSide, requested: CreatePartitionsTopic, *, write: bool) -> Replicas:
+    """Validates the new partitions, writes them if `write`, and returns them. Raises RejectedError and AssignmentError."""
+    if not is_topic_name(requested.name):
+        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name")
+    store, path, added = context.session_store(), topic_path(requested.name), Replicas()
+    if await store.exists(delete_topic_path(requested.name)) is not None:
         raise RefusedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
 
-    def larger(there: Node | None) -> bytes:
+    def with_new_partitions(znode: Node | None) -> bytes:
         nonlocal added
-        topic = _read(asked.name, there)
+        topic = _read(requested.name, znode)
         if added and all(number in topic.partitions for number in added):
-            return b"" if there is None else there.data  # the answer to our write was lost, not the write
-        added = _placed(side, asked, topic)
+            return b"" if znode is None else znode.data  # the write succeeded and only its response was lost
+        added = _assign(context, requested, topic)
         new = {number: Assignment(replicas) for number, replicas in added.items()}
         return encode_topic(replace(topic, partitions=topic.partitions | new))
 
     if write:
-        await change(store, path, larger)
+        await change(store, path, with_new_partitions)
     else:
-        larger(await store.get(path))
+        with_new_partitions(await store.get(path))
     return added
 
 
-def _read(name: str, there: Node | None) -> TopicState:
-    """Raises RefusedError."""
-    if there is None:
+def _read(name: str, znode: Node | None) -> TopicState:
+    """Decodes a topic znode. Raises RejectedError if it is missing or corrupt, or a reassignment is in progress."""
+    if znode is None:
         raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
     try:
-        topic = decode_topic(name, there.data)
-    except CorruptZnodeError as bad:
-        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(bad)) from None
+        topic = decode_topic(name, znode.data)
+    except CorruptZnodeError as error:
+        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
     if any(each.adding or each.removing for each in topic.partitions.values()):
         raise RefusedError(
             ErrorCode.REASSIGNMENT_IN_PROGRESS, f"A partition reassignment is in progress for the topic '{name}'."
@@ -114,42 +114,42 @@ def _read(name: str, there: Node | None) -> TopicState:
     return topic
 
 
-def _placed(side: ClientSide, asked: CreatePartitionsTopic, topic: TopicState) -> Replicas:
-    """The partitions that are added. Raises RefusedError and AssignmentError."""
+def _assign(context: ClientSide, requested: CreatePartitionsTopic, topic: TopicState) -> Replicas:
+    """Returns the replicas of the new partitions. Raises RejectedError and AssignmentError."""
     existing = {number: each.replicas for number, each in topic.partitions.items()}
-    more = asked.count - len(existing)
-    if more < 0:
+    extra = requested.count - len(existing)
+    if extra < 0:
         raise RefusedError(
             ErrorCode.INVALID_PARTITIONS,
-            f"Topic currently has {len(existing)} partitions, which is higher than the requested {asked.count}.",
+            f"Topic currently has {len(existing)} partitions, which is higher than the requested {requested.count}.",
         )
-    if more == 0:
+    if extra == 0:
         raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"Topic already has {len(existing)} partitions.")
-    if asked.count > MOST_PARTITIONS:
-        raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"{asked.count} partitions do not fit into a znode")
-    brokers = side.assignable()
-    if asked.assignments is None:
-        return dict(side.assign(asked.name, add_partitions_request(existing, asked.count, brokers)))
+    if requested.count > MOST_PARTITIONS:
+        raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"{requested.count} partitions do not fit into a znode")
+    brokers = context.assignable()
+    if requested.assignments is None:
+        return dict(context.assign(requested.name, add_partitions_request(existing, requested.count, brokers)))
     ids = [broker.id for broker in brokers]
-    chosen = [tuple(each.broker_ids) for each in asked.assignments]
+    chosen = [tuple(each.broker_ids) for each in requested.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):
         raise RefusedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
             f"Unknown broker(s) in replica assignment: {', '.join(map(str, unknown))}.",
         )
-    if len(chosen) != more:
+    if len(chosen) != extra:
         raise RefusedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-            f"Increasing the number of partitions by {more} but {len(chosen)} assignments provided.",
+            f"Increasing the number of partitions by {extra} but {len(chosen)} assignments provided.",
         )
     added = dict(enumerate(chosen, start=len(existing)))
-    check_added_replicas(existing, added, asked.count, ids)
+    check_added_replicas(existing, added, requested.count, ids)
     return added
 
 
-async def _not_led(side: ClientSide, added: list[TopicPartition], timeout_ms: int) -> list[str]:
-    """Topics of which a new partition has no leader, as far as this broker has been told, after that time."""
-    leader = side.state.metadata.leader
+async def _wait_for_leaders(context: ClientSide, added: list[TopicPartition], timeout_ms: int) -> list[str]:
+    """Waits for the new partitions to have leaders in the metadata cache. Returns the topics that timed out."""
+    leader = context.state.metadata.leader
     if timeout_ms > 0:
-        await side.wait_until(lambda: all(leader(tp) is not None for tp in added), timeout_ms=timeout_ms)
+        await context.wait_until(lambda: all(leader(tp) is not None for tp in added), timeout_ms=timeout_ms)
     return list(dict.fromkeys(tp.topic for tp in added if timeout_ms <= 0 or leader(tp) is None))

@@ -1,6 +1,6 @@
-"""DeleteTopics: the controller is asked to delete topics, and answers when their deletion has started.
+"""DeleteTopics: marks topics for deletion, and responds once they have left this broker's metadata cache.
 
-It has then told this broker so: they are not in its metadata any more. They are in ZooKeeper until all replicas are deleted.
+Their deletion has started by then. They stay in ZooKeeper until all replicas are deleted.
 
 Sources: kafka.server.KafkaApis.handleDeleteTopicsRequest, kafka.server.ZkAdminManager.deleteTopics (3.9).
 """
@@ -23,64 +23,68 @@ from pytest_kcontroller.wire.messages import (
 from pytest_kcontroller.wire.topic_ids import ZERO_TOPIC_ID
 from pytest_kcontroller.zookeeper.znodes import delete_topic_path, topic_path
 
-BY_ID = 6
-"""From this version on a request may name topics by their ids."""
+FIRST_VERSION_WITH_IDS = 6
+"""The first version that can identify topics by id."""
 
-KNOWS_DISABLED = 3
-"""From this version on there is an error for a deletion that is switched off."""
+FIRST_VERSION_WITH_DISABLED = 3
+"""The first version that has the error TOPIC_DELETION_DISABLED."""
 
 
-async def handle(side: ClientSide, request: DeleteTopicsRequest) -> DeleteTopicsResponse:
-    asked = (
-        request.topics if request.version >= BY_ID else [DeleteTopicState(name=name) for name in request.topic_names]
+async def handle(context: ClientSide, request: DeleteTopicsRequest) -> DeleteTopicsResponse:
+    requested = (
+        request.topics
+        if request.version >= FIRST_VERSION_WITH_IDS
+        else [DeleteTopicState(name=name) for name in request.topic_names]
     )
     results: list[DeletableTopicResult] = []
     marked: dict[str, DeletableTopicResult] = {}
-    for topic in asked:
+    for topic in requested:
         result = DeletableTopicResult(name=topic.name, topic_id=topic.topic_id, error_code=int(ErrorCode.NONE))
         results.append(result)
         try:
-            name = result.name = _name(side, topic, request.version)
-            result.topic_id = side.state.metadata.topic_id(name)
-            await _mark(side, name)
+            name = result.name = _resolve_name(context, topic, request.version)
+            result.topic_id = context.state.metadata.topic_id(name)
+            await _mark(context, name)
             marked[name] = result
-        except RefusedError as why:
-            _refuse(result, why)
-    await side.wait_until(
-        lambda: not any(name in side.state.metadata.topics for name in marked), timeout_ms=request.timeout_ms
+        except RefusedError as error:
+            _set_error(result, error)
+    await context.wait_until(
+        lambda: not any(name in context.state.metadata.topics for name in marked), timeout_ms=request.timeout_ms
     )
     for name, result in marked.items():
-        if request.timeout_ms <= 0 or name in side.state.metadata.topics:
-            _refuse(result, RefusedError(ErrorCode.REQUEST_TIMED_OUT))
+        if request.timeout_ms <= 0 or name in context.state.metadata.topics:
+            _set_error(result, RefusedError(ErrorCode.REQUEST_TIMED_OUT))
     return DeleteTopicsResponse(responses=results)
 
 
-def _name(side: ClientSide, asked: DeleteTopicState, version: int) -> str:
-    """Raises RefusedError."""
-    if not side.active():
+def _resolve_name(context: ClientSide, requested: DeleteTopicState, version: int) -> str:
+    """Validates the request for one topic and returns the topic's name. Raises RejectedError."""
+    if not context.active():
         raise RefusedError(ErrorCode.NOT_CONTROLLER)
-    if not DELETE_TOPIC.of(side.config):
-        error = ErrorCode.TOPIC_DELETION_DISABLED if version >= KNOWS_DISABLED else ErrorCode.INVALID_REQUEST
+    if not DELETE_TOPIC.of(context.config):
+        error = (
+            ErrorCode.TOPIC_DELETION_DISABLED if version >= FIRST_VERSION_WITH_DISABLED else ErrorCode.INVALID_REQUEST
+        )
         raise RefusedError(error, "Topic deletion is disabled.")
-    if asked.name is None:
-        name = side.state.metadata.topic_of_id(asked.topic_id)
+    if requested.name is None:
+        name = context.state.metadata.topic_of_id(requested.topic_id)
         if name is None:
             raise RefusedError(ErrorCode.UNKNOWN_TOPIC_ID, "This server does not host this topic ID.")
         return name
-    if asked.topic_id != ZERO_TOPIC_ID:
+    if requested.topic_id != ZERO_TOPIC_ID:
         raise RefusedError(ErrorCode.INVALID_REQUEST, "Topic name and topic ID can not both be specified.")
-    if not is_topic_name(asked.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(asked.name)} is no name of a topic")
-    return asked.name
+    if not is_topic_name(requested.name):
+        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name")
+    return requested.name
 
 
-async def _mark(side: ClientSide, name: str) -> None:
-    """One that is marked already is waited for as well, however often it is asked for. Raises RefusedError."""
-    store = side.session_store()
+async def _mark(context: ClientSide, name: str) -> None:
+    """Creates the deletion marker, unless it exists. Raises RejectedError if the topic does not exist."""
+    store = context.session_store()
     if await store.exists(topic_path(name)) is None:
         raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "This server does not host this topic-partition.")
     await create(store, delete_topic_path(name))
 
 
-def _refuse(result: DeletableTopicResult, why: RefusedError) -> None:
-    result.error_code, result.error_message = int(why.error), why.message
+def _set_error(result: DeletableTopicResult, error: RefusedError) -> None:
+    result.error_code, result.error_message = int(error.error), error.message

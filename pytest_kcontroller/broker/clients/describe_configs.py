@@ -1,4 +1,4 @@
-"""DescribeConfigs: the settings of topics and of this broker, and of all brokers (the broker without a name).
+"""DescribeConfigs: returns the configs of a topic, this broker or the cluster (an empty broker name).
 
 Sources: kafka.server.ConfigHelper.describeConfigs (3.9), KIP-133, KIP-226.
 """
@@ -37,67 +37,69 @@ from pytest_kcontroller.zookeeper.config_znodes import (
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
 
-async def handle(side: ClientSide, request: DescribeConfigsRequest) -> DescribeConfigsResponse:
+async def handle(context: ClientSide, request: DescribeConfigsRequest) -> DescribeConfigsResponse:
     results: list[DescribeConfigsResult] = []
-    for asked in request.resources:
+    for resource in request.resources:
         result = DescribeConfigsResult(
             error_code=int(ErrorCode.NONE),
             error_message=None,
-            resource_type=asked.resource_type,
-            resource_name=asked.resource_name,
+            resource_type=resource.resource_type,
+            resource_name=resource.resource_name,
             configs=[],
         )
         try:
-            entries = await _entries(side, asked)
-        except RefusedError as why:
-            result.error_code, result.error_message = int(why.error), why.message
+            entries = await _entries(context, resource)
+        except RefusedError as error:
+            result.error_code, result.error_message = int(error.error), error.message
         else:
-            wanted = [each for each in entries if not asked.configuration_keys or each.name in asked.configuration_keys]
-            result.configs = [_shown(entry, request) for entry in wanted]
+            selected = [
+                each for each in entries if not resource.configuration_keys or each.name in resource.configuration_keys
+            ]
+            result.configs = [_describe(entry, request) for entry in selected]
         results.append(result)
     return DescribeConfigsResponse(throttle_time_ms=0, results=results)
 
 
-async def _entries(side: ClientSide, asked: DescribeConfigsResource) -> Sequence[Entry]:
-    """Raises RefusedError."""
-    name = asked.resource_name
-    if asked.resource_type == Resource.TOPIC:
-        if name not in side.state.metadata.topics:
+async def _entries(context: ClientSide, resource: DescribeConfigsResource) -> Sequence[Entry]:
+    """Returns all configs of one resource. Raises RejectedError."""
+    name = resource.resource_name
+    if resource.resource_type == Resource.TOPIC:
+        if name not in context.state.metadata.topics:
             raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {safe_repr(name)}")
-        of_topic, own, common = await _read(side, config_path(TOPIC_CONFIGS, name), *_of_broker(side))
-        return topic_entries(side.config, of_topic, own, common)
-    if asked.resource_type != Resource.BROKER:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {asked.resource_type}")
-    own, common = await _read(side, *_of_broker(side))
+        of_topic, own, common = await _read(context, config_path(TOPIC_CONFIGS, name), *_broker_paths(context))
+        return topic_entries(context.config, of_topic, own, common)
+    if resource.resource_type != Resource.BROKER:
+        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
+    own, common = await _read(context, *_broker_paths(context))
     if not name:
         return common_entries(common)
-    check_own(side, name)
-    return broker_entries(side.config, own, common)
+    check_own(context, name)
+    return broker_entries(context.config, own, common)
 
 
-def check_own(side: ClientSide, name: str) -> None:
-    """A broker knows its own settings. Raises RefusedError."""
-    if name != str(side.state.broker):
+def check_own(context: ClientSide, name: str) -> None:
+    """Raises RejectedError unless `name` is this broker's id."""
+    if name != str(context.state.broker):
         raise RefusedError(
             ErrorCode.INVALID_REQUEST,
-            f"Unexpected broker id, expected {side.state.broker} or empty string, but received {safe_repr(name, str)}",
+            f"Unexpected broker id, expected {context.state.broker} or empty string, but received {safe_repr(name, str)}",
         )
 
 
-def _of_broker(side: ClientSide) -> tuple[str, str]:
-    return config_path(BROKER_CONFIGS, str(side.state.broker)), config_path(BROKER_CONFIGS, DEFAULT)
+def _broker_paths(context: ClientSide) -> tuple[str, str]:
+    return config_path(BROKER_CONFIGS, str(context.state.broker)), config_path(BROKER_CONFIGS, DEFAULT)
 
 
-async def _read(side: ClientSide, *paths: str) -> list[dict[str, str]]:
-    """What is configured at each path. Raises RefusedError."""
-    nodes = await side.session_store().get_many(paths)
+async def _read(context: ClientSide, *paths: str) -> list[dict[str, str]]:
+    """Reads the config at each path. Raises RejectedError if one is corrupt."""
+    nodes = await context.session_store().get_many(paths)
     try:
         return [{} if node is None else decode_config(node.data, path) for path, node in zip(paths, nodes, strict=True)]
-    except CorruptZnodeError as bad:
-        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(bad)) from None
+    except CorruptZnodeError as error:
+        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
 
 
-def _shown(entry: Entry, request: DescribeConfigsRequest) -> DescribeConfigsResourceResult:
+def _describe(entry: Entry, request: DescribeConfigsRequest) -> DescribeConfigsResourceResult:
     synonyms = entry.synonyms if request.include_synonyms else ()
     return DescribeConfigsResourceResult(
         name=entry.name,

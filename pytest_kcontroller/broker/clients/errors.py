@@ -1,4 +1,4 @@
-"""Why a request of a client is refused: an exception inside of a handler, an error in the answer."""
+"""Exceptions that client request handlers turn into error codes."""
 
 from __future__ import annotations
 
@@ -15,20 +15,20 @@ _CODES: Mapping[str, ErrorCode] = {
     "InvalidReplicaAssignment": ErrorCode.INVALID_REPLICA_ASSIGNMENT,
     "BrokerNotAvailable": ErrorCode.BROKER_NOT_AVAILABLE,
 }
-"""Kafka's names of what an assignment can be refused for. An AdminOperationException has no code of its own there."""
+"""Error codes by Kafka's exception names. AdminOperationException has no code in Kafka."""
 
 
 class RefusedError(Exception):
-    """One topic or resource of a request is refused; others may go through."""
+    """One topic or resource of a request is rejected. The others may still succeed."""
 
     def __init__(self, error: ErrorCode, message: str | None = None) -> None:
         self.error, self.message = error, message
         super().__init__(f"{error.name}: {message}")
 
     @classmethod
-    def of(cls, refused: AssignmentError) -> RefusedError:
-        return cls(_CODES.get(refused.code, ErrorCode.UNKNOWN_SERVER_ERROR), refused.what)
+    def of(cls, cause: AssignmentError) -> RefusedError:
+        return cls(_CODES.get(cause.code, ErrorCode.UNKNOWN_SERVER_ERROR), cause.what)
 
 
 class NoSessionError(Exception):
-    """There is no ZooKeeper session now in which it could be done."""
+    """The node currently has no ZooKeeper session."""

@@ -1,6 +1,6 @@
-"""IncrementalAlterConfigs: settings of topics and brokers are changed one by one (KIP-339).
+"""IncrementalAlterConfigs: sets or deletes individual topic and broker configs (KIP-339).
 
-Written are the configuration and a notification, by which the controller learns of it.
+It writes the config znode, then a change notification for the controller.
 
 Sources: kafka.server.ZkAdminManager.incrementalAlterConfigs, kafka.zk.AdminZkClient.changeConfigs (3.9).
 """
@@ -40,60 +40,60 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, topic_path
 
 
 class Operation(IntEnum):
-    """org.apache.kafka.clients.admin.AlterConfigOp.OpType; those of lists there is nothing for."""
+    """org.apache.kafka.clients.admin.AlterConfigOp.OpType, without the list operations: no config here is a list."""
 
     SET = 0
     DELETE = 1
 
 
-async def handle(side: ClientSide, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
+async def handle(context: ClientSide, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
     counts = Counter((each.resource_type, each.resource_name) for each in request.resources)
     responses: list[AlterConfigsResourceResponse] = []
-    for asked in request.resources:
+    for resource in request.resources:
         response = AlterConfigsResourceResponse(
             error_code=int(ErrorCode.NONE),
             error_message=None,
-            resource_type=asked.resource_type,
-            resource_name=asked.resource_name,
+            resource_type=resource.resource_type,
+            resource_name=resource.resource_name,
         )
         try:
-            if counts[asked.resource_type, asked.resource_name] > 1:
+            if counts[resource.resource_type, resource.resource_name] > 1:
                 raise RefusedError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once")
-            await _alter(side, asked, write=not request.validate_only)
-        except RefusedError as why:
-            response.error_code, response.error_message = int(why.error), why.message
+            await _alter(context, resource, write=not request.validate_only)
+        except RefusedError as error:
+            response.error_code, response.error_message = int(error.error), error.message
         responses.append(response)
     return IncrementalAlterConfigsResponse(throttle_time_ms=0, responses=responses)
 
 
-async def _alter(side: ClientSide, asked: AlterConfigsResource, *, write: bool) -> None:
-    """Raises RefusedError."""
-    _check_operations(asked.configs)
-    kind, name = await _entity(side, asked)
+async def _alter(context: ClientSide, resource: AlterConfigsResource, *, write: bool) -> None:
+    """Validates the changes to one resource, and applies them if `write`. Raises RejectedError."""
+    _check_operations(resource.configs)
+    kind, name = await _entity(context, resource)
     check = check_topic_config if kind == TOPIC_CONFIGS else check_broker_config
     path = config_path(kind, name)
 
-    def changed(there: Node | None) -> bytes:
+    def changed(znode: Node | None) -> bytes:
         try:
-            values = {} if there is None else decode_config(there.data, path)
-        except CorruptZnodeError as bad:
-            raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(bad)) from None
-        check({each.name: str(each.value) for each in asked.configs if each.config_operation == Operation.SET})
-        for each in asked.configs:
+            values = {} if znode is None else decode_config(znode.data, path)
+        except CorruptZnodeError as error:
+            raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
+        check({each.name: str(each.value) for each in resource.configs if each.config_operation == Operation.SET})
+        for each in resource.configs:
             if each.config_operation == Operation.SET:
                 values[each.name] = str(each.value)
             else:
                 values.pop(each.name, None)
         return encode_config(values)
 
-    store = side.session_store()
+    store = context.session_store()
     if not write:
         changed(await store.get(path))
         return
     await change(store, path, changed)
     await notify(store, CONFIG_CHANGE_PREFIX, encode_config_change(kind, name))
-    wanted = {each.name: each.value if each.config_operation == Operation.SET else None for each in asked.configs}
-    side.answered("IncrementalAlterConfigs", path, **wanted)
+    expected = {each.name: each.value if each.config_operation == Operation.SET else None for each in resource.configs}
+    context.answered("IncrementalAlterConfigs", path, **expected)
 
 
 def _check_operations(configs: Sequence[AlterableConfig]) -> None:
@@ -104,25 +104,25 @@ def _check_operations(configs: Sequence[AlterableConfig]) -> None:
         if each.config_operation not in list(Operation):
             raise RefusedError(
                 ErrorCode.INVALID_REQUEST,
-                f"the operation {each.config_operation} on {safe_repr(each.name, str)}: 0 sets, 1 deletes; there are no lists",
+                f"unsupported operation {each.config_operation} on {safe_repr(each.name, str)}: use 0 (set) or 1 (delete)",
             )
         if each.config_operation == Operation.SET and each.value is None:
             raise RefusedError(ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}")
 
 
-async def _entity(side: ClientSide, asked: AlterConfigsResource) -> tuple[str, str]:
-    """The kind and name of its configuration in ZooKeeper. Raises RefusedError."""
-    name = asked.resource_name
-    if asked.resource_type == Resource.TOPIC:
-        known = name in side.state.metadata.topics
-        if not known or await side.session_store().exists(topic_path(name)) is None:
+async def _entity(context: ClientSide, resource: AlterConfigsResource) -> tuple[str, str]:
+    """Returns the resource's entity type and name under /config. Raises RejectedError."""
+    name = resource.resource_name
+    if resource.resource_type == Resource.TOPIC:
+        known = name in context.state.metadata.topics
+        if not known or await context.session_store().exists(topic_path(name)) is None:
             raise RefusedError(
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{safe_repr(name, str)}' does not exist."
             )
         return TOPIC_CONFIGS, name
-    if asked.resource_type != Resource.BROKER:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {asked.resource_type}")
+    if resource.resource_type != Resource.BROKER:
+        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
     if not name:
         return BROKER_CONFIGS, DEFAULT
-    check_own(side, name)
+    check_own(context, name)
     return BROKER_CONFIGS, name

@@ -1,7 +1,7 @@
-"""Metadata: brokers, the controller, and who leads what, as the newest controller said.
+"""Metadata: returns the brokers, the controller and the partition leaders from the metadata cache.
 
-Sources: kafka.server.KafkaApis.handleTopicMetadataRequest, kafka.server.metadata.ZkMetadataCache (3.9). Topics are made by
-CreateTopics alone: a node behaves as one of Kafka's with auto.create.topics.enable=false.
+It never creates topics, like Kafka with auto.create.topics.enable=false. Sources:
+kafka.server.KafkaApis.handleTopicMetadataRequest, kafka.server.metadata.ZkMetadataCache (3.9).
 """
 
 from __future__ import annotations
@@ -25,40 +25,40 @@ from pytest_kcontroller.wire.messages import (
 from pytest_kcontroller.wire.topic_ids import ZERO_TOPIC_ID
 
 INTERNAL = ("__consumer_offsets", "__transaction_state")
-"""Kafka's own topics (org.apache.kafka.common.internals.Topic), which clients hide."""
-NAMELESS = 12
-"""From this version on an answer may be about a topic whose name is not known."""
+"""Kafka's internal topics (org.apache.kafka.common.internals.Topic), which clients hide."""
+FIRST_VERSION_WITH_NULL_NAME = 12
+"""The first version whose response allows a null topic name."""
 
 
-async def handle(side: ClientSide, request: MetadataRequest) -> MetadataResponse:
-    cache = side.state.metadata
+async def handle(context: ClientSide, request: MetadataRequest) -> MetadataResponse:
+    cache = context.state.metadata
     if request.topics is None or (request.version == 0 and not request.topics):  # version 0 has no null
         topics = [_known(cache, name, request.version) for name in sorted(cache.topics)]
     else:
-        topics = [_topic(cache, asked, request.version) for asked in request.topics]
+        topics = [_topic(cache, requested, request.version) for requested in request.topics]
     return MetadataResponse(
         brokers=[
             MetadataResponseBroker(node_id=b.id, host=b.address.host, port=b.address.port, rack=b.rack)
-            for b in side.brokers()
+            for b in context.brokers()
         ],
-        cluster_id=side.cluster_id,
-        controller_id=side.controller,
+        cluster_id=context.cluster_id,
+        controller_id=context.controller,
         topics=topics,
     )
 
 
-def _topic(cache: MetadataCache, asked: MetadataRequestTopic, version: int) -> MetadataResponseTopic:
-    if asked.name is None:
-        if (name := cache.topic_of_id(asked.topic_id)) is not None:
+def _topic(cache: MetadataCache, requested: MetadataRequestTopic, version: int) -> MetadataResponseTopic:
+    if requested.name is None:
+        if (name := cache.topic_of_id(requested.topic_id)) is not None:
             return _known(cache, name, version)
-        no_id = asked.topic_id == ZERO_TOPIC_ID
+        no_id = requested.topic_id == ZERO_TOPIC_ID
         error = ErrorCode.INVALID_TOPIC_EXCEPTION if no_id else ErrorCode.UNKNOWN_TOPIC_ID
-        return _unknown(None if version >= NAMELESS else "", asked.topic_id, error)
-    if asked.name in cache.topics:
-        return _known(cache, asked.name, version)
-    invalid = not is_topic_name(asked.name)
+        return _unknown(None if version >= FIRST_VERSION_WITH_NULL_NAME else "", requested.topic_id, error)
+    if requested.name in cache.topics:
+        return _known(cache, requested.name, version)
+    invalid = not is_topic_name(requested.name)
     error = ErrorCode.INVALID_TOPIC_EXCEPTION if invalid else ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
-    return _unknown(asked.name, asked.topic_id, error)
+    return _unknown(requested.name, requested.topic_id, error)
 
 
 def _unknown(name: str | None, topic_id: bytes, error: ErrorCode) -> MetadataResponseTopic:
@@ -82,7 +82,7 @@ def _partitions(
     for number, entry in sorted(entries.items()):
         error, leader = ErrorCode.NONE, entry.leader
         replicas, isr = tuple(entry.replicas), tuple(entry.isr)
-        if version == 0:  # clients of that age do not expect brokers that they are not told of
+        if version == 0:  # these clients do not expect replicas that are missing from the broker list
             replicas, isr = (tuple(broker for broker in each if cache.live(broker)) for each in (replicas, isr))
         if not cache.live(leader):
             error, leader = ErrorCode.LEADER_NOT_AVAILABLE, NO_LEADER

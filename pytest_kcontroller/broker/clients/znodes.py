@@ -1,7 +1,6 @@
-"""How requests of clients are written: as Kafka's brokers do it, not fenced by the controller's epoch (ZkAdminManager).
+"""ZooKeeper writes for client requests. As in Kafka (ZkAdminManager), the controller epoch does not fence them.
 
-Everything is written for sure: a connection that breaks is waited for, and what is there then says whether the write went
-through. SessionExpiredError ends it.
+Each write is retried after a connection loss, until it succeeds or raises SessionExpiredError.
 """
 
 from __future__ import annotations
@@ -25,7 +24,9 @@ from pytest_kcontroller.zookeeper.store import Store
 
 
 async def create(store: Store, path: str, data: bytes = b"") -> bool:
-    """False: somebody else has made it. The content tells ours from others'; where it cannot, ours is as good as theirs."""
+    """Creates a znode; returns False if it existed. After a connection loss, an existing one with `data` counts as
+    created.
+    """
     lost = False
     while True:
         try:
@@ -33,28 +34,28 @@ async def create(store: Store, path: str, data: bytes = b"") -> bool:
         except ConnectionLossError:
             lost = True
         except NodeExistsError:
-            there = await store.get(path) if lost else None
-            return there is not None and there.data == data
+            znode = await store.get(path) if lost else None
+            return znode is not None and znode.data == data
         else:
             return True
 
 
 async def change(store: Store, path: str, new: Callable[[Node | None], bytes]) -> None:
-    """Sets what `new` makes of what is there (None: nothing; then the znode is made), however often others are faster."""
+    """Sets a znode to `new(current)`, and retries on conflicts. If it is missing, creates it with `new(None)`."""
     while True:
-        there = await store.get(path)
-        data = new(there)
-        if there is not None and there.data == data:
+        znode = await store.get(path)
+        data = new(znode)
+        if znode is not None and znode.data == data:
             return
         try:
-            await _write(store, Create(path, data) if there is None else SetData(path, data, there.stat.version))
+            await _write(store, Create(path, data) if znode is None else SetData(path, data, znode.stat.version))
         except (ConnectionLossError, NodeExistsError, BadVersionError, NoNodeError):
             continue
         return
 
 
 async def notify(store: Store, prefix: str, data: bytes) -> None:
-    """A sequence znode. After a lost answer there may be two, which tell the same."""
+    """Creates a sequential znode. A lost response may cause a harmless duplicate."""
     while True:
         try:
             await _write(store, Create(prefix, data, sequence=True))
@@ -67,4 +68,4 @@ async def _write(store: Store, op: WriteOp) -> None:
     try:
         await store.write_all([op])
     except RequestTooBigError:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"it does not fit into the znode {op.path}") from None
+        raise RefusedError(ErrorCode.INVALID_REQUEST, f"the data is too large for the znode {op.path}") from None

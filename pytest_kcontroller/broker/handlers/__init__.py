@@ -1,6 +1,6 @@
-"""One module for each request that a broker serves: `handle` answers it, at once and as a whole.
+"""Handlers for controller requests: one module per request, each with a `handle` function that never yields.
 
-A new request is a line in HANDLERS besides its module; its messages come from two files in wire/schemas.
+To add a request, write its module, list it in HANDLERS and add its two schemas to wire/schemas.
 """
 
 from __future__ import annotations
@@ -22,10 +22,11 @@ HANDLERS: Mapping[ApiKey, Callable[[BrokerState, Any], Awaitable[Response]]] = {
 }
 
 MIN_VERSIONS: Mapping[int, int] = {ApiKey.LEADER_AND_ISR: 7, ApiKey.STOP_REPLICA: 4, ApiKey.UPDATE_METADATA: 8}
-"""The oldest versions that a node serves. Those before say less than it needs (topic ids, the leader epoch of a stop); the
-schemas have them for stub brokers, which take what any controller sends."""
+"""The oldest versions that a node accepts. Older ones lack topic ids or StopReplica's leader epoch; the schemas include
+them only for stub brokers.
+"""
 
 
 def handlers_of(state: BrokerState) -> Mapping[int, Handler]:
-    """For wire.server.serve."""
+    """Returns the handlers for wire.server.serve."""
     return {key: partial(handle, state) for key, handle in HANDLERS.items()}

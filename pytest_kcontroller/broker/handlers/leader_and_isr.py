@@ -1,4 +1,4 @@
-"""LeaderAndIsr: lead or follow these partitions."""
+"""LeaderAndIsr: makes this broker the leader or a follower of partitions."""
 
 from __future__ import annotations
 
@@ -25,18 +25,18 @@ async def handle(state: BrokerState, request: LeaderAndIsrRequest) -> LeaderAndI
         return LeaderAndIsrResponse(error_code=error, topics=[])
     if state.log_dirs is not None:
         state.replicas.go_offline(state.log_dirs.create(_without_log(state, request)))
-    taken: list[Replica] = []
+    changed: list[Replica] = []
     topics = [
-        LeaderAndIsrTopicError(topic_id=topic.topic_id, partition_errors=_apply(state, topic, taken))
+        LeaderAndIsrTopicError(topic_id=topic.topic_id, partition_errors=_apply(state, topic, changed))
         for topic in request.topic_states
     ]
-    _record_roles(state, taken, request)
+    _record_roles(state, changed, request)
     state.on_change()
     return LeaderAndIsrResponse(error_code=ErrorCode.NONE, topics=topics)
 
 
 def _without_log(state: BrokerState, request: LeaderAndIsrRequest) -> dict[TopicPartition, bool]:
-    """Replicas that we have not heard of in this life, and whether they are new."""
+    """Returns the request's replicas that this broker has not seen since it started, each with its isNew flag."""
     return {
         tp: entry.is_new
         for topic in request.topic_states
@@ -46,22 +46,24 @@ def _without_log(state: BrokerState, request: LeaderAndIsrRequest) -> dict[Topic
     }
 
 
-def _apply(state: BrokerState, topic: LeaderAndIsrTopicState, taken: list[Replica]) -> list[LeaderAndIsrPartitionError]:
-    """The answer for each partition; `taken` gets the replicas whose role has changed."""
+def _apply(
+    state: BrokerState, topic: LeaderAndIsrTopicState, changed: list[Replica]
+) -> list[LeaderAndIsrPartitionError]:
+    """Applies one topic and returns its error codes. Appends the replicas whose role changed to `changed`."""
     topic_id, errors = topic_id_text(topic.topic_id), list[LeaderAndIsrPartitionError]()
     for entry in topic.partition_states:
         tp = TopicPartition(topic.topic_name, entry.partition_index)
         error, replica = state.replicas.lead_or_follow(tp, topic_id, entry, state.metadata.live)
         errors.append(LeaderAndIsrPartitionError(partition_index=tp.partition, error_code=error))
         if replica is not None:
-            taken.append(replica)
+            changed.append(replica)
     return errors
 
 
-def _record_roles(state: BrokerState, taken: Sequence[Replica], request: LeaderAndIsrRequest) -> None:
+def _record_roles(state: BrokerState, changed: Sequence[Replica], request: LeaderAndIsrRequest) -> None:
     epoch, broker_epoch = request.controller_epoch, request.broker_epoch
-    led = [replica for replica in taken if replica.leader == state.broker]
-    followed = [replica for replica in taken if replica.leader != state.broker]
+    led = [replica for replica in changed if replica.leader == state.broker]
+    followed = [replica for replica in changed if replica.leader != state.broker]
     if led:
         state.record(BrokerBecomeLeader(epoch=epoch, broker_epoch=broker_epoch, topics=_columns(led)))
     if followed:
@@ -69,5 +71,5 @@ def _record_roles(state: BrokerState, taken: Sequence[Replica], request: LeaderA
 
 
 def _columns(replicas: Sequence[Replica]) -> Columns:
-    told = ((r.tp.topic, (r.tp.partition, r.leader, r.leader_epoch)) for r in replicas)
-    return by_topic(BrokerBecomeLeader.columns, told)
+    rows = ((r.tp.topic, (r.tp.partition, r.leader, r.leader_epoch)) for r in replicas)
+    return by_topic(BrokerBecomeLeader.columns, rows)

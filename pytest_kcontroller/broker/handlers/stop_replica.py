@@ -1,4 +1,4 @@
-"""StopReplica: stop, and maybe delete, these replicas."""
+"""StopReplica: stops replicas, and optionally deletes them."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ async def handle(state: BrokerState, request: StopReplicaRequest) -> StopReplica
             stopped.append((tp, entry, state.replicas.stop(tp, entry)))
     if state.log_dirs is not None:
         state.log_dirs.delete(tp for tp, entry, error in stopped if entry.delete_partition and error == ErrorCode.NONE)
-    told = (
+    rows = (
         (tp.topic, (tp.partition, entry.leader_epoch, entry.delete_partition, int(error)))
         for tp, entry, error in stopped
     )
@@ -33,7 +33,7 @@ async def handle(state: BrokerState, request: StopReplicaRequest) -> StopReplica
         BrokerStopReplica(
             epoch=request.controller_epoch,
             broker_epoch=request.broker_epoch,
-            topics=by_topic(BrokerStopReplica.columns, told),
+            topics=by_topic(BrokerStopReplica.columns, rows),
         )
     )
     errors = [

@@ -1,4 +1,4 @@
-"""UpdateMetadata: who is live, who leads what."""
+"""UpdateMetadata: updates the metadata cache with the live brokers and partition states."""
 
 from __future__ import annotations
 

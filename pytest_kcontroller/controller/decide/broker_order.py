@@ -1,9 +1,9 @@
-"""The order in which Kafka's replica state machine goes through brokers: it shows when several replicas of a partition leave
-the ISR at once, as when a topic is deleted, since the last one stays in it.
+"""The order in which Kafka's replica state machine visits brokers.
 
-It is the order of scala.collection.immutable.HashMap (2.13), which `replicas.groupBy(_.replica)` gives
-(kafka.controller.ReplicaStateMachine.handleStateChanges, 3.9): a trie over the hashes of the ids, five bits a level, in
-which what is alone in its branch comes before what shares one.
+The order matters when several replicas leave an ISR at once, as in a topic deletion, because the last one stays in it.
+It is the iteration order of the scala.collection.immutable.HashMap (2.13) from `replicas.groupBy(_.replica)` in
+kafka.controller.ReplicaStateMachine.handleStateChanges (3.9): a hash trie with five bits per level, in which
+single-entry branches come before shared ones.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 _BITS, _HASH_BITS = 5, 32
-_WHOLE = (1 << _HASH_BITS) - 1
+_HASH_MASK = (1 << _HASH_BITS) - 1
 
 
 def in_order(brokers: Iterable[int]) -> list[int]:
-    """Each once, whatever order they are given in."""
+    """Returns the distinct broker ids in Kafka's order."""
     return _ordered(sorted(dict.fromkeys(brokers)), 0)
 
 
@@ -32,7 +32,7 @@ def _ordered(brokers: list[int], depth: int) -> list[int]:
 
 def _hash(number: int) -> int:
     """scala.collection.Hashing.improve, in 32 bits."""
-    mixed = number + ~(number << 9) & _WHOLE
+    mixed = number + ~(number << 9) & _HASH_MASK
     mixed ^= mixed >> 14
-    mixed = mixed + (mixed << 4) & _WHOLE
+    mixed = mixed + (mixed << 4) & _HASH_MASK
     return mixed ^ mixed >> 10

@@ -1,4 +1,4 @@
-"""A plugin's selector shares no object with the controller: it is shown copies, and a copy is taken of its answer."""
+"""Keeps a plugin's selector from sharing mutable objects with the controller."""
 
 from __future__ import annotations
 
@@ -10,19 +10,22 @@ from pytest_kcontroller.model.election import BrokerTable, ElectionReason, Leade
 
 
 class IsolatedSelector:
-    """Nothing is so frozen in Python that it cannot be changed, and a list in an answer may be used for the next one. Behind
-    this, an answer is checked against what is true, and what was checked is what is written."""
+    """Gives a selector copies of its input, and copies its result.
+
+    A plugin can mutate even frozen objects, or reuse a list between results. The copies ensure that a choice is
+    validated against the real state and cannot change before it is written.
+    """
 
     def __init__(self, selector: LeaderSelector) -> None:
         self.name, self._selector = selector.name, selector
-        self._ours = self._its = BrokerTable({})
+        self._table = self._table_copy = BrokerTable({})
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
-        """Whatever the selector gives or raises: nothing is checked here."""
-        if partition.brokers is not self._ours:  # most partitions of a batch have one table
-            self._ours, self._its = partition.brokers, partition.brokers.copy()
-        shown = replace(partition, assignment=replace(partition.assignment), brokers=self._its)
-        choice = self._selector.select(shown, reason)
+        """Calls the selector. Does not validate its result or catch its exceptions."""
+        if partition.brokers is not self._table:  # most partitions in a batch share one table
+            self._table, self._table_copy = partition.brokers, partition.brokers.copy()
+        view = replace(partition, assignment=replace(partition.assignment), brokers=self._table_copy)
+        choice = self._selector.select(view, reason)
         if not isinstance(choice, LeaderChoice):
             return choice
         return LeaderChoice(choice.leader, as_tuple(choice.isr), as_tuple(choice.recipients))

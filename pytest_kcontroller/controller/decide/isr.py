@@ -1,4 +1,4 @@
-"""Who is in sync: what a leader asks for with AlterPartition is checked in Kafka 3.9's order; who stops leaves the ISR.
+"""ISR decisions: validating AlterPartition in Kafka 3.9's order, and removing offline replicas.
 
 Sources: kafka.controller.KafkaController.tryProcessAlterPartition, ZkReplicaStateMachine.doRemoveReplicasFromIsr (3.9).
 """
@@ -16,7 +16,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AlterPartitionItem:
-    """One partition of a request. `recovering` as in LeaderAndIsr."""
+    """One partition of an AlterPartition request. `recovering` is as in LeaderAndIsr."""
 
     leader_epoch: int
     partition_epoch: int
@@ -25,18 +25,18 @@ class AlterPartitionItem:
 
 
 def check_broker(context: Context, broker: int, broker_epoch: int) -> ErrorCode:
-    """The whole request: the epoch must equal the registered one (KAFKA-7235)."""
+    """Checks that the request's broker epoch equals the registered one (KAFKA-7235)."""
     known = context.brokers.get(broker)
     return ErrorCode.NONE if known is not None and known.epoch == broker_epoch else ErrorCode.STALE_BROKER_EPOCH
 
 
 def check(context: Context, tp: TopicPartition, item: AlterPartitionItem) -> ErrorCode | LeaderAndIsr:
-    """An error; or the state: to be written if it differs from the current one, else an answer without a write."""
+    """Validates one partition. Returns an error or the resulting state, which needs a write only if it has changed."""
     current = context.leadership.get(tp)
     if current is None:
         return ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
     if item.partition_epoch > current.partition_epoch or item.leader_epoch > current.leader_epoch:
-        return ErrorCode.NOT_CONTROLLER  # the leader knows more than we do: we have been replaced (3.4+)
+        return ErrorCode.NOT_CONTROLLER  # the leader has newer state, so this controller was replaced (3.4+)
     if item.leader_epoch < current.leader_epoch:
         return ErrorCode.FENCED_LEADER_EPOCH
     if (item.isr, item.recovering) == (current.isr, current.recovering):
@@ -54,15 +54,15 @@ def check(context: Context, tp: TopicPartition, item: AlterPartitionItem) -> Err
 
 @seam("controller.may-be-in-sync")
 def may_be_in_sync(context: Context, replica: int) -> bool:
-    """Who is dead or shutting down is not taken into an ISR, whatever the leader has seen of it (KAFKA-14140)."""
+    """Whether a replica may be in an ISR. A dead or shutting-down broker may not (KAFKA-14140)."""
     return context.live(replica)
 
 
 @seam("controller.is-assigned")
 def is_assigned(context: Context, tp: TopicPartition, replica: int) -> bool:
-    """Nobody joins an ISR who is no replica (KAFKA-9672).
+    """Whether the broker is an assigned replica, which it must be to join the ISR (KAFKA-9672).
 
-    Kafka trusts the leader in this, whom nobody has told if a reassignment was cancelled by a controller that died over it.
+    Kafka trusts the leader, whose replica list is stale if a controller died while cancelling a reassignment.
     """
     return replica in context.assignments[tp].replicas
 
@@ -70,17 +70,17 @@ def is_assigned(context: Context, tp: TopicPartition, replica: int) -> bool:
 def without(
     context: Context, states: Mapping[TopicPartition, LeaderAndIsr], broker: int
 ) -> dict[TopicPartition, LeaderAndIsr]:
-    """The states when `broker` has gone. One that does not have it in the ISR needs no change, and no leader epoch either.
+    """Returns the new states of the partitions that have `broker` in their ISR, after removing it.
 
-    Each keeps the partition epoch that it replaces. Who leads and is no replica leads no more if it is not in what is left
-    of the ISR: Kafka, which keeps such a member in it, need not look at anybody but `broker`.
+    Each keeps the partition epoch that it replaces. A leader that is not an assigned replica loses leadership if it
+    drops out of the ISR too. Kafka keeps such a member in the ISR, so it only has to check `broker`.
     """
     assignments = context.assignments
     return {
         tp: make_state(
-            leader=state.leader if _leads_on(state.leader, broker, left, replicas) else NO_LEADER,
+            leader=state.leader if _keeps_leadership(state.leader, broker, new_isr, replicas) else NO_LEADER,
             leader_epoch=next_epoch(state.leader_epoch),
-            isr=left,
+            isr=new_isr,
             controller_epoch=context.epoch,
             partition_epoch=state.partition_epoch,
             recovering=state.recovering,
@@ -88,28 +88,28 @@ def without(
         for tp, state in states.items()
         if broker in state.isr
         for replicas in (assignments[tp].replicas if tp in assignments else (),)
-        for left in (isr_without(state.isr, broker, replicas),)
+        for new_isr in (isr_without(state.isr, broker, replicas),)
     }
 
 
-def _leads_on(leader: int, gone: int, left: tuple[int, ...], replicas: tuple[int, ...]) -> bool:
-    return leader != gone and (leader in left or leader in replicas)
+def _keeps_leadership(leader: int, removed: int, new_isr: tuple[int, ...], replicas: tuple[int, ...]) -> bool:
+    return leader != removed and (leader in new_isr or leader in replicas)
 
 
 @seam("controller.isr-without")
 def isr_without(isr: tuple[int, ...], broker: int, replicas: tuple[int, ...]) -> tuple[int, ...]:
-    """The last member stays: nobody else could ever lead cleanly (KAFKA-5083).
+    """Returns the ISR without `broker`. The last member stays, or no clean election would be possible (KAFKA-5083).
 
-    Who joined by a reassignment that a controller cancelled, and died over, is a member and no replica: it cannot lead, so
-    it does not count. Kafka counts it, and the partition is offline for good.
+    If a controller dies while cancelling a reassignment, the ISR may have members that are not assigned replicas. They
+    cannot lead, so they do not count. Kafka counts them, and the partition stays offline permanently.
     """
-    left = tuple(r for r in isr if r != broker)
-    if broker in replicas and not any(r in replicas for r in left):
+    new_isr = tuple(r for r in isr if r != broker)
+    if broker in replicas and not any(r in replicas for r in new_isr):
         return (broker,)
-    return left or isr
+    return new_isr or isr
 
 
 @seam("controller.told-of-removal")
 def recipients_of_removal(replicas: tuple[int, ...], broker: int, state: LeaderAndIsr) -> list[int]:
-    """Who hears that `broker` is not in sync any more, and of the new leader epoch: all the others (KAFKA-1188)."""
+    """Returns the brokers to notify of the smaller ISR and new leader epoch: all other replicas (KAFKA-1188)."""
     return [r for r in replicas if r != broker]

@@ -1,7 +1,7 @@
-"""Who leads a partition: a selector is asked, and its answer checked before anything is written.
+"""Leader election: calls a selector and validates its choice before anything is written.
 
-A selector is a team's own code. What it answers is checked against the rules that keep data safe; if it is bad, or it
-raises, or it does not come in time, the stock rule of the reason decides, and that is recorded with the plugin's name.
+A selector may be plugin code. If its choice is unsafe, or it raises or times out, the default selector for the election
+reason decides instead, and the history records the plugin's name.
 
 Source: kafka.controller.Election and ZkPartitionStateMachine.initializeLeaderAndIsrForPartitions (3.9).
 """
@@ -34,14 +34,16 @@ Selectors = Mapping[ElectionReason, LeaderSelector]
 
 @value(frozen=True, slots=True)
 class Elected:
-    """The state to be written, with the partition epoch that it replaces, and the brokers that get a LeaderAndIsr."""
+    """The state to write, with the partition epoch that it replaces, and the recipients of the LeaderAndIsr."""
 
     state: LeaderAndIsr
     recipients: tuple[int, ...]
 
 
 def first_leader(context: Context, tp: TopicPartition) -> LeaderAndIsr | None:
-    """Of a new partition: the first live replica leads, all live ones are in sync. None: none is live."""
+    """Returns a new partition's state, or None if no replica is online. The first online replica leads; all are in
+    sync.
+    """
     live = tuple(replica for replica in context.assignments[tp].replicas if context.online(tp, replica))
     if not live:
         return None
@@ -49,15 +51,15 @@ def first_leader(context: Context, tp: TopicPartition) -> LeaderAndIsr | None:
 
 
 @value(frozen=True, slots=True)
-class _Answer:
-    """Of a selector for one partition; `why`: the stock rule decided, since the selector's own could not be used."""
+class _Selection:
+    """The choice for one partition. If the default selector had to decide, `why` gives the reason."""
 
     choice: LeaderChoice | None
     why: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
-class _Asked:
+class _ElectionBatch:
     """One batch of partitions that need a leader."""
 
     context: Context
@@ -65,33 +67,37 @@ class _Asked:
     reason: ElectionReason
     unclean: Container[TopicPartition]
     counts: Mapping[int, int]
-    """Who leads how many partitions before."""
+    """Broker -> the number of partitions that it leads before these elections."""
 
 
 class Elections:
-    """The chosen selectors, and the stock ones behind them, which are trusted. `limit_s`: so long a batch may take that
-    asks another one, in real time."""
+    """Runs the configured selectors, with the trusted default selectors as fallback.
+
+    `limit_s` is the real time that a plugin's selector may take for one batch.
+    """
 
     def __init__(
         self,
         chosen: Selectors,
-        stock: Selectors,
+        defaults: Selectors,
         record: Record,
         *,
         limit_s: float = LIMIT_S,
     ) -> None:
-        self._chosen, self._stock, self._record = chosen, stock, record
+        self._chosen, self._defaults, self._record = chosen, defaults, record
         self._limit_s = limit_s
-        self._trusted = tuple(type(selector) for selector in stock.values())
-        self._silent: dict[str, int] = {}
-        """Selector -> the epoch of the term in which it is not asked any more."""
-        self._stuck: dict[str, str] = {}
-        """Selector -> why it is never asked."""
+        self._trusted = tuple(type(selector) for selector in defaults.values())
+        self._timed_out: dict[str, int] = {}
+        """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that term."""
+        self._disabled: dict[str, str] = {}
+        """Selector name -> the reason why it is disabled for all terms."""
 
     def try_out(self, selectors: Selectors) -> None:
-        """Asks these, which are like the chosen ones, about a partition that is in no cluster: one that gives no answer is
-        never asked again, since that would hold up a recovery."""
-        self._stuck = preflight.without_answer(selectors, self._trusted, limit_s=self._limit_s)
+        """Calls separate instances of the configured selectors on a dummy partition.
+
+        A selector that hangs is disabled, because it would delay every recovery.
+        """
+        self._disabled = preflight.without_answer(selectors, self._trusted, limit_s=self._limit_s)
 
     def elect(
         self,
@@ -101,70 +107,73 @@ class Elections:
         unclean: Container[TopicPartition] = (),
         counts: dict[int, int] | None = None,
     ) -> list[tuple[TopicPartition, Elected | None]]:
-        """An answer per partition, None: nobody. The counts in the view include the choices already made.
+        """Returns each partition's election, or None if it gets no leader. Selectors see the earlier choices in the
+        counts.
 
-        `unclean`: where a leader may come from outside the ISR if no member of it is live. `counts`, who leads how many
-        partitions, becomes what it is after these elections: it is for the next ones, if they come before all are written.
+        `unclean` holds the partitions that allow a leader from outside the ISR if no ISR member is live. `counts`, the
+        number of partitions that each broker leads, is updated in place for elections that run before these are
+        written.
         """
         counts = context.leader_counts() if counts is None else counts
-        asked, answers = _Asked(context, states, reason, unclean, counts), list[_Answer]()
+        batch, selections = _ElectionBatch(context, states, reason, unclean, counts), list[_Selection]()
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
-            self._ask(asked, selector, answers)
+            self._select_remaining(batch, selector, selections)
         else:
-            if states and self._silent.get(selector.name) != context.epoch:
-                answers = self._ask_within(asked, selector)
-            self._ask(asked, self._stock[reason], answers)
-        for state, answer in zip(states.values(), answers, strict=True):
-            _count(counts, state, answer)
+            if states and self._timed_out.get(selector.name) != context.epoch:
+                selections = self._select_with_timeout(batch, selector)
+            self._select_remaining(batch, self._defaults[reason], selections)
+        for state, selection in zip(states.values(), selections, strict=True):
+            _count(counts, state, selection)
         return [
-            (tp, None if answer.choice is None else _elected(context, tp, state, answer.choice, reason))
-            for (tp, state), answer in zip(states.items(), answers, strict=True)
+            (tp, None if selection.choice is None else _elected(context, tp, state, selection.choice, reason))
+            for (tp, state), selection in zip(states.items(), selections, strict=True)
         ]
 
-    def _ask_within(self, asked: _Asked, selector: LeaderSelector) -> list[_Answer]:
-        """Of all partitions, or of those before the one that it did not answer for in time."""
-        answers: list[_Answer] = []
-        late = self._stuck.get(selector.name)
-        if late is None:
+    def _select_with_timeout(self, batch: _ElectionBatch, selector: LeaderSelector) -> list[_Selection]:
+        """Runs a plugin's selector with a timeout. Returns its results up to the partition on which it timed out."""
+        selections: list[_Selection] = []
+        timeout_reason = self._disabled.get(selector.name)
+        if timeout_reason is None:
             try:
-                call_with_timeout(self._limit_s, partial(self._ask, asked, IsolatedSelector(selector), answers))
-            except CallTimeoutError as passed:
-                answers = answers[:]  # what a call that was given up still adds is nobody's
-                late = f"{passed}; it is not asked again in this term"
-        if late is not None:
-            self._silent[selector.name] = asked.context.epoch
-        for tp, why in zip(asked.states, [*(answer.why for answer in answers), late], strict=False):
+                call_with_timeout(self._limit_s, partial(self._select_remaining, batch, IsolatedSelector(selector), selections))
+            except CallTimeoutError as timeout:
+                selections = selections[:]  # the abandoned call may still append to the original list
+                timeout_reason = f"{timeout}; the selector is disabled for this term"
+        if timeout_reason is not None:
+            self._timed_out[selector.name] = batch.context.epoch
+        for tp, why in zip(batch.states, [*(selection.why for selection in selections), timeout_reason], strict=False):
             if why is not None:
                 self._record(SelectorBadAnswer(plugin=selector.name, topic=tp.topic, partition=tp.partition, why=why))
-        return answers
+        return selections
 
-    def _ask(self, asked: _Asked, selector: LeaderSelector, answers: list[_Answer]) -> None:
-        """Adds the answers that are still missing, in the order of the partitions. It changes nothing else: it may run in a
-        thread that nobody waits for any more."""
-        counts = dict(asked.counts)
-        table = asked.context.table(counts)
-        for at, (tp, state) in enumerate(asked.states.items()):
-            if at == len(answers):
-                view = _view(asked.context, tp, state, table, tp in asked.unclean)
-                answers.append(self._one(view, asked.reason, selector))
-            _count(counts, state, answers[at])
+    def _select_remaining(self, batch: _ElectionBatch, selector: LeaderSelector, selections: list[_Selection]) -> None:
+        """Appends the missing results in partition order. Changes nothing else, since it may run in an abandoned
+        thread.
+        """
+        counts = dict(batch.counts)
+        table = batch.context.table(counts)
+        for index, (tp, state) in enumerate(batch.states.items()):
+            if index == len(selections):
+                view = _view(batch.context, tp, state, table, tp in batch.unclean)
+                selections.append(self._select(view, batch.reason, selector))
+            _count(counts, state, selections[index])
 
-    def _one(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Answer:
+    def _select(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Selection:
         try:
             choice = selector.select(view, reason)
             why = None if choice is None else rejection_reason(choice, view, reason)
-        except BaseException as raised:  # a plugin may raise anything, and no partition may suffer
-            ours = isinstance(raised, CallAborted) or type(selector) in self._trusted
-            if ours and not isinstance(raised, Exception):
+        except BaseException as error:  # a plugin may raise anything; the election must still complete
+            propagate = isinstance(error, CallAborted) or type(selector) in self._trusted
+            if propagate and not isinstance(error, Exception):
                 raise
-            choice, why = None, f"it raised {safe_repr(raised)}"
-        return _Answer(choice) if why is None else _Answer(self._stock[reason].select(view, reason), why)
+            choice, why = None, f"it raised {safe_repr(error)}"
+        return _Selection(choice) if why is None else _Selection(self._defaults[reason].select(view, reason), why)
 
 
-def _count(counts: dict[int, int], state: LeaderAndIsr, answer: _Answer) -> None:
-    """Who led leads one partition less, and who is chosen one more."""
-    if (choice := answer.choice) is not None:
+def _count(counts: dict[int, int], state: LeaderAndIsr, selection: _Selection) -> None:
+    """Moves one partition from the old leader's count to the new leader's."""
+    if (choice := selection.choice) is not None:
         counts[state.leader] = counts.get(state.leader, 0) - 1
         counts[choice.leader] = counts.get(choice.leader, 0) + 1
 
@@ -201,11 +210,11 @@ def _elected(
 
 
 def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
-    """Why an answer is not safe, or None."""
+    """Returns why a selector's choice is unsafe, or None if it is safe."""
     if not isinstance(choice, LeaderChoice):
-        return f"{safe_repr(choice)} is no LeaderChoice"
+        return f"{safe_repr(choice)} is not a LeaderChoice"
     if not choice.names_brokers:
-        return f"{safe_repr(choice)} names brokers by something else than their ids, in lists or tuples"
+        return f"{safe_repr(choice)} must identify brokers by integer ids, in lists or tuples"
     replicas, isr = view.assignment.replicas, choice.isr
     if not view.brokers.live(choice.leader):
         return f"leader {choice.leader} is not live"
@@ -219,8 +228,12 @@ def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason
         if not view.unclean_allowed:
             return f"leader {choice.leader} was not in the ISR {list(view.isr)}, and unclean election is not allowed"
         if any(view.brokers.live(replica) and replica in replicas for replica in view.isr):
-            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, of which a member is live"
-        return None if len(isr) == 1 else f"after an unclean election the ISR is the leader, not {list(isr)}"
-    if strangers := [replica for replica in isr if replica not in view.isr]:
-        return f"the ISR gains {strangers}, which only the leader can know to be in sync"
+            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, which has a live member"
+        return (
+            None
+            if len(isr) == 1
+            else f"after an unclean election the ISR must contain only the leader, not {list(isr)}"
+        )
+    if added := [replica for replica in isr if replica not in view.isr]:
+        return f"the choice adds {added} to the ISR, which only the leader may expand"
     return None

@@ -1,4 +1,4 @@
-"""Selectors are asked once before there is anything to elect: one that hangs would hold up a recovery by its whole limit."""
+"""Calls each plugin selector once at node start, so that a hanging one does not delay a recovery by its timeout."""
 
 from __future__ import annotations
 
@@ -11,26 +11,27 @@ from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionR
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError, call_with_timeout
 
 TOPIC = "__trial"
-"""Of the partition that a selector is asked about; it is in no cluster."""
+"""The topic of the dummy partition."""
 
 
 def without_answer(
     selectors: Mapping[ElectionReason, LeaderSelector], trusted: Iterable[type], *, limit_s: float
 ) -> dict[str, str]:
-    """Selector -> what is said of it, of those that gave no answer in `limit_s` of real time. What another answers, or
-    raises, is of no interest yet."""
-    late: dict[str, str] = {}
+    """Returns name -> message for each selector that exceeds `limit_s` of real time. Results and exceptions are
+    ignored.
+    """
+    hanging: dict[str, str] = {}
     for reason, selector in selectors.items():
-        if type(selector) in trusted or selector.name in late:
+        if type(selector) in trusted or selector.name in hanging:
             continue
         try:
-            call_with_timeout(limit_s, partial(_ask, selector, reason))
-        except CallTimeoutError as passed:
-            late[selector.name] = f"{passed}, when it was tried at the start of the node; it is not asked in any term"
-    return late
+            call_with_timeout(limit_s, partial(_call, selector, reason))
+        except CallTimeoutError as timeout:
+            hanging[selector.name] = f"{timeout}, in the check at node start; the selector is disabled for all terms"
+    return hanging
 
 
-def _ask(selector: LeaderSelector, reason: ElectionReason) -> None:
+def _call(selector: LeaderSelector, reason: ElectionReason) -> None:
     try:
         selector.select(_view(reason), reason)
     except CallAborted:
@@ -40,7 +41,7 @@ def _ask(selector: LeaderSelector, reason: ElectionReason) -> None:
 
 
 def _view(reason: ElectionReason) -> PartitionView:
-    """A partition as it is when a leader is needed for this reason: of the brokers 0, 1 and 2; reassigned, it has got 3."""
+    """Returns a typical partition for this election reason, on brokers 0, 1 and 2. A reassignment adds broker 3."""
     brokers = {broker: BrokerView(id=broker) for broker in range(4)}
     assignment, leader = Assignment((0, 1, 2)), 0
     isr: tuple[int, ...] = (0, 1, 2)

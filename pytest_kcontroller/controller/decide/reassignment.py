@@ -1,4 +1,4 @@
-"""Whether a reassignment may begin, and whether it is complete.
+"""Decides whether a reassignment may start and whether it is complete.
 
 Sources: kafka.controller.KafkaController.validateReplicas, maybeBuildReassignment, isReassignmentComplete (3.9).
 """
@@ -14,14 +14,15 @@ UNASSIGNED = Assignment(())
 
 
 def build(context: Context, tp: TopicPartition, target: tuple[int, ...] | None) -> Assignment | ApiError:
-    """What the replicas are on the way to `target`, or why there is no way. None: the reassignment is cancelled.
+    """Returns the assignment for moving `tp` to `target`, or an error. A `target` of None cancels the reassignment.
 
-    New replicas need not be live: only a request asks for that (`dead_additions`), a reassignment by znode waits for them.
+    New replicas need not be live. Only the API requires that (`dead_additions`); a reassignment by znode waits for
+    them.
     """
     current = context.assignments.get(tp, UNASSIGNED)
     if target is None:
         if not current.reassigning:
-            return ApiError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "no reassignment of it is in progress")
+            return ApiError(ErrorCode.NO_REASSIGNMENT_IN_PROGRESS, "the partition has no reassignment in progress")
         target = current.origin
     elif (why := _malformed(target)) is not None:
         return ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, why)
@@ -31,30 +32,30 @@ def build(context: Context, tp: TopicPartition, target: tuple[int, ...] | None) 
     if not keeps_in_sync(context, tp, assignment):
         return ApiError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
-            f"of the ISR {list(context.leadership[tp].isr)} nobody who could lead is in {list(assignment.replicas)}",
+            f"no eligible leader in the ISR {list(context.leadership[tp].isr)} is in {list(assignment.replicas)}",
         )
     return assignment
 
 
 def _malformed(target: tuple[int, ...]) -> str | None:
     if not target:
-        return "it names no replica"
+        return "the replica list is empty"
     if len(dict.fromkeys(target)) < len(target):
-        return f"the replicas {list(target)} name one twice"
-    return f"the replicas {list(target)} have a broker below 0" if min(target) < 0 else None
+        return f"the replica list {list(target)} has duplicates"
+    return f"the replica list {list(target)} has a negative broker id" if min(target) < 0 else None
 
 
 def dead_additions(context: Context, tp: TopicPartition, target: tuple[int, ...]) -> ApiError | None:
-    """New replicas of a request have to be live."""
+    """Returns an error if `target` adds a broker that is not live."""
     adding = context.assignments.get(tp, UNASSIGNED).reassigned_to(target).adding
     if dead := [replica for replica in adding if not context.live(replica)]:
-        return ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"the brokers {dead} are to be added and are not live")
+        return ApiError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"cannot add brokers {dead}: they are not live")
     return None
 
 
 @seam("controller.keeps-in-sync")
 def keeps_in_sync(context: Context, tp: TopicPartition, assignment: Assignment) -> bool:
-    """Who is cancelled or supplanted is dropped at once: not if nobody else is live and in sync (KAFKA-14424)."""
+    """Whether `assignment` keeps a possible leader. A cancellation or replacement drops replicas at once (KAFKA-14424)."""
     if (state := context.leadership.get(tp)) is None:
         return True
     live = [replica for replica in state.isr if context.online(tp, replica)]
@@ -62,8 +63,10 @@ def keeps_in_sync(context: Context, tp: TopicPartition, assignment: Assignment) 
 
 
 def strangers(context: Context, tp: TopicPartition) -> tuple[int, ...]:
-    """Who leads or is in sync, or did when the term began, and is no replica: a controller that took replicas away has died
-    before it was done."""
+    """Returns the leader and ISR members, now or at failover, that are not assigned replicas.
+
+    They exist when a controller died while removing replicas.
+    """
     state, replicas = context.leadership.get(tp), context.assignments[tp].replicas
     if state is None:
         return ()
@@ -72,7 +75,7 @@ def strangers(context: Context, tp: TopicPartition) -> tuple[int, ...]:
 
 
 def is_complete(context: Context, tp: TopicPartition) -> bool:
-    """All of the target are in sync; so is a reassignment that only changes the order."""
+    """Whether all target replicas are in sync. A reassignment that only reorders replicas is always complete."""
     assignment, state = context.assignments[tp], context.leadership.get(tp)
     if not assignment.reassigning:
         return True

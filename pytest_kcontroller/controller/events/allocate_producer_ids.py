@@ -1,6 +1,6 @@
-"""AllocateProducerIds: a broker asks for ids to give to producers (KIP-730).
+"""AllocateProducerIds: a broker requests a block of producer ids (KIP-730).
 
-No node of ours has producers: this is for Kafka's own brokers, when a node of ours is their controller.
+Built-in nodes have no producers. This serves Kafka brokers whose controller is a built-in node.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class AllocateProducerIds(RequestEvent):
     """Sources: KafkaController.processAllocateProducerIds, kafka.coordinator.transaction.ZkProducerIdManager."""
 
     name = "AllocateProducerIds"
-    source = "a request of a broker: AllocateProducerIds"
+    source = "an AllocateProducerIds request from a broker"
 
     async def respond(self, term: Term) -> Any:
         known = term.context.brokers.get(self.request.broker_id)
@@ -34,8 +34,8 @@ class AllocateProducerIds(RequestEvent):
             return self.refusal(ErrorCode.STALE_BROKER_EPOCH)
         try:
             start = await _next_block(term, known.id)
-        except CorruptZnodeError as bad:
-            term.skipped.unreadable(bad, None)
+        except CorruptZnodeError as error:
+            term.skipped.unreadable(error, None)
             return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)
         return AllocateProducerIdsResponse(
             throttle_time_ms=0, error_code=int(ErrorCode.NONE), producer_id_start=start, producer_id_len=BLOCK
@@ -49,15 +49,15 @@ class AllocateProducerIds(RequestEvent):
 
 
 async def _next_block(term: Term, broker: int) -> int:
-    """Where it begins; nobody else is given it. Raises CorruptZnodeError and FencedError."""
+    """Reserves the next block and returns its first id. Raises CorruptZnodeError and FencedError."""
     while True:
-        there = await term.store.get(LATEST_PRODUCER_ID_BLOCK)
-        start = next_start(b"" if there is None else there.data)
+        znode = await term.store.get(LATEST_PRODUCER_ID_BLOCK)
+        start = next_start(b"" if znode is None else znode.data)
         data = encode_block(broker, start)
         op = (
             Create(LATEST_PRODUCER_ID_BLOCK, data)
-            if there is None
-            else SetData(LATEST_PRODUCER_ID_BLOCK, data, there.stat.version)
+            if znode is None
+            else SetData(LATEST_PRODUCER_ID_BLOCK, data, znode.stat.version)
         )
         (result,) = await term.store.write_each([op], fence=fence_of_producer_ids(term.context))
         if isinstance(result, Written):

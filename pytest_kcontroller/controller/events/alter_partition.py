@@ -1,4 +1,4 @@
-"""AlterPartition: a leader asks for another ISR (KIP-497)."""
+"""AlterPartition: a leader requests an ISR change (KIP-497)."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import AlteredPartition, AlteredTopic, AlterPartitionResponse
 from pytest_kcontroller.wire.topic_ids import topic_id_text
 
-NAMED_UNTIL = 1
-"""Up to this version a request names topics, in later ones it has their ids; and some errors did not exist."""
+LAST_VERSION_WITH_NAMES = 1
+"""The last version that identifies topics by name instead of id. It also lacks some error codes."""
 
 _Key = tuple[str, Any, int]
-"""A topic's name and id as on the wire, of which one is empty, and a partition."""
+"""(topic name, topic id, partition) as on the wire, where either the name or the id is empty."""
 
 _OLD_ERRORS = {ErrorCode.INELIGIBLE_REPLICA: ErrorCode.OPERATION_NOT_ATTEMPTED}
-"""What leaders are told who do not know the error."""
+"""Substitutes for the error codes that old versions lack."""
 
 
 _RECOVERED, _RECOVERING = 0, 1
@@ -35,7 +35,7 @@ class AlterPartition(RequestEvent):
     """Source: KafkaController.processAlterPartition. Versions 0 and 1 are those of AlterIsr (Kafka 2.7 to 3.1)."""
 
     name = "AlterPartition"
-    source = "a request of a leader: AlterPartition"
+    source = "an AlterPartition request from a leader"
     metric = "IsrChangeRateAndTimeMs"
 
     async def respond(self, term: Term) -> Any:
@@ -43,13 +43,13 @@ class AlterPartition(RequestEvent):
         if (error := check_broker(context, request.broker_id, request.broker_epoch)) != ErrorCode.NONE:
             return self.refusal(error)
         if any(p.leader_recovery_state not in _RECOVERY_STATES for topic in request.topics for p in topic.partitions):
-            return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)  # as Kafka, which cannot read such a request at all
+            return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)  # as in Kafka, which fails to parse the request
         results: dict[_Key, ErrorCode | LeaderAndIsr] = {}
-        wanted: dict[TopicPartition, LeaderAndIsr] = {}
-        asked: dict[TopicPartition, _Key] = {}
-        misled: list[TopicPartition] = []
+        changes: dict[TopicPartition, LeaderAndIsr] = {}
+        keys: dict[TopicPartition, _Key] = {}
+        stale_leaders: list[TopicPartition] = []
         unchanged: list[TopicPartition] = []
-        by_name = request.version <= NAMED_UNTIL
+        by_name = request.version <= LAST_VERSION_WITH_NAMES
         for topic in request.topics:
             name = topic.topic_name if by_name else context.topic_of_id(topic_id_text(topic.topic_id) or "")
             for partition in topic.partitions:
@@ -59,33 +59,33 @@ class AlterPartition(RequestEvent):
                     continue
                 tp = TopicPartition(name, partition.partition_index)
                 results[key] = outcome = check(context, tp, _item(partition))
-                if outcome is ErrorCode.INELIGIBLE_REPLICA and _names_stranger(context, tp, partition):
-                    misled.append(tp)
+                if outcome is ErrorCode.INELIGIBLE_REPLICA and _has_unassigned_member(context, tp, partition):
+                    stale_leaders.append(tp)
                 if isinstance(outcome, LeaderAndIsr) and outcome != context.leadership[tp]:
-                    wanted[tp], asked[tp] = outcome, key
+                    changes[tp], keys[tp] = outcome, key
                 elif isinstance(outcome, LeaderAndIsr):
                     unchanged.append(tp)
-        written = (await term.states.compare_and_set(wanted)).written
-        # Kafka includes the rejected partitions, but UpdateMetadata makes our brokers retry at once: that would be a loop.
+        written = (await term.states.compare_and_set(changes)).written
+        # Kafka includes rejected partitions too. Built-in brokers retry on UpdateMetadata, so that would loop.
         if accepted := list(dict.fromkeys((*written, *unchanged))):
             await term.requests.update_metadata(context.registered_ids(), accepted)
-        for tp in misled:
+        for tp in stale_leaders:
             await raise_leader_epoch(term, tp)
-        results |= {key: written.get(tp, ErrorCode.INVALID_UPDATE_VERSION) for tp, key in asked.items()}
+        results |= {key: written.get(tp, ErrorCode.INVALID_UPDATE_VERSION) for tp, key in keys.items()}
         return _response(results, old=by_name)
 
     async def follow_up(self, term: Term, response: Any) -> None:
-        """A reassignment may have waited for just this ISR."""
+        """Completes the reassignments that were waiting for these ISR changes."""
         if term.context.any_reassigning:
-            await complete(term, _changed(term, response))
+            await complete(term, _accepted(term, response))
 
     @staticmethod
     def refusal(error: ErrorCode) -> Any:
         return AlterPartitionResponse(throttle_time_ms=0, error_code=int(error), topics=[])
 
 
-def _names_stranger(context: Context, tp: TopicPartition, partition: Any) -> bool:
-    """Whether the leader does not know who is a replica now: it is told."""
+def _has_unassigned_member(context: Context, tp: TopicPartition, partition: Any) -> bool:
+    """Whether the requested ISR has a member that is not assigned, which means that the leader's replica list is stale."""
     return any(not is_assigned(context, tp, member) for member in _item(partition).isr)
 
 
@@ -98,8 +98,8 @@ def _item(partition: Any) -> AlterPartitionItem:
     )
 
 
-def _changed(term: Term, response: Any) -> list[TopicPartition]:
-    """The partitions that were answered without an error; a topic is named in one of two ways."""
+def _accepted(term: Term, response: Any) -> list[TopicPartition]:
+    """Returns the partitions without an error in the response, which identifies topics by name or by id."""
     return [
         TopicPartition(name, partition.partition_index)
         for topic in response.topics

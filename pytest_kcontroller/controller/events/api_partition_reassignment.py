@@ -1,4 +1,4 @@
-"""ApiPartitionReassignment: somebody asks for other replicas of partitions, or to cancel a reassignment (KIP-455)."""
+"""ApiPartitionReassignment: an admin client starts or cancels reassignments (KIP-455)."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ from pytest_kcontroller.model.history import ReassignmentRequested
 from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 
 ReassignmentRequest = Mapping[TopicPartition, tuple[int, ...] | None]
-"""The replicas that each partition shall have; None: its reassignment is cancelled."""
+"""Partition -> target replicas, or None to cancel its reassignment."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReassignmentAnswer:
-    """`error` is about the whole request; with it there is no word of any partition."""
+    """The result for each partition, or an `error` for the whole request."""
 
     error: ErrorCode = ErrorCode.NONE
     partitions: Mapping[TopicPartition, ApiError] = field(default_factory=dict)
@@ -29,29 +29,30 @@ class ReassignmentAnswer:
 
 @dataclass(frozen=True, slots=True)
 class ApiPartitionReassignment(RequestEvent):
-    """`request` is a ReassignmentRequest, the answer a ReassignmentAnswer: everything has begun by then.
+    """Takes a ReassignmentRequest, and responds with a ReassignmentResult once the reassignments have started.
 
-    The newer request wins over the older one, and this one over what was begun because of /admin/reassign_partitions.
-    Source: KafkaController.processApiPartitionReassignment.
+    The request replaces running reassignments, including those started from /admin/reassign_partitions. Source:
+    KafkaController.processApiPartitionReassignment.
     """
 
     name = "ApiPartitionReassignment"
-    source = "a request: AlterPartitionReassignments"
+    source = "an AlterPartitionReassignments request"
     metric = "PartitionReassignmentRateAndTimeMs"
 
     async def respond(self, term: Term) -> ReassignmentAnswer:
         request: ReassignmentRequest = self.request
-        results = {tp: _built(term, tp, target) for tp, target in request.items()}
-        wanted = {tp: built for tp, built in results.items() if isinstance(built, Assignment)}
+        results = {tp: _build_assignment(term, tp, target) for tp, target in request.items()}
+        assignments = {tp: built for tp, built in results.items() if isinstance(built, Assignment)}
         errors = {tp: built for tp, built in results.items() if isinstance(built, ApiError)}
-        for tp, assignment in wanted.items():
+        for tp, assignment in assignments.items():
             target = list(assignment.target)
             term.record(ReassignmentRequested(topic=tp.topic, partition=tp.partition, target=target))
-        if wanted:
-            # What has come since the request is newer, and nobody else would know of it if this controller fell now.
-            begun = dict(term.context.requested)
-            await take_out(term, lambda tp, target: tp in wanted and begun.get(tp) == target)
-        started = await start(term, wanted)
+        if assignments:
+            # Keep znode entries that have not been read yet. They are newer, and removing them would lose them in a
+            # failover.
+            already_read = dict(term.context.requested)
+            await take_out(term, lambda tp, target: tp in assignments and already_read.get(tp) == target)
+        started = await start(term, assignments)
         return ReassignmentAnswer(partitions={tp: errors.get(tp) or started[tp] for tp in request})
 
     @staticmethod
@@ -59,7 +60,7 @@ class ApiPartitionReassignment(RequestEvent):
         return ReassignmentAnswer(error)
 
 
-def _built(term: Term, tp: TopicPartition, target: tuple[int, ...] | None) -> Assignment | ApiError:
+def _build_assignment(term: Term, tp: TopicPartition, target: tuple[int, ...] | None) -> Assignment | ApiError:
     built = build(term.context, tp, target)
     malformed = isinstance(built, ApiError) and built.error is ErrorCode.INVALID_REPLICA_ASSIGNMENT
     if target is None or malformed:

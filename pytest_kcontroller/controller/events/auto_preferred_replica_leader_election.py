@@ -1,4 +1,4 @@
-"""AutoPreferredReplicaLeaderElection: from time to time leaders go back to the first replicas, if too many are elsewhere."""
+"""AutoPreferredReplicaLeaderElection: periodically moves leadership to preferred replicas if it is imbalanced."""
 
 from __future__ import annotations
 
@@ -19,12 +19,14 @@ from pytest_kcontroller.model.kafka_config import (
 from pytest_kcontroller.model.turns import Chunks
 
 FIRST_S = 5
-"""From a failover to the first time."""
+"""The delay between a failover and the first check."""
 
 
 @dataclass(frozen=True, slots=True)
 class AutoPreferredReplicaLeaderElection(TermEvent):
-    """Source: KafkaController.checkAndTriggerAutoLeaderRebalance, as since Kafka 3.4: also while something is reassigned."""
+    """Source: KafkaController.checkAndTriggerAutoLeaderRebalance. As since Kafka 3.4, it also runs during
+    reassignments.
+    """
 
     name = "AutoPreferredReplicaLeaderElection"
     source = "a timer, if auto.leader.rebalance.enable"
@@ -32,9 +34,9 @@ class AutoPreferredReplicaLeaderElection(TermEvent):
 
     async def process(self, term: Term) -> None:
         try:
-            most = LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(term.config)
+            max_percent = LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(term.config)
             for broker, preferred in (await _by_preferred(term.context)).items():
-                candidates = misplaced(term.context, broker, preferred, most_percent=most)
+                candidates = misplaced(term.context, broker, preferred, max_percent=max_percent)
                 if candidates:
                     await elect(term, candidates, ElectionType.PREFERRED)
         finally:
@@ -42,29 +44,32 @@ class AutoPreferredReplicaLeaderElection(TermEvent):
 
 
 def schedule_first(term: Term) -> None:
-    """At the end of a failover, if it is switched on."""
+    """Schedules the first check after a failover, if auto.leader.rebalance.enable is set."""
     if AUTO_LEADER_REBALANCE.of(term.config):
         term.put_later(FIRST_S, AutoPreferredReplicaLeaderElection())
 
 
 def misplaced(
-    context: Context, broker: int, preferred: Sequence[TopicPartition], *, most_percent: int
+    context: Context, broker: int, preferred: Sequence[TopicPartition], *, max_percent: int
 ) -> list[TopicPartition]:
-    """Which of the partitions that prefer `broker` it could lead now, and does not, if more than `most_percent` of them are
-    led by others. One without any leader so far counts as well placed."""
+    """Returns the partitions in `preferred` that `broker` could lead but does not.
+
+    Returns none unless other brokers lead more than `max_percent` of them. A partition with no state counts as
+    balanced.
+    """
     leadership = context.leadership
     elsewhere = [tp for tp in preferred if tp in leadership and leadership[tp].leader != broker]
-    if len(elsewhere) * 100 <= most_percent * len(preferred):
+    if len(elsewhere) * 100 <= max_percent * len(preferred):
         return []
     online = [tp for tp in elsewhere if context.online(tp, broker) and broker in leadership[tp].isr]
     return context.not_deleted(online)
 
 
 async def _by_preferred(context: Context) -> Mapping[int, list[TopicPartition]]:
-    """Broker -> partitions whose first replica it has; both ascending. Without those that are to be deleted."""
+    """Groups partitions by preferred replica, both sorted. Skips topics queued for deletion."""
     preferred: dict[int, list[TopicPartition]] = {}
-    async for piece in Chunks(context.partitions()):
-        for tp in piece:
+    async for chunk in Chunks(context.partitions()):
+        for tp in chunk:
             if not context.to_be_deleted(tp) and (replicas := context.assignments[tp].replicas):
                 preferred.setdefault(replicas[0], []).append(tp)
     return dict(sorted(preferred.items()))

@@ -1,4 +1,4 @@
-"""BrokerChange: the children of /brokers/ids. New, bounced and dead brokers are handled, in this order."""
+"""BrokerChange: the children of /brokers/ids changed. Handles new, bounced and dead brokers, in that order."""
 
 from __future__ import annotations
 
@@ -37,15 +37,15 @@ class BrokerChange(TermEvent):
         for broker in (*new, *bounced):
             term.channels.add(broker)
         if new:
-            await _come(term, new)
+            await on_broker_startup(term, new)
         if bounced:
-            await _go(term, [broker.id for broker in bounced])
-            await _come(term, bounced)
+            await on_broker_failure(term, [broker.id for broker in bounced])
+            await on_broker_startup(term, bounced)
         if dead:
-            await _go(term, dead)
+            await on_broker_failure(term, dead)
 
 
-async def _come(term: Term, brokers: Sequence[Broker]) -> None:
+async def on_broker_startup(term: Term, brokers: Sequence[Broker]) -> None:
     """Source: KafkaController.onBrokerStartup."""
     context, requests, new = term.context, term.requests, [broker.id for broker in brokers]
     for broker in brokers:
@@ -59,7 +59,7 @@ async def _come(term: Term, brokers: Sequence[Broker]) -> None:
     await topic_deletion.resume_with(term, new)
 
 
-async def _go(term: Term, brokers: Sequence[int]) -> None:
+async def on_broker_failure(term: Term, brokers: Sequence[int]) -> None:
     """Source: KafkaController.onBrokerFailure."""
     for broker in brokers:
         term.context.unregister(broker)
@@ -68,5 +68,5 @@ async def _go(term: Term, brokers: Sequence[int]) -> None:
 
 @seam("controller.bounced-brokers")
 def bounced_brokers(before: Mapping[int, Broker], now: Mapping[int, Broker]) -> list[int]:
-    """Who has registered again between two looks, and so may have forgotten all requests (KAFKA-7235)."""
+    """Returns the brokers that registered again between two reads, and so may have lost their state (KAFKA-7235)."""
     return [b for b in sorted(now) if b in before and now[b].epoch > before[b].epoch]

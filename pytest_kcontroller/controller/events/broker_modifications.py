@@ -1,4 +1,4 @@
-"""BrokerModifications: the data of one broker's registration."""
+"""BrokerModifications: the data of a broker's registration changed."""
 
 from __future__ import annotations
 
@@ -12,9 +12,10 @@ from pytest_kcontroller.controller.term import Term
 
 @dataclass(frozen=True, slots=True)
 class BrokerModifications(TermEvent):
-    """Source: KafkaController.processBrokerModification. A registration of another life is a BrokerChange's business.
+    """Source: KafkaController.processBrokerModification. BrokerChange handles a new broker epoch.
 
-    Another rack alone is nothing new. Kafka goes on sending to the old address; here requests follow the broker.
+    A change of rack alone is ignored. After an address change, Kafka keeps sending to the old address; this controller
+    uses the new one.
     """
 
     broker: int
@@ -25,7 +26,7 @@ class BrokerModifications(TermEvent):
 
     async def process(self, term: Term) -> None:
         known, now = term.context.brokers.get(self.broker), (await read_brokers(term, [self.broker])).get(self.broker)
-        if known is None and now is not None:  # nobody could read its registration until now
+        if known is None and now is not None:  # the registration was unreadable until now
             await BrokerChange().process(term)
         if known is None or now is None or now.epoch != known.epoch or now.address == known.address:
             return

@@ -1,4 +1,4 @@
-"""ConfigChange: the children of /config/changes. Somebody has configured something in ZooKeeper (KIP-21)."""
+"""ConfigChange: a dynamic config change was announced in /config/changes (KIP-21)."""
 
 from __future__ import annotations
 
@@ -17,11 +17,10 @@ from pytest_kcontroller.zookeeper.session import Delete
 
 @dataclass(frozen=True, slots=True)
 class ConfigChange(TermEvent):
-    """Kafka's brokers each listen to these, and tell their controller; here the controller listens itself.
+    """In Kafka, each broker watches these notifications and calls its controller. Here the controller watches them.
 
-    Notifications of more than a quarter of an hour ago are deleted, as by Kafka's brokers.
-
-    Sources: kafka.server.TopicConfigHandler, kafka.server.DynamicLogConfig (3.9).
+    As in Kafka, notifications older than 15 minutes are deleted. Sources: kafka.server.TopicConfigHandler,
+    kafka.server.DynamicLogConfig (3.9).
     """
 
     name = "ConfigChange"

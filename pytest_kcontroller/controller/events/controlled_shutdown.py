@@ -1,4 +1,4 @@
-"""ControlledShutdown: a broker that is about to stop asks that others lead what it leads."""
+"""ControlledShutdown: a broker that is about to stop asks the controller to move its leaders away."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ from pytest_kcontroller.wire.messages import ControlledShutdownResponse, Remaini
 class ControlledShutdown(RequestEvent):
     """Source: kafka.controller.KafkaController.doControlledShutdown.
 
-    The broker stays shutting down until its registration goes: one that does not stop after all is elected by nobody.
+    The broker counts as shutting down until it unregisters, so it is never elected even if it keeps running.
     """
 
     name = "ControlledShutdown"
-    source = "a request of a broker: ControlledShutdown"
+    source = "a ControlledShutdown request from a broker"
     metric = "ControlledShutdownRateAndTimeMs"
 
     async def respond(self, term: Term) -> Any:
@@ -41,16 +41,16 @@ class ControlledShutdown(RequestEvent):
         if UNKNOWN_EPOCH != self.request.broker_epoch < known.epoch:
             return self.refusal(ErrorCode.STALE_BROKER_EPOCH)
         context.begin_shutdown(broker)
-        partitions = await self._hand_over(term, broker)
+        partitions = await self._move_partitions(term, broker)
         remaining: list[TopicPartition] = []
         if not partitions:
             self._record(term, known, ())
-        async for piece in Chunks(partitions):
-            remaining += self._record(term, known, piece)
+        async for chunk in Chunks(partitions):
+            remaining += self._record(term, known, chunk)
         return _response(ErrorCode.NONE, remaining)
 
     def _record(self, term: Term, broker: Broker, tps: Sequence[TopicPartition]) -> list[TopicPartition]:
-        """What became of these, in the history; those that the broker leads still."""
+        """Records the outcome for these partitions in the history. Returns those that the broker still leads."""
         leadership = term.context.leadership
         remaining = [tp for tp in tps if leadership[tp].leader == broker.id]
         term.record(
@@ -65,17 +65,17 @@ class ControlledShutdown(RequestEvent):
         )
         return remaining
 
-    async def _hand_over(self, term: Term, broker: int) -> list[TopicPartition]:
-        """Others lead what it led, in one batch; it stops following the rest, and leaves the ISR.
+    async def _move_partitions(self, term: Term, broker: int) -> list[TopicPartition]:
+        """Moves the broker's leaders in one batch, then stops its followers and removes them from their ISRs.
 
-        Returns the partitions that this was to be done for: those that have other replicas and are not to be deleted.
+        Returns the affected partitions: those that have other replicas and are not queued for deletion.
         """
         context, leadership = term.context, term.context.leadership
         partitions = context.not_deleted(
             [
                 tp
-                async for piece in Chunks(context.hosted_by(broker))
-                for tp in piece
+                async for chunk in Chunks(context.hosted_by(broker))
+                for tp in chunk
                 if len(context.assignments[tp].replicas) > 1 and tp in leadership
             ]
         )
@@ -88,8 +88,8 @@ class ControlledShutdown(RequestEvent):
         )
         await term.partitions.transition(led, elect)
         batch = term.requests.batch()
-        async for piece in Chunks(followed):
-            batch.stop_replicas(broker, piece, delete=False)
+        async for chunk in Chunks(followed):
+            batch.stop_replicas(broker, chunk, delete=False)
         await term.requests.send(batch)
         offline = ReplicaTransition(target=ReplicaState.OFFLINE, cause=self.name)
         await term.replicas.transition({broker: followed}, offline)

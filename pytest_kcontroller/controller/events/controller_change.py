@@ -21,11 +21,11 @@ class ControllerChange(Event):
     metric = "ControllerChangeRateAndTimeMs"
 
     async def handle(self, controller: Controller) -> None:
-        if await controller.resign_if_moved() == "nobody's":
+        if await controller.resign_if_moved() == "none":
             await elect_when_gone(controller)
 
 
 @seam("controller.elect-when-gone")
 async def elect_when_gone(controller: Controller) -> None:
-    """Whoever created /controller, it was deleted before it was watched again: no other event tells of that."""
+    """Runs for election if /controller was deleted before the watch was renewed; no other event reports that."""
     await controller.elect_again()

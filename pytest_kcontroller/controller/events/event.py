@@ -1,4 +1,4 @@
-"""What an event is (kafka.controller.ControllerEvent, ControllerState, 3.9)."""
+"""Base classes of controller events (kafka.controller.ControllerEvent, ControllerState, 3.9)."""
 
 from __future__ import annotations
 
@@ -15,30 +15,30 @@ if TYPE_CHECKING:
 
 
 class Event(ABC):
-    """Something that has happened: a frozen value."""
+    """An immutable entry in the controller's event queue."""
 
     name: ClassVar[str]
-    """Kafka's."""
+    """Kafka's name for the event."""
     source: ClassVar[str]
-    """What puts it into the queue."""
+    """What triggers the event, for the documentation."""
     metric: ClassVar[str | None] = None
-    """Kafka's name of its rate and time (kafka.controller.ControllerState), if Kafka's controller has it."""
+    """Kafka's rate and time metric for the event (kafka.controller.ControllerState), if it has one."""
 
     @abstractmethod
     async def handle(self, controller: Controller) -> None:
-        """Runs in the consumer, alone. What it raises is looked up in failures.TABLE."""
+        """Handles the event while no other event runs. failures.TABLE defines the effect of an exception."""
 
     @property
     def size(self) -> int:
-        """How many partitions it is about, if it handles many of them in one turn of the loop."""
+        """The number of partitions that the event handles without yielding to the event loop."""
         return 1
 
-    def preempt(self) -> None:  # noqa: B027 - most events may simply be forgotten
-        """Instead of `handle`, if the queue is cleared before its turn."""
+    def preempt(self) -> None:  # noqa: B027 - most events can simply be dropped
+        """Called instead of `handle` if the queue is cleared first."""
 
 
 class TermEvent(Event):
-    """Concerns an active controller only: all others forget it."""
+    """An event that only the active controller processes."""
 
     async def handle(self, controller: Controller) -> None:
         if (term := controller.term) is not None:
@@ -50,7 +50,7 @@ class TermEvent(Event):
 
 @dataclass(frozen=True, slots=True)
 class AnswerEvent(TermEvent):
-    """What `broker` answered to a `request` of the controller. What an earlier term asked concerns nobody any more."""
+    """A broker's response to a controller request. Responses to requests from an earlier term are ignored."""
 
     broker: int
     request: Any
@@ -67,36 +67,36 @@ class AnswerEvent(TermEvent):
 
 @dataclass(frozen=True, slots=True)
 class RequestEvent(Event):
-    """A broker's request: it waits for `answer`, which comes in any case."""
+    """A request from a broker or client. `future` always receives a response."""
 
     request: Any
-    answer: asyncio.Future[Any]
+    future: asyncio.Future[Any]
 
     async def handle(self, controller: Controller) -> None:
-        """NOT_CONTROLLER unless this is the active controller at the time, and when it fails."""
+        """Responds with NOT_CONTROLLER if this node is not the active controller or if handling fails."""
         try:
             if (term := controller.term) is not None:
                 response = await self.respond(term)
-                self._answer(response)
+                self._resolve(response)
                 await self.follow_up(term, response)
         finally:
             self.preempt()
 
     def preempt(self) -> None:
-        self._answer(self.refusal(ErrorCode.NOT_CONTROLLER))
+        self._resolve(self.refusal(ErrorCode.NOT_CONTROLLER))
 
-    def _answer(self, response: Any) -> None:
-        if not self.answer.done():
-            self.answer.set_result(response)
+    def _resolve(self, response: Any) -> None:
+        if not self.future.done():
+            self.future.set_result(response)
 
     @abstractmethod
     async def respond(self, term: Term) -> Any:
-        """The response."""
+        """Handles the request and returns its response."""
 
     async def follow_up(self, term: Term, response: Any) -> None:
-        """What comes of it, once it has been answered."""
+        """Does further work after the response has been delivered."""
 
     @staticmethod
     @abstractmethod
     def refusal(error: ErrorCode) -> Any:
-        """The response that says no more than this."""
+        """Returns a response that carries only `error`."""

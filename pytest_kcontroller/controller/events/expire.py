@@ -1,4 +1,4 @@
-"""Expire: the session has ended."""
+"""Expire: the ZooKeeper session has ended."""
 
 from __future__ import annotations
 
@@ -30,6 +30,6 @@ class Expire(Event):
 
 @seam("controller.end-session")
 def end_session(controller: Controller) -> None:
-    """A term ends with its session."""
+    """Resigns and drops the session."""
     controller.resign("the session expired")
     controller.leave_session()

@@ -1,4 +1,4 @@
-"""IsrChangeNotification: leaders have written other in-sync replicas themselves, as before Kafka 2.7 (KIP-497)."""
+"""IsrChangeNotification: leaders have written ISR changes to ZooKeeper, as before Kafka 2.7 (KIP-497)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION
 
 @dataclass(frozen=True, slots=True)
 class IsrChangeNotification(TermEvent):
-    """Source: KafkaController.processIsrChangeNotification. The states are read anew, and everybody is told."""
+    """Rereads the partition states and sends them to all brokers. Source: KafkaController.processIsrChangeNotification."""
 
     name = "IsrChangeNotification"
     source = "the children of /isr_change_notification"
@@ -23,9 +23,9 @@ class IsrChangeNotification(TermEvent):
 
     async def process(self, term: Term) -> None:
         context = term.context
-        async with notifications(term, ISR_CHANGE_NOTIFICATION, decode_partitions) as told:
-            changed = sorted({tp: None for tps in told for tp in tps if tp in context.assignments})
-            if unknown := [str(tp) for tps in told for tp in tps if tp not in context.assignments]:
+        async with notifications(term, ISR_CHANGE_NOTIFICATION, decode_partitions) as notified:
+            changed = sorted({tp: None for tps in notified for tp in tps if tp in context.assignments})
+            if unknown := [str(tp) for tps in notified for tp in tps if tp not in context.assignments]:
                 why = f"ignored partitions that do not exist: {format_item(unknown)}"
                 term.skipped.report(ISR_CHANGE_NOTIFICATION, why)
             if changed:

@@ -1,4 +1,4 @@
-"""LeaderAndIsrResponseReceived: a broker has answered LeaderAndIsr."""
+"""LeaderAndIsrResponseReceived: a broker has responded to LeaderAndIsr."""
 
 from __future__ import annotations
 
@@ -18,34 +18,33 @@ _log = logging.getLogger(__name__)
 class LeaderAndIsrResponseReceived(AnswerEvent):
     """Source: KafkaController.processLeaderAndIsrResponseReceived.
 
-    A replica whose log directory has failed is offline (KAFKA_STORAGE_ERROR, KIP-112), and back when its broker can do what
-    it is asked.
+    KAFKA_STORAGE_ERROR takes a replica offline (KIP-112). A later response without an error brings it back online.
     """
 
     name = "LeaderAndIsrResponseReceived"
-    source = "a broker answers LeaderAndIsr"
+    source = "a LeaderAndIsr response"
     metric = "LeaderAndIsrResponseReceivedRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
         if (error := self.response.error_code) != ErrorCode.NONE:
-            _log.error("broker %d refused LeaderAndIsr with error %d", self.broker, error)
+            _log.error("broker %d rejected LeaderAndIsr with error %d", self.broker, error)
             return
         context = term.context
         if self.broker not in context.brokers:
             return
         if context.failed_on(self.broker):
-            context.set_on_failed_disk(self.broker, self._answered(term, ErrorCode.NONE), failed=False)
-        failed = self._answered(term, ErrorCode.KAFKA_STORAGE_ERROR)
+            context.set_on_failed_disk(self.broker, self._partitions_with(term, ErrorCode.NONE), failed=False)
+        failed = self._partitions_with(term, ErrorCode.KAFKA_STORAGE_ERROR)
         if new := context.set_on_failed_disk(self.broker, failed, failed=True):
             await replicas_go_offline(term, {self.broker: sorted(new)}, self.name)
 
-    def _answered(self, term: Term, error: ErrorCode) -> list[TopicPartition]:
-        """The partitions that were answered with `error`, if they are still there."""
+    def _partitions_with(self, term: Term, error: ErrorCode) -> list[TopicPartition]:
+        """Returns the partitions that have this error code in the response and still exist."""
         names = {topic.topic_id: topic.topic_name for topic in self.request.topic_states}
-        answered = [
+        matching = [
             TopicPartition(names.get(topic.topic_id, ""), partition.partition_index)
             for topic in self.response.topics
             for partition in topic.partition_errors
             if partition.error_code == error
         ]
-        return [tp for tp in answered if tp in term.context.assignments]
+        return [tp for tp in matching if tp in term.context.assignments]

@@ -1,4 +1,4 @@
-"""ListPartitionReassignments: somebody asks which reassignments are under way (KIP-455)."""
+"""ListPartitionReassignments: an admin client lists the reassignments in progress (KIP-455)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 @dataclass(frozen=True, slots=True)
 class ReassignmentsUnderWay:
-    """The answer. With an `error` it has none."""
+    """The reassignments in progress, or an `error`."""
 
     error: ErrorCode = ErrorCode.NONE
     partitions: Mapping[TopicPartition, Assignment] = field(default_factory=dict)
@@ -23,20 +23,18 @@ class ReassignmentsUnderWay:
 
 @dataclass(frozen=True, slots=True)
 class ListPartitionReassignments(RequestEvent):
-    """`request` is the partitions that are asked for, None: all.
-
-    Source: KafkaController.processListPartitionReassignments.
-    """
+    """`request` is the partitions to list, or None for all. Source: KafkaController.processListPartitionReassignments."""
 
     name = "ListPartitionReassignments"
-    source = "a request: ListPartitionReassignments"
+    source = "a ListPartitionReassignments request"
     metric = "ListPartitionReassignmentRateAndTimeMs"
 
     async def respond(self, term: Term) -> ReassignmentsUnderWay:
-        asked: Sequence[TopicPartition] | None = self.request
+        requested: Sequence[TopicPartition] | None = self.request
         context = term.context
         found = {
-            tp: context.assignments.get(tp, UNASSIGNED) for tp in (context.reassigning() if asked is None else asked)
+            tp: context.assignments.get(tp, UNASSIGNED)
+            for tp in (context.reassigning() if requested is None else requested)
         }
         return ReassignmentsUnderWay(partitions={tp: found[tp] for tp in found if found[tp].reassigning})
 

@@ -1,4 +1,4 @@
-"""LogDirEventNotification: log directories of brokers have failed (KIP-112)."""
+"""LogDirEventNotification: a broker reports a failed log directory (KIP-112)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,8 @@ from pytest_kcontroller.zookeeper.znodes import LOG_DIR_EVENT_NOTIFICATION, deco
 class LogDirEventNotification(TermEvent):
     """Source: KafkaController.processLogDirEventNotification.
 
-    Which replicas are meant only the broker knows: it is sent the state of all that it has, and its answer tells.
+    The notification names only the broker. The controller sends it a LeaderAndIsr for all its replicas, and the
+    response identifies the failed ones.
     """
 
     name = "LogDirEventNotification"

@@ -1,4 +1,4 @@
-"""PartitionModifications: the data of one topic's znode."""
+"""PartitionModifications: the data of a topic znode changed."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from pytest_kcontroller.zookeeper.znodes import encode_topic, topic_path
 
 @dataclass(frozen=True, slots=True)
 class PartitionModifications(TermEvent):
-    """Source: KafkaController.processPartitionModifications. Only this topic is read; new partitions are created, unless it
-    is being deleted.
+    """Rereads one topic and creates its new partitions, unless the topic is being deleted.
 
-    A topic that is deleted comes here too: if it has been made again meanwhile, TopicChange will see nothing new in its
-    name, and nobody else would watch it. So does one that is not known, since nobody could read its znode until now.
+    Deleting the znode also triggers this event: if the topic has been recreated since, TopicChange sees no new name,
+    and nothing else would watch it. The event also loads a topic whose znode was unreadable until now. Source:
+    KafkaController.processPartitionModifications.
     """
 
     topic: str
@@ -35,7 +35,7 @@ class PartitionModifications(TermEvent):
         context = term.context
         for topic in await read_topics(term, [self.topic]):
             if context.topic_id(topic.name) not in (None, topic.topic_id):
-                context.drop_topic(topic.name)  # another id is another topic (KIP-516), and it has no states yet
+                context.drop_topic(topic.name)  # a new id means a new topic (KIP-516), which has no states yet
             context.add_topic(topic.name, topic.topic_id)
             known = frozenset(tp.partition for tp in context.partitions_of(topic.name))
             added = {number: replicas for number, replicas in topic.partitions.items() if number not in known}
@@ -62,7 +62,7 @@ def _report_ignored_changes(term: Term, topic: TopicState) -> None:
 
 
 async def restore_assignment(term: Term, topic: str) -> None:
-    """A topic that is being deleted gets no more partitions: its znode has again those that it had (KAFKA-6612).
+    """Removes partitions that were added to a topic being deleted from its znode (KAFKA-6612).
 
     Source: KafkaController.processPartitionModifications, restorePartitionReplicaAssignment.
     """

@@ -1,4 +1,4 @@
-"""RegisterBrokerAndReelect: there is a new session."""
+"""RegisterBrokerAndReelect: the node has a new ZooKeeper session."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class RegisterBrokerAndReelect(Event):
-    """Source: KafkaController.processRegisterBrokerAndReelect. The broker has been registered by then."""
+    """Source: KafkaController.processRegisterBrokerAndReelect. Here the node has already registered the broker."""
 
     name = "RegisterBrokerAndReelect"
     source = "a new session, in which the broker is registered"
@@ -27,5 +27,5 @@ class RegisterBrokerAndReelect(Event):
 
 @seam("controller.announce-session")
 def announce_session(controller: Controller) -> None:
-    """KAFKA-4229: one event for a session, however many ended before it came to that."""
+    """Enqueues one event for the new session, however many sessions expired before it (KAFKA-4229)."""
     controller.put(RegisterBrokerAndReelect())

@@ -1,7 +1,7 @@
-"""ReplicaLeaderElection: partitions shall have another leader, although theirs has not been lost.
+"""ReplicaLeaderElection: a preferred or unclean election on demand.
 
-An admin asks for it with a request, an older tool with /admin/preferred_replica_election, the controller itself when too
-many partitions are not led by their first replica (auto_preferred_replica_leader_election).
+The triggers are an ElectLeaders request, /admin/preferred_replica_election (older tools) and the automatic leader
+rebalance.
 
 Source: kafka.controller.KafkaController.processReplicaLeaderElection, onReplicaElection (3.9).
 """
@@ -32,7 +32,7 @@ NAME, METRIC = "ReplicaLeaderElection", "ManualLeaderBalanceRateAndTimeMs"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ElectLeaders:
-    """What an admin asks for; `partitions` None: all that there are."""
+    """An admin client's election request. `partitions` is None for all partitions."""
 
     type: ElectionType
     partitions: tuple[TopicPartition, ...] | None
@@ -40,7 +40,7 @@ class ElectLeaders:
 
 @dataclass(frozen=True, slots=True)
 class ElectionResult:
-    """Of one partition: its new `leader`; or an `error`, and why."""
+    """One partition's new `leader`, or an `error` with its `message`."""
 
     error: ErrorCode
     message: str | None = None
@@ -49,7 +49,7 @@ class ElectionResult:
 
 @dataclass(frozen=True, slots=True)
 class ElectLeadersAnswer:
-    """`error` concerns the request as a whole; then there are no results."""
+    """The result for each partition, or an `error` for the whole request."""
 
     error: ErrorCode
     results: Mapping[TopicPartition, ElectionResult] = field(default_factory=dict)
@@ -57,16 +57,16 @@ class ElectLeadersAnswer:
 
 @dataclass(frozen=True, slots=True)
 class ReplicaLeaderElection(RequestEvent):
-    """An admin's: `request` is an ElectLeaders, and it is answered with an ElectLeadersAnswer."""
+    """An election requested by an admin client. Takes an ElectLeaders and responds with an ElectLeadersResult."""
 
     name = NAME
-    source = "a request: ElectLeaders"
+    source = "an ElectLeaders request"
     metric = METRIC
 
     async def respond(self, term: Term) -> ElectLeadersAnswer:
-        asked: ElectLeaders = self.request
-        partitions = tuple(term.context.partitions()) if asked.partitions is None else asked.partitions
-        results = await elect(term, partitions, asked.type, unclean=asked.type is ElectionType.UNCLEAN)
+        request: ElectLeaders = self.request
+        partitions = tuple(term.context.partitions()) if request.partitions is None else request.partitions
+        results = await elect(term, partitions, request.type, unclean=request.type is ElectionType.UNCLEAN)
         return ElectLeadersAnswer(ErrorCode.NONE, results)
 
     @staticmethod
@@ -76,30 +76,30 @@ class ReplicaLeaderElection(RequestEvent):
 
 @dataclass(frozen=True, slots=True)
 class PreferredReplicaElection(TermEvent):
-    """That of a tool, which has written /admin/preferred_replica_election. Handled at failover too, if it is there."""
+    """An election requested in /admin/preferred_replica_election. Also runs at failover."""
 
     name = NAME
     source = "/admin/preferred_replica_election"
     metric = METRIC
 
     async def process(self, term: Term) -> None:
-        """The znode goes whatever became of the elections, for that is how the tool knows that they have ended.
+        """Runs the elections, then deletes the znode whatever their outcome, because tools wait for that.
 
-        One that cannot be understood is left alone. Its deletion, by whomever, is an event too, which watches it again.
+        An unreadable znode is left in place. Any deletion triggers this event again, which renews the watch.
         """
-        if (there := await term.store.get(PREFERRED_ELECTION, watch=True)) is None:
+        if (znode := await term.store.get(PREFERRED_ELECTION, watch=True)) is None:
             return
         try:
-            partitions = decode_partitions(there.data, PREFERRED_ELECTION)
-        except CorruptZnodeError as bad:
-            term.skipped.unreadable(bad, there)
+            partitions = decode_partitions(znode.data, PREFERRED_ELECTION)
+        except CorruptZnodeError as error:
+            term.skipped.unreadable(error, znode)
             return
         if unknown := [str(tp) for tp in partitions if tp not in term.context.assignments]:
             why = f"ignored partitions that do not exist: {format_item(unknown)}"
-            term.skipped.report(PREFERRED_ELECTION, why, version=there.stat.mzxid)
-        results = await _sort_out(term.context, partitions, ElectionType.PREFERRED)
+            term.skipped.report(PREFERRED_ELECTION, why, version=znode.stat.mzxid)
+        results = await _validate(term.context, partitions, ElectionType.PREFERRED)
         try:
-            await _carry_out(term, results, ElectionType.PREFERRED)
+            await _run_elections(term, results, ElectionType.PREFERRED)
         finally:
             await term.store.write_each([Delete(PREFERRED_ELECTION)], fence=fence_of_notifications(term.context))
 
@@ -107,42 +107,42 @@ class PreferredReplicaElection(TermEvent):
 async def elect(
     term: Term, partitions: Iterable[TopicPartition], kind: ElectionType, *, unclean: bool = False
 ) -> dict[TopicPartition, ElectionResult]:
-    """A result for each partition, in their order. `unclean`: whatever the configuration says. Raises FencedError."""
-    results = await _sort_out(term.context, partitions, kind)
-    await _carry_out(term, results, kind, unclean=unclean)
+    """Returns each partition's result, in order. `unclean` overrides the topic config. Raises FencedError."""
+    results = await _validate(term.context, partitions, kind)
+    await _run_elections(term, results, kind, unclean=unclean)
     return results
 
 
-async def _sort_out(
+async def _validate(
     context: Context, partitions: Iterable[TopicPartition], kind: ElectionType
 ) -> dict[TopicPartition, ElectionResult]:
-    """Those that are to be elected have the result of one that fails."""
+    """Returns preliminary results. Partitions that need an election start as `_NOT_AVAILABLE[kind]`."""
     results: dict[TopicPartition, ElectionResult] = {}
-    async for piece in Chunks(partitions):
-        results |= {tp: _result_so_far(context, tp, kind) for tp in piece}
+    async for chunk in Chunks(partitions):
+        results |= {tp: _preliminary_result(context, tp, kind) for tp in chunk}
     return results
 
 
-def _result_so_far(context: Context, tp: TopicPartition, kind: ElectionType) -> ElectionResult:
+def _preliminary_result(context: Context, tp: TopicPartition, kind: ElectionType) -> ElectionResult:
     if tp not in context.assignments:
         return ElectionResult(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "The partition does not exist.")
     if context.to_be_deleted(tp):
         return ElectionResult(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is being deleted")
-    if _is_valid(context, tp, kind):
+    if _has_valid_leader(context, tp, kind):
         return ElectionResult(ErrorCode.ELECTION_NOT_NEEDED, "Leader election not needed for topic partition.")
     if kind is ElectionType.PREFERRED and tp not in context.leadership:
-        return ElectionResult(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"{tp}: it has never had a leader")
+        return ElectionResult(ErrorCode.PREFERRED_LEADER_NOT_AVAILABLE, f"{tp}: the partition has never had a leader")
     return _NOT_AVAILABLE[kind]
 
 
-async def _carry_out(
+async def _run_elections(
     term: Term, results: dict[TopicPartition, ElectionResult], kind: ElectionType, *, unclean: bool = False
 ) -> None:
     electable = [tp for tp, result in results.items() if result is _NOT_AVAILABLE[kind]]
-    to = PartitionTransition(target=PartitionState.ONLINE, cause=NAME, election=_REASONS[kind], unclean=unclean)
-    refused = await term.partitions.transition(electable, to)
+    transition = PartitionTransition(target=PartitionState.ONLINE, cause=NAME, election=_REASONS[kind], unclean=unclean)
+    failures = await term.partitions.transition(electable, transition)
     for tp in electable:
-        if (why := refused.get(tp)) is None:
+        if (why := failures.get(tp)) is None:
             results[tp] = ElectionResult(ErrorCode.NONE, leader=term.context.leadership[tp].leader)
         else:
             results[tp] = ElectionResult(results[tp].error, f"{tp}: {why.value}")
@@ -158,20 +158,20 @@ _NOT_AVAILABLE: Mapping[ElectionType, ElectionResult] = {
 }
 
 
-def _is_valid(context: Context, tp: TopicPartition, kind: ElectionType) -> bool:
-    """Whether the leader is already what an election could give."""
+def _has_valid_leader(context: Context, tp: TopicPartition, kind: ElectionType) -> bool:
+    """Whether the partition already has the leader that the election asks for, so that none is needed."""
     leader = leader_before(context, tp)
     if kind is ElectionType.PREFERRED:
-        return context.assignments[tp].replicas[:1] == (leader,)  # a tool may have written no replicas at all
+        return context.assignments[tp].replicas[:1] == (leader,)  # a tool may have written an empty replica list
     return context.live(leader)
 
 
 @seam("controller.leader-before-election")
 def leader_before(context: Context, tp: TopicPartition) -> int:
-    """A partition that never had a leader has none to elect either: whoever asked hears that, and the request goes.
+    """Returns the current leader, or NO_LEADER if the partition has never had one.
 
-    Kafka 3.9 takes it for granted that there is one (NoSuchElementException: None.get), and the znode stays. Each new
-    controller finds it in its failover, and resigns.
+    Kafka 3.9 assumes that there is one (NoSuchElementException: None.get) and leaves the request znode in place. Each
+    new controller then finds the znode during failover, and resigns.
     """
     state = context.leadership.get(tp)
     return NO_LEADER if state is None else state.leader

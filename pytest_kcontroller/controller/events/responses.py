@@ -1,4 +1,4 @@
-"""Which event a broker's answer puts into the queue.
+"""Maps broker responses to controller events.
 
 Source: kafka.controller.ControllerBrokerRequestBatch (KafkaController's callbacks), 3.9.
 """
@@ -22,7 +22,7 @@ EVENTS: Mapping[int, Callable[[int, Any, Any], AnswerEvent]] = {
 
 
 def event_of_answer(context: Context, broker: int, request: Any, response: Any) -> Event | None:
-    """None: nothing is to be done. `context` is that of the term that has asked."""
+    """Returns the event for a response, or None if it needs none. `context` belongs to the term that sent the request."""
     if request.API_KEY == ApiKey.STOP_REPLICA:
         return deletion_response_event(context, broker, request, response)
     event = EVENTS.get(request.API_KEY)

@@ -1,4 +1,4 @@
-"""TopicChange: the children of /brokers/topics."""
+"""TopicChange: the children of /brokers/topics changed."""
 
 from __future__ import annotations
 
@@ -29,9 +29,9 @@ class TopicChange(TermEvent):
     async def process(self, term: Term) -> None:
         context = term.context
         names = await topic_names(term)
-        there = frozenset(names)
-        for gone in [name for name in context.topics() if name not in there]:
-            context.drop_topic(gone)
+        existing = frozenset(names)
+        for deleted in [name for name in context.topics() if name not in existing]:
+            context.drop_topic(deleted)
         new: list[TopicPartition] = []
         for topic in await read_topics(term, [name for name in names if not context.has_topic(name)]):
             context.add_topic(topic.name, topic.topic_id)

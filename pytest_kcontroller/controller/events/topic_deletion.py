@@ -1,4 +1,4 @@
-"""TopicDeletion: the children of /admin/delete_topics, each the name of a topic that somebody wants to be deleted."""
+"""TopicDeletion: the children of /admin/delete_topics changed. Each child marks a topic for deletion."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 class TopicDeletion(TermEvent):
     """Source: KafkaController.processTopicDeletion.
 
-    A topic that is made and deleted again at once may be unknown yet, and one whose znode is corrupt is unknown for ever:
-    both are deleted too. Only the marker of one that does not exist is removed. Kafka lets those wait that were marked
-    before and are being reassigned, though their reassignment ends with them: that may be for ever.
+    A marked topic may be unknown because it was just created or its znode is corrupt; it is still deleted. If the topic
+    does not exist, only the marker is removed. Kafka delays the deletion of a topic that is being reassigned, possibly
+    forever, although the deletion would end the reassignment.
     """
 
     name = "TopicDeletion"
@@ -29,9 +29,9 @@ class TopicDeletion(TermEvent):
         marked, context = await topics_to_delete(term), term.context
         if unknown := [topic for topic in marked if not context.has_topic(topic)]:
             await TopicChange().process(term)
-            there = await existing_topics(term, unknown)
-            await reject(term, [topic for topic in unknown if topic not in there], "the topic does not exist")
-            marked = [topic for topic in marked if topic not in unknown or topic in there]
+            existing = await existing_topics(term, unknown)
+            await reject(term, [topic for topic in unknown if topic not in existing], "the topic does not exist")
+            marked = [topic for topic in marked if topic not in unknown or topic in existing]
         if not DELETE_TOPIC.of(term.config):
             await reject(term, marked, DISABLED)
         elif marked:

@@ -1,4 +1,4 @@
-"""TopicDeletionStopReplicaResponseReceived: a broker has deleted replicas of topics that are to be deleted, or could not."""
+"""TopicDeletionStopReplicaResponseReceived: a broker reports the result of deleting replicas of a deleted topic."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 @dataclass(frozen=True, slots=True)
 class TopicDeletionStopReplicaResponseReceived(TermEvent):
-    """`errors` has the replicas on `broker` that were to be deleted, if it is about topics whose deletion has started.
+    """`errors` has the error code for each replica on `broker` that belongs to a topic whose deletion has started.
 
     Source: KafkaController.processTopicDeletionStopReplicaResponseReceived.
     """
@@ -25,16 +25,16 @@ class TopicDeletionStopReplicaResponseReceived(TermEvent):
     broker: int
     errors: Mapping[TopicPartition, int]
     epoch: int
-    """Of the controller that had asked."""
+    """The controller epoch of the request."""
     broker_epoch: int
-    """Of the broker that was asked."""
+    """The broker epoch of the request."""
 
     name = "TopicDeletionStopReplicaResponseReceived"
-    source = "a broker answers a StopReplica that deletes"
+    source = "a response to a StopReplica that deletes replicas"
     metric = "TopicDeletionRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
-        if term.context.epoch != self.epoch or not self._lives(term.context):
+        if term.context.epoch != self.epoch or not self._broker_epoch_is_current(term.context):
             return
         failed = sorted(tp for tp, error in self.errors.items() if error != ErrorCode.NONE)
         done = sorted(tp for tp, error in self.errors.items() if error == ErrorCode.NONE)
@@ -43,8 +43,8 @@ class TopicDeletionStopReplicaResponseReceived(TermEvent):
         if done:
             await complete_replica_deletion(term, {self.broker: done})
 
-    def _lives(self, context: Context) -> bool:
-        """What a broker has said before it bounced, or died, is over: its return, or its end, was acted upon since."""
+    def _broker_epoch_is_current(self, context: Context) -> bool:
+        """Whether the broker epoch is current. If not, the broker's restart or death has already been handled."""
         known = context.brokers.get(self.broker)
         return known is not None and known.epoch == self.broker_epoch
 
@@ -52,12 +52,12 @@ class TopicDeletionStopReplicaResponseReceived(TermEvent):
 def deletion_response_event(
     context: Context, broker: int, request: Any, response: Any
 ) -> TopicDeletionStopReplicaResponseReceived | None:
-    """None: it is about nothing that is being deleted. An error of the request as a whole is one of each partition;
-    otherwise one that the answer does not name has neither been deleted nor failed.
+    """Returns the event for a StopReplica response, or None if it concerns no topic being deleted.
 
-    Source: ControllerBrokerRequestBatch.sendStopReplicaRequests.
+    A top-level error applies to every partition. Otherwise, a partition missing from the response is neither deleted
+    nor failed. Source: ControllerBrokerRequestBatch.sendStopReplicaRequests.
     """
-    answers = {
+    codes = {
         TopicPartition(error.topic_name, error.partition_index): error.error_code for error in response.partition_errors
     }
     errors: dict[TopicPartition, int] = {}
@@ -66,8 +66,8 @@ def deletion_response_event(
             continue
         for entry in topic.partition_states:
             tp = TopicPartition(topic.topic_name, entry.partition_index)
-            if counts_as_deleted(entry.delete_partition) and (response.error_code or tp in answers):
-                errors[tp] = response.error_code or answers[tp]
+            if counts_as_deleted(entry.delete_partition) and (response.error_code or tp in codes):
+                errors[tp] = response.error_code or codes[tp]
     if not errors:
         return None
     return TopicDeletionStopReplicaResponseReceived(broker, errors, request.controller_epoch, request.broker_epoch)
@@ -75,5 +75,5 @@ def deletion_response_event(
 
 @seam("controller.counts-as-deleted")
 def counts_as_deleted(delete: bool) -> bool:
-    """Only who was told to delete a replica has deleted it, not who was told to stop it (KAFKA-9946)."""
+    """Whether a successful StopReplica means that the replica is deleted: only if it requested deletion (KAFKA-9946)."""
     return delete

@@ -1,4 +1,4 @@
-"""UncleanLeaderElectionEnable: a leader may be out of sync from now on; whatever is offline is tried again."""
+"""UncleanLeaderElectionEnable: unclean elections were enabled, so offline partitions are retried."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from pytest_kcontroller.controller.term import Term
 
 @dataclass(frozen=True, slots=True)
 class UncleanLeaderElectionEnable(TermEvent):
-    """It was switched on for topics that say nothing else. Source: KafkaController.processUncleanLeaderElectionEnable."""
+    """The broker-level default was enabled. Source: KafkaController.processUncleanLeaderElectionEnable."""
 
     name = "UncleanLeaderElectionEnable"
-    source = "unclean.leader.election.enable is switched on for all topics"
+    source = "unclean.leader.election.enable is enabled for all topics"
     metric = "UncleanLeaderElectionEnableRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
@@ -22,12 +22,12 @@ class UncleanLeaderElectionEnable(TermEvent):
 
 @dataclass(frozen=True, slots=True)
 class TopicUncleanLeaderElectionEnable(TermEvent):
-    """It was switched on for a topic. Source: KafkaController.processTopicUncleanLeaderElectionEnable."""
+    """One topic's setting was enabled. Source: KafkaController.processTopicUncleanLeaderElectionEnable."""
 
     topic: str
 
     name = "TopicUncleanLeaderElectionEnable"
-    source = "unclean.leader.election.enable is switched on for a topic"
+    source = "unclean.leader.election.enable is enabled for a topic"
     metric = "TopicUncleanLeaderElectionEnableRateAndTimeMs"
 
     async def process(self, term: Term) -> None:

@@ -1,4 +1,4 @@
-"""UpdateMetadataResponseReceived: a broker has answered UpdateMetadata."""
+"""UpdateMetadataResponseReceived: a broker has responded to UpdateMetadata."""
 
 from __future__ import annotations
 
@@ -14,12 +14,15 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class UpdateMetadataResponseReceived(AnswerEvent):
-    """Source: KafkaController.processUpdateMetadataResponseReceived. A refusal is logged: a newer controller will tell."""
+    """Only logs an error, since a newer controller will update the broker.
+
+    Source: KafkaController.processUpdateMetadataResponseReceived.
+    """
 
     name = "UpdateMetadataResponseReceived"
-    source = "a broker answers UpdateMetadata"
+    source = "an UpdateMetadata response"
     metric = "UpdateMetadataResponseReceivedRateAndTimeMs"
 
     async def process(self, term: Term) -> None:
         if (error := self.response.error_code) != ErrorCode.NONE:
-            _log.error("broker %d refused UpdateMetadata with error %d", self.broker, error)
+            _log.error("broker %d rejected UpdateMetadata with error %d", self.broker, error)

@@ -1,6 +1,6 @@
-"""Which event a watch puts into the queue.
+"""Maps ZooKeeper watches to controller events.
 
-Watches only say that something has changed: the event reads it anew, and so sets the watch again.
+A watch only signals a change. The event rereads the znode, which also renews the watch.
 """
 
 from __future__ import annotations
@@ -44,11 +44,11 @@ _EVENTS: Mapping[str, Callable[[], Event]] = {
     ISR_CHANGE_NOTIFICATION: IsrChangeNotification,
     LOG_DIR_EVENT_NOTIFICATION: LogDirEventNotification,
 }
-"""Of a path that is watched in one way only."""
+"""The paths that trigger the same event for every kind of change."""
 
 
 def event_of(watch: WatchEvent) -> Event | None:
-    """None: nothing is to be done."""
+    """Returns the event for a watch, or None if it needs none."""
     if watch.path == CONTROLLER:
         return Reelect() if watch.kind is WatchKind.DELETED else ControllerChange()
     if (event := _EVENTS.get(watch.path)) is not None:
@@ -65,5 +65,5 @@ def event_of(watch: WatchEvent) -> Event | None:
 
 @seam("controller.concerns-reassignments")
 def concerns_reassignments(kind: WatchKind) -> bool:
-    """A request that is there may be added to while it is being worked on (KAFKA-9478)."""
+    """Whether a change of /admin/reassign_partitions is handled: always, since tools may add entries (KAFKA-9478)."""
     return True

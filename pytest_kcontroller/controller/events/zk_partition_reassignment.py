@@ -1,4 +1,4 @@
-"""ZkPartitionReassignment: /admin/reassign_partitions has changed, by a tool or by the controller itself."""
+"""ZkPartitionReassignment: a tool or the controller itself changed /admin/reassign_partitions."""
 
 from __future__ import annotations
 
@@ -27,17 +27,17 @@ class ZkPartitionReassignment(TermEvent):
 
 
 async def start_requested(term: Term) -> list[TopicPartition]:
-    """Starts what is new in the request, and takes out what cannot be done. Returns what has been started."""
-    wanted = dict[TopicPartition, Assignment]()
+    """Starts the znode's new entries and removes those that fail. Returns the partitions that were started."""
+    assignments = dict[TopicPartition, Assignment]()
     failed = dict[TopicPartition, ApiError]()
     for tp, target in (await read_requested(term)).items():
         if isinstance(built := build(term.context, tp, target), Assignment):
-            wanted[tp] = built
+            assignments[tp] = built
         else:
             failed[tp] = built
             why = str(built.message)
             term.record(ReassignmentFailed(topic=tp.topic, partition=tp.partition, target=list(target), why=why))
-    started = await start(term, wanted)
+    started = await start(term, assignments)
     failed |= {tp: result for tp, result in started.items() if result.error is not ErrorCode.NONE}
     if failed:
         await take_out(term, lambda tp, _: tp in failed)

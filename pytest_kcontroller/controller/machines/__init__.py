@@ -1,8 +1,5 @@
-"""The partition and the replica state machine: decide purely, write fenced, update the context, fill the batch.
+"""The partition and replica state machines.
 
-states       reads and writes of state znodes, compare-and-set from what the context holds
-partitions   partitions: New, Online, Offline
-replicas     replicas: New, Online, Offline, Ineligible
-
-Sources: kafka.controller.ZkPartitionStateMachine and ZkReplicaStateMachine (3.9).
+A transition decides, writes to ZooKeeper with a fence, updates the context and adds requests to a batch. Sources:
+kafka.controller.ZkPartitionStateMachine and ZkReplicaStateMachine (3.9).
 """

@@ -19,11 +19,11 @@ from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
 FIRST_LEADER = "new"
-"""The reason in the history of a partition's first leader, for which no selector is asked."""
+"""The election reason recorded for a partition's first leader, which no selector chooses."""
 
 
 class PartitionMachine:
-    """The partitions of one term."""
+    """The partition state machine of one term."""
 
     def __init__(
         self,
@@ -32,12 +32,12 @@ class PartitionMachine:
         elections: Elections,
         requests: Requests,
         configs: Configs,
-        refusals: Refusals,
+        state_change_log: Refusals,
         record: Record,
         skipped: Skipped,
     ) -> None:
         self._context, self._states, self._elections, self._configs = context, states, elections, configs
-        self._requests, self._refusals, self._record = requests, refusals, record
+        self._requests, self._state_change_log, self._record = requests, state_change_log, record
         self._skipped = skipped
         self._elected: dict[TopicPartition, None] = {}
 
@@ -47,11 +47,11 @@ class PartitionMachine:
         return list(elected)
 
     async def start(self) -> None:
-        """At failover: each has the state that its leadership says; those without a live leader are tried."""
+        """Derives each partition's state at failover, then runs elections for those without a live leader."""
         context, leadership = self._context, self._context.leadership
-        async for piece in Chunks(context.partitions()):
+        async for chunk in Chunks(context.partitions()):
             by_state: dict[PartitionState, list[TopicPartition]] = {}
-            for tp in piece:
+            for tp in chunk:
                 if (known := leadership.get(tp)) is None:
                     state = PartitionState.NEW
                 else:
@@ -62,7 +62,7 @@ class PartitionMachine:
         await self.trigger_online("Failover")
 
     async def trigger_online(self, cause: str, topic: str | None = None) -> bool:
-        """Every new or offline partition (of `topic`) is tried; whether one of them got a leader.
+        """Runs elections for all new or offline partitions, or for those of `topic`. Returns whether any got a leader.
 
         Source: triggerOnlinePartitionStateChange, triggerOnlineStateChangeForPartitions.
         """
@@ -71,58 +71,58 @@ class PartitionMachine:
         if topic is not None:
             waiting = [tp for tp in waiting if tp.topic == topic]
         online = PartitionTransition(target=PartitionState.ONLINE, cause=cause, election=ElectionReason.OFFLINE)
-        refused = await self.transition(waiting, online)
-        return len(refused) < len(waiting)
+        failures = await self.transition(waiting, online)
+        return len(failures) < len(waiting)
 
     async def transition(self, tps: Iterable[TopicPartition], to: PartitionTransition) -> Refused:
-        """Those that could not follow, and why; all others are where they should be. Raises FencedError."""
-        legal, refused = await self._legal(tps, to.target)
+        """Moves partitions to the target state. Returns those that failed, with the reason. Raises FencedError."""
+        legal, failures = await self._split_legal(tps, to.target)
         if to.target is PartitionState.ONLINE:
-            refused |= await self._online(legal, to)
-        else:  # what is in ZooKeeper changes with the replicas
-            async for piece in Chunks(legal):
-                self._context.set_partition_state(piece, to.target)
-        self._refusals.report("partition", to.target, to.cause, refused)
-        return refused
+            failures |= await self._online(legal, to)
+        else:  # no write here: the replica transitions update ZooKeeper
+            async for chunk in Chunks(legal):
+                self._context.set_partition_state(chunk, to.target)
+        self._state_change_log.report("partition", to.target, to.cause, failures)
+        return failures
 
-    async def _legal(
+    async def _split_legal(
         self, tps: Iterable[TopicPartition], target: PartitionState
     ) -> tuple[list[TopicPartition], Refused]:
         legal: list[TopicPartition] = []
-        refused: Refused = {}
+        failures: Refused = {}
         origins, states = PARTITION_FROM[target], self._context.partition_states
-        async for piece in Chunks(tps):
-            for tp in piece:
+        async for chunk in Chunks(tps):
+            for tp in chunk:
                 if states.get(tp, PartitionState.NON_EXISTENT) in origins:
                     legal.append(tp)
                 else:
-                    refused[tp] = FailureReason.ILLEGAL
-        return legal, refused
+                    failures[tp] = FailureReason.ILLEGAL
+        return legal, failures
 
     async def _online(self, tps: Sequence[TopicPartition], to: PartitionTransition) -> Refused:
         new: list[TopicPartition] = []
         old: list[TopicPartition] = []
         states = self._context.partition_states
-        async for piece in Chunks(tps):
-            for tp in piece:
+        async for chunk in Chunks(tps):
+            for tp in chunk:
                 (new if states[tp] is PartitionState.NEW else old).append(tp)
         batch = self._requests.batch()
-        refused: Refused = {}
+        failures: Refused = {}
         if new:
-            refused |= await self._initialise(new, batch)
+            failures |= await self._initialise(new, batch)
         if old:
-            refused |= await self._elect(old, to, batch)
+            failures |= await self._elect(old, to, batch)
         await self._requests.send(batch)
-        return refused
+        return failures
 
     async def _initialise(self, tps: Sequence[TopicPartition], batch: Batch) -> Refused:
-        """New partitions: no selector is asked. One whose state is there already stays New, as in Kafka."""
+        """Creates the state of new partitions, without a selector. As in Kafka, one that already has a state stays New."""
         first: States = {}
-        nobody: Refused = {}
-        async for piece in Chunks(tps):
-            for tp in piece:
+        unelected: Refused = {}
+        async for chunk in Chunks(tps):
+            for tp in chunk:
                 if (state := first_leader(self._context, tp)) is None:
-                    nobody[tp] = FailureReason.NO_LEADER
+                    unelected[tp] = FailureReason.NO_LEADER
                     self._report(tp, f"gets no leader: {self._why_no_first_leader(tp)}")
                 else:
                     first[tp] = state
@@ -130,10 +130,10 @@ class PartitionMachine:
                         self._report(tp, f"lists a broker twice in its replicas {list(replicas)}")
         changed = await self._states.create(first)
         async for written in Chunks(changed.written.items()):
-            self._led(dict(written), FIRST_LEADER)
+            self._on_elected(dict(written), FIRST_LEADER)
             for tp, state in written:
                 batch.leader_and_isr(state.isr, tp, state, is_new=True)
-        return nobody | changed.failed
+        return unelected | changed.failed
 
     def _why_no_first_leader(self, tp: TopicPartition) -> str:
         replicas = self._context.assignments[tp].replicas
@@ -141,56 +141,57 @@ class PartitionMachine:
             return f"none of its replicas {list(replicas)} is online"
         return why_unavailable(replicas)
 
-    def _report(self, tp: TopicPartition, what: str) -> None:
+    def _report(self, tp: TopicPartition, problem: str) -> None:
         version = self._context.topic_id(tp.topic)
-        self._skipped.report(topic_path(tp.topic), f"partition {tp.partition} {what}", version=version)
+        self._skipped.report(topic_path(tp.topic), f"partition {tp.partition} {problem}", version=version)
 
     async def _elect(self, tps: Sequence[TopicPartition], to: PartitionTransition, batch: Batch) -> Refused:
-        """Asks the selectors and writes what they chose; whoever was stale is asked for again.
+        """Runs the selectors and writes their choices, and repeats that for partitions with a version conflict.
 
-        So is who has no leader, if the state was changed unseen: a leader before Kafka 2.7 widens the ISR itself, and may
-        die before it says so. Kafka reads all states before an election (doElectLeaderForPartitions).
+        A partition that gets no leader is reread and retried if its state has changed: before Kafka 2.7, a leader
+        expands the ISR itself and may die before it notifies the controller. Kafka rereads all states before an
+        election (doElectLeaderForPartitions).
         """
         assert to.election is not None
         recipients: dict[TopicPartition, tuple[int, ...]] = {}
-        nobody: Refused = {}
+        unelected: Refused = {}
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
             unclean, unreadable = await self._unclean(states, to)
             elected: States = {}
             leaderless: States = {tp: states[tp] for tp in unreadable}
             counts = self._context.leader_counts()
-            async for piece in Chunks(states.items()):
-                for tp, election in self._elections.elect(self._context, dict(piece), to.election, unclean, counts):
-                    nobody.pop(tp, None)
+            async for chunk in Chunks(states.items()):
+                for tp, election in self._elections.elect(self._context, dict(chunk), to.election, unclean, counts):
+                    unelected.pop(tp, None)
                     if election is None:
-                        nobody[tp], leaderless[tp] = FailureReason.NO_LEADER, states[tp]
+                        unelected[tp], leaderless[tp] = FailureReason.NO_LEADER, states[tp]
                     elif tp not in unreadable:
                         elected[tp], recipients[tp] = election.state, election.recipients
-            nobody |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)
+            unelected |= dict.fromkeys(unreadable, FailureReason.NO_CONFIG)
             await rewrite.write(elected)
             await rewrite.read_again(leaderless)
         changed = rewrite.changed
         async for written in Chunks(changed.written.items()):
-            self._led(dict(written), to.election.value)
+            self._on_elected(dict(written), to.election.value)
             for tp, state in written:
                 batch.leader_and_isr(recipients[tp], tp, state, is_new=False)
-        return nobody | changed.failed
+        return unelected | changed.failed
 
     async def _unclean(
         self, states: States, to: PartitionTransition
     ) -> tuple[frozenset[TopicPartition], list[TopicPartition]]:
-        """Where a leader from outside the ISR would do, and where that cannot be known.
+        """Returns the partitions that allow an unclean election, and those whose topic config is unreadable.
 
-        Only topics of partitions without a live in-sync replica are looked up, as in Kafka.
+        As in Kafka, the config is read only for partitions without a live in-sync replica.
         """
         if to.election is not ElectionReason.OFFLINE:
             return frozenset(), []
         online = self._context.online
         dead = [
             tp
-            async for piece in Chunks(states.items())
-            for tp, state in piece
+            async for chunk in Chunks(states.items())
+            for tp, state in chunk
             if not any(online(tp, replica) for replica in state.isr)
         ]
         if to.unclean or not dead:
@@ -198,7 +199,7 @@ class PartitionMachine:
         allowed = await self._configs.unclean(tp.topic for tp in dead)
         return frozenset(tp for tp in dead if allowed.get(tp.topic)), [tp for tp in dead if tp.topic not in allowed]
 
-    def _led(self, states: States, reason: str) -> None:
+    def _on_elected(self, states: States, reason: str) -> None:
         self._context.set_partition_state(states, PartitionState.ONLINE)
         if self._context.any_reassigning:
             self._elected |= {tp: None for tp in states if self._context.is_reassigning(tp)}

@@ -1,4 +1,4 @@
-"""What could not follow a transition is recorded and logged, once for a batch; the others of the batch have gone on."""
+"""Records and logs failed state transitions, once per batch."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import ControllerStateChangeFailed, Record
 
 RECORDED = 10
-"""So many are named in one event."""
+"""The maximum number of partitions or replicas named in one history event."""
 
 _log = logging.getLogger(__name__)
 
@@ -27,26 +27,28 @@ class Refusals:
         machine: str,
         target: PartitionState | ReplicaState,
         cause: str,
-        refused: Mapping[TopicPartition, FailureReason] | Mapping[tuple[TopicPartition, int], FailureReason],
+        failures: Mapping[TopicPartition, FailureReason] | Mapping[tuple[TopicPartition, int], FailureReason],
     ) -> None:
-        """`machine`: partition or replica. A partition that nobody may lead is no mistake: it is offline, and stays so."""
-        mistakes = {_name(key): why for key, why in refused.items() if why is not FailureReason.NO_LEADER}
-        if not mistakes:
+        """Reports failures; `machine` is "partition" or "replica". Having no eligible leader is normal and not
+        reported.
+        """
+        errors = {_name(key): why for key, why in failures.items() if why is not FailureReason.NO_LEADER}
+        if not errors:
             return
-        named = {name: mistakes[name].value for name in sorted(mistakes)[:RECORDED]}
+        named = {name: errors[name].value for name in sorted(errors)[:RECORDED]}
         self._record(
             ControllerStateChangeFailed(
                 epoch=self._context.epoch,
                 machine=machine,
                 target=target.value,
                 cause=cause,
-                count=len(mistakes),
+                count=len(errors),
                 failed=named,
             )
         )
-        _log.error("%s: %d of the %ss could not become %s: %s", cause, len(mistakes), machine, target.value, named)
+        _log.error("%s: %d %s state changes to %s failed: %s", cause, len(errors), machine, target.value, named)
 
 
 def _name(key: TopicPartition | tuple[TopicPartition, int]) -> str:
-    """`t-0` of a partition; `t-0 on 2` of its replica on broker 2."""
+    """Formats a partition as `t-0`, and its replica on broker 2 as `t-0 on 2`."""
     return str(key) if isinstance(key, TopicPartition) else f"{key[0]} on {key[1]}"

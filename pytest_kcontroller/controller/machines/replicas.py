@@ -17,74 +17,79 @@ from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
 
 Refused = dict[tuple[TopicPartition, int], FailureReason]
-_GONE = (FailureReason.VANISHED, FailureReason.NO_STATE)
-"""There is no state to leave the ISR of."""
+_NO_STATE_ZNODE = (FailureReason.VANISHED, FailureReason.NO_STATE)
+"""The failures that mean that the partition has no usable state znode."""
 
 
 class ReplicaMachine:
-    """The replicas of one term."""
+    """The replica state machine of one term."""
 
-    def __init__(self, context: Context, states: StateZnodes, requests: Requests, refusals: Refusals) -> None:
-        self._context, self._states, self._requests, self._refusals = context, states, requests, refusals
+    def __init__(self, context: Context, states: StateZnodes, requests: Requests, state_change_log: Refusals) -> None:
+        self._context, self._states, self._requests, self._state_change_log = (
+            context,
+            states,
+            requests,
+            state_change_log,
+        )
         self._actions: Mapping[
             ReplicaState, Callable[[int, Sequence[TopicPartition], Batch], Mapping[TopicPartition, FailureReason]]
         ] = {
             ReplicaState.NEW: self._new,
             ReplicaState.ONLINE: self._online,
             ReplicaState.DELETION_STARTED: self._start_deletion,
-            ReplicaState.DELETION_SUCCESSFUL: partial(self._only, ReplicaState.DELETION_SUCCESSFUL),
-            ReplicaState.DELETION_INELIGIBLE: partial(self._only, ReplicaState.DELETION_INELIGIBLE),
-            ReplicaState.NON_EXISTENT: self._end,
+            ReplicaState.DELETION_SUCCESSFUL: partial(self._set_state, ReplicaState.DELETION_SUCCESSFUL),
+            ReplicaState.DELETION_INELIGIBLE: partial(self._set_state, ReplicaState.DELETION_INELIGIBLE),
+            ReplicaState.NON_EXISTENT: self._remove,
         }
 
     async def start(self) -> None:
-        """At failover: those on live brokers are sent their state; those on dead ones leave the ISR (KAFKA-3143)."""
+        """At failover, sends live replicas their state and removes dead ones from their ISRs (KAFKA-3143)."""
         online: dict[int, list[TopicPartition]] = {}
         offline: dict[int, list[TopicPartition]] = {}
         for broker in self._context.hosts():
             live, tps = self._context.live(broker), self._context.hosted_by(broker)
             (online if live else offline)[broker] = tps
             state = ReplicaState.ONLINE if live else ReplicaState.DELETION_INELIGIBLE
-            async for piece in Chunks(tps):
-                self._context.set_replica_state(broker, piece, state)
+            async for chunk in Chunks(tps):
+                self._context.set_replica_state(broker, chunk, state)
         await self.transition(online, ReplicaTransition(target=ReplicaState.ONLINE, cause="Failover"))
         await offline_at_start(self, offline)
 
     async def transition(self, replicas: Replicas, to: ReplicaTransition) -> Refused:
-        """Those that could not follow, and why; all others are where they should be. Raises FencedError."""
-        refused: Refused = {}
+        """Moves replicas to the target state. Returns those that failed, with the reason. Raises FencedError."""
+        failures: Refused = {}
         batch = self._requests.batch()
         for broker in in_order(replicas):
             tps = replicas[broker]
             legal = await self._legal(broker, tps, to.target)
             if len(legal) < len(tps):
-                refused |= dict.fromkeys(((tp, broker) for tp in _left_out(tps, legal)), FailureReason.ILLEGAL)
-            failed = await self._act(broker, legal, to.target, batch)
-            refused |= {(tp, broker): why for tp, why in failed.items()}
+                failures |= dict.fromkeys(((tp, broker) for tp in _difference(tps, legal)), FailureReason.ILLEGAL)
+            failed = await self._apply(broker, legal, to.target, batch)
+            failures |= {(tp, broker): why for tp, why in failed.items()}
         await self._requests.send(batch)
-        self._refusals.report("replica", to.target, to.cause, refused)
-        return refused
+        self._state_change_log.report("replica", to.target, to.cause, failures)
+        return failures
 
     async def _legal(
         self, broker: int, tps: Sequence[TopicPartition], target: ReplicaState
     ) -> Sequence[TopicPartition]:
         states, origins = self._context.replica_states(broker), REPLICA_FROM[target]
         return [
-            tp async for piece in Chunks(tps) for tp in piece if states.get(tp, ReplicaState.NON_EXISTENT) in origins
+            tp async for chunk in Chunks(tps) for tp in chunk if states.get(tp, ReplicaState.NON_EXISTENT) in origins
         ]
 
-    async def _act(
+    async def _apply(
         self, broker: int, tps: Sequence[TopicPartition], target: ReplicaState, batch: Batch
     ) -> Mapping[TopicPartition, FailureReason]:
-        if target is ReplicaState.OFFLINE:  # the only one for which something is written
+        if target is ReplicaState.OFFLINE:  # the only transition that writes to ZooKeeper
             return await self._offline(broker, tps, batch)
-        refused: dict[TopicPartition, FailureReason] = {}
-        async for piece in Chunks(tps):
-            refused |= self._actions[target](broker, piece, batch)
-        return refused
+        failures: dict[TopicPartition, FailureReason] = {}
+        async for chunk in Chunks(tps):
+            failures |= self._actions[target](broker, chunk, batch)
+        return failures
 
     def _new(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
-        """It is told whom to follow; of a new partition its first LeaderAndIsr comes with the first leader."""
+        """Sends new replicas their leader. For a new partition, the LeaderAndIsr follows with its first election."""
         leadership = self._context.leadership
         leads = dict.fromkeys(
             (tp for tp in tps if tp in leadership and leadership[tp].leader == broker), FailureReason.LEADS
@@ -97,7 +102,7 @@ class ReplicaMachine:
         return leads
 
     def _online(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
-        """A New replica has had its LeaderAndIsr already; any other is sent its state, if there is one."""
+        """Sends replicas their partition state, if any. New replicas have already received it."""
         leadership, states = self._context.leadership, self._context.replica_states(broker)
         batch.leader_and_isr_of(
             broker,
@@ -113,33 +118,37 @@ class ReplicaMachine:
     async def _offline(
         self, broker: int, tps: Sequence[TopicPartition], batch: Batch
     ) -> dict[TopicPartition, FailureReason]:
-        """It stops and leaves the ISR; the last member stays in it, without a leader (KAFKA-5083).
+        """Stops replicas and removes them from their ISRs. The last member stays, without a leader (KAFKA-5083).
 
-        The state of a topic that is to be deleted may be gone already, and nobody is told of it.
+        A topic that is being deleted may have lost its state znodes already, and gets no LeaderAndIsr.
         """
         context, leadership = self._context, self._context.leadership
         known: list[TopicPartition] = []
-        async for piece in Chunks(tps):
-            batch.stop_replicas(broker, piece, delete=False)
-            if unknown := [tp for tp in piece if tp not in leadership]:
+        async for chunk in Chunks(tps):
+            batch.stop_replicas(broker, chunk, delete=False)
+            if unknown := [tp for tp in chunk if tp not in leadership]:
                 batch.update_metadata(context.registered_ids(), unknown)
-            known += [tp for tp in piece if tp in leadership]
+            known += [tp for tp in chunk if tp in leadership]
         rewrite = self._states.rewrite(known)
         while states := await rewrite.states():
-            left: dict[TopicPartition, LeaderAndIsr] = {}
-            async for held in Chunks(states.items()):
-                left |= without(context, dict(held), broker)
-            await rewrite.write(left)
+            shrunk: dict[TopicPartition, LeaderAndIsr] = {}
+            async for state_chunk in Chunks(states.items()):
+                shrunk |= without(context, dict(state_chunk), broker)
+            await rewrite.write(shrunk)
         failed = rewrite.changed.failed
-        async for piece in Chunks(known):
-            self._tell_of_removal(broker, [tp for tp in piece if tp not in failed], batch)
-        refused = {tp: why for tp, why in failed.items() if why not in _GONE or not context.to_be_deleted(tp)}
-        async for piece in Chunks(tps):
-            context.set_replica_state(broker, [tp for tp in piece if tp not in refused], ReplicaState.OFFLINE)
-        return refused
+        async for chunk in Chunks(known):
+            self._send_removal(broker, [tp for tp in chunk if tp not in failed], batch)
+        failures = {
+            tp: why for tp, why in failed.items() if why not in _NO_STATE_ZNODE or not context.to_be_deleted(tp)
+        }
+        async for chunk in Chunks(tps):
+            context.set_replica_state(broker, [tp for tp in chunk if tp not in failures], ReplicaState.OFFLINE)
+        return failures
 
-    def _tell_of_removal(self, broker: int, done: list[TopicPartition], batch: Batch) -> None:
-        """Whoever needed no write is sent out under our epoch from now on too (doRemoveReplicasFromIsr)."""
+    def _send_removal(self, broker: int, done: list[TopicPartition], batch: Batch) -> None:
+        """Notifies the other replicas. Unchanged states also get the current controller epoch
+        (doRemoveReplicasFromIsr).
+        """
         context, leadership = self._context, self._context.leadership
         context.set_leadership({tp: leadership[tp].by(context.epoch) for tp in done})
         for tp in context.not_deleted(done):
@@ -155,27 +164,27 @@ class ReplicaMachine:
         self._context.set_replica_state(broker, tps, ReplicaState.DELETION_STARTED)
         return {}
 
-    def _only(
+    def _set_state(
         self, state: ReplicaState, broker: int, tps: Sequence[TopicPartition], batch: Batch
     ) -> dict[TopicPartition, FailureReason]:
-        """Nobody is told."""
+        """Changes the replicas' state without sending a request."""
         self._context.set_replica_state(broker, tps, state)
         return {}
 
-    def _end(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
-        """It is no replica any more."""
+    def _remove(self, broker: int, tps: Sequence[TopicPartition], batch: Batch) -> dict[TopicPartition, FailureReason]:
+        """Removes the replicas from their cached assignments."""
         for tp in tps:
             self._context.reassign(tp, self._context.assignments[tp].without(broker))
         self._context.set_replica_state(broker, tps, ReplicaState.NON_EXISTENT)
         return {}
 
 
-def _left_out(tps: Sequence[TopicPartition], chosen: Sequence[TopicPartition]) -> list[TopicPartition]:
+def _difference(tps: Sequence[TopicPartition], chosen: Sequence[TopicPartition]) -> list[TopicPartition]:
     kept = frozenset(chosen)
     return [tp for tp in tps if tp not in kept]
 
 
 @seam("controller.offline-at-start")
 async def offline_at_start(machine: ReplicaMachine, replicas: Replicas) -> None:
-    """Who died while nobody was the controller leaves the ISR now, or never (KAFKA-3143)."""
+    """Removes replicas that died while there was no controller from their ISRs. No later event would (KAFKA-3143)."""
     await machine.transition(replicas, ReplicaTransition(target=ReplicaState.OFFLINE, cause="Failover"))

@@ -1,8 +1,7 @@
-"""State znodes: created and compared-and-set behind the fence, from what the context holds.
+"""Fenced creates and conditional updates of partition state znodes.
 
-ZooKeeper is not asked before a write: the context has each state with its version, and a write that was stale brings what
-is there; where there is nothing to write, a state can be read again. What was written, and what was found instead, is in the
-context when a call returns.
+Writes use the versions cached in the context, without reading first. A version conflict returns the current data. When
+a call returns, the context has what was written, or what was found instead.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from pytest_kcontroller.zookeeper.znodes import (
 
 PATHS_RECORDED = 10
 READ_AT_ONCE = 5_000
-"""States. They are read by the hundred, and so many answers are waited for together."""
+"""The number of state reads that are awaited together. The store splits them into smaller requests."""
 
 States = dict[TopicPartition, LeaderAndIsr]
 Refused = dict[TopicPartition, FailureReason]
@@ -38,113 +37,115 @@ Refused = dict[TopicPartition, FailureReason]
 
 @dataclass(slots=True)
 class Changed:
-    """What came of a change. A partition that needed none is in none of them."""
+    """The outcome of writing partition states. Partitions that needed no write are not listed."""
 
     written: States = field(default_factory=dict)
-    """As they are in ZooKeeper now."""
+    """The written states, with their new versions."""
     stale: list[TopicPartition] = field(default_factory=list)
-    """Somebody has written them since; the context has what is there."""
+    """The partitions with a version conflict. The context now has their current states."""
     failed: Refused = field(default_factory=dict)
 
 
 class StateZnodes:
-    """The state znodes of one term."""
+    """Reads and writes the partition state znodes in one term."""
 
     def __init__(self, context: Context, store: Store, holds: Holds, record: Record, skipped: Skipped) -> None:
         self._context, self._store, self._holds, self._record = context, store, holds, record
         self._skipped = skipped
 
     async def load(self, tps: Iterable[TopicPartition]) -> None:
-        """Takes over the states that are there and that this term may change."""
+        """Loads the states that exist, are readable and were not written by a newer controller."""
         async for found in self._read(tps):
             self._context.set_leadership(found)
 
     async def load_changed(self, decided: Mapping[TopicPartition, LeaderAndIsr]) -> list[TopicPartition]:
-        """Takes over those of the states that somebody else has written since, and says which they are."""
+        """Reloads the states whose version differs from `decided`, and returns their partitions."""
         changed: list[TopicPartition] = []
         async for found in self._read(decided):
-            others = {tp: now for tp, now in found.items() if now.partition_epoch != decided[tp].partition_epoch}
-            self._context.set_leadership(others)
-            changed += others
+            newer = {tp: now for tp, now in found.items() if now.partition_epoch != decided[tp].partition_epoch}
+            self._context.set_leadership(newer)
+            changed += newer
         return changed
 
     async def _read(self, tps: Iterable[TopicPartition]) -> AsyncIterator[States]:
-        async for some in Chunks(tps, READ_AT_ONCE):
-            nodes = await self._store.get_many([state_path(tp) for tp in some])
-            async for piece in Chunks(zip(some, nodes, strict=True)):
-                found = ((tp, self._understood(tp, node)) for tp, node in piece if node is not None)
+        async for batch in Chunks(tps, READ_AT_ONCE):
+            nodes = await self._store.get_many([state_path(tp) for tp in batch])
+            async for chunk in Chunks(zip(batch, nodes, strict=True)):
+                found = ((tp, self._decode(tp, node)) for tp, node in chunk if node is not None)
                 yield {tp: state for tp, state in found if isinstance(state, LeaderAndIsr)}
 
     async def create(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> Changed:
-        """Of new partitions, with the znodes above them. Raises FencedError."""
+        """Creates the state znodes of new partitions, and their parents. Raises FencedError."""
         if not states:
             return Changed()
         await self._holds.reach(BEFORE_STATE_WRITE)
-        above = {tp.topic: state_parents(tp)[0] async for piece in Chunks(states) for tp in piece}
-        await self._write([Create(path) for topic, path in above.items() if not self._context.has_leadership(topic)])
-        await self._write([Create(state_parents(tp)[1]) async for piece in Chunks(states) for tp in piece])
+        parents = {tp.topic: state_parents(tp)[0] async for chunk in Chunks(states) for tp in chunk}
+        await self._write([Create(path) for topic, path in parents.items() if not self._context.has_leadership(topic)])
+        await self._write([Create(state_parents(tp)[1]) async for chunk in Chunks(states) for tp in chunk])
         ops = [
-            Create(state_path(tp), encode_state(state)) async for piece in Chunks(states.items()) for tp, state in piece
+            Create(state_path(tp), encode_state(state)) async for chunk in Chunks(states.items()) for tp, state in chunk
         ]
-        changed = await self._sort_out(states, await self._write(ops))
+        changed = await self._collect_results(states, await self._write(ops))
         changed.failed.update(dict.fromkeys(changed.stale, FailureReason.EXISTS))
         return changed
 
     def rewrite(self, tps: Iterable[TopicPartition]) -> Rewrite:
-        """Of partitions that have a state; see there."""
+        """Starts a read-modify-write loop over existing states; see `Rewrite`."""
         return Rewrite(self, tps)
 
     def known(self, tp: TopicPartition) -> LeaderAndIsr | None:
         return self._context.leadership.get(tp)
 
     async def compare_and_set(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> Changed:
-        """Once, by the partition epochs in `states`. Raises FencedError."""
+        """Makes one conditional write, with each state's partition epoch as the version. Raises FencedError."""
         if not states:
             return Changed()
         await self._holds.reach(BEFORE_STATE_WRITE)
         ops = [
             SetData(state_path(tp), encode_state(state), state.partition_epoch)
-            async for piece in Chunks(states.items())
-            for tp, state in piece
+            async for chunk in Chunks(states.items())
+            for tp, state in chunk
         ]
-        return await self._sort_out(states, await self._write(ops))
+        return await self._collect_results(states, await self._write(ops))
 
-    async def _sort_out(self, states: Mapping[TopicPartition, LeaderAndIsr], results: Sequence[WriteResult]) -> Changed:
+    async def _collect_results(
+        self, states: Mapping[TopicPartition, LeaderAndIsr], results: Sequence[WriteResult]
+    ) -> Changed:
         changed = Changed()
-        async for piece in Chunks(zip(states.items(), results, strict=True)):
-            self._take_over(piece, changed)
+        async for chunk in Chunks(zip(states.items(), results, strict=True)):
+            self._apply_results(chunk, changed)
         return changed
 
-    def _take_over(
+    def _apply_results(
         self, results: Iterable[tuple[tuple[TopicPartition, LeaderAndIsr], WriteResult]], changed: Changed
     ) -> None:
-        """What came of these writes, into `changed` and the context."""
-        there: States = {}
+        """Adds write results to `changed` and to the context."""
+        current: States = {}
         for (tp, state), result in results:
             if isinstance(result, Written):
-                there[tp] = changed.written[tp] = state.at(result.version)
+                current[tp] = changed.written[tp] = state.at(result.version)
             elif not isinstance(result, Stale):
                 changed.failed[tp] = FailureReason.TOO_BIG
             elif result.now is None:
                 changed.failed[tp] = FailureReason.VANISHED
-            elif isinstance(found := self._understood(tp, result.now), LeaderAndIsr):
-                there[tp] = found
+            elif isinstance(found := self._decode(tp, result.now), LeaderAndIsr):
+                current[tp] = found
                 changed.stale.append(tp)
             else:
                 changed.failed[tp] = found
-        self._context.set_leadership(there)
+        self._context.set_leadership(current)
 
-    def _understood(self, tp: TopicPartition, node: Node) -> LeaderAndIsr | FailureReason:
-        """A state that this term may change; one of a newer controller is left alone."""
+    def _decode(self, tp: TopicPartition, node: Node) -> LeaderAndIsr | FailureReason:
+        """Decodes a state znode. Returns a failure reason if it is corrupt or a newer controller wrote it."""
         try:
             state = decode_state(tp, node.data, node.stat.version)
-        except CorruptZnodeError as bad:
-            self._skipped.unreadable(bad, node, event="read state")
+        except CorruptZnodeError as error:
+            self._skipped.unreadable(error, node, event="read state")
             return FailureReason.NO_STATE
         return state if state.controller_epoch <= self._context.epoch else FailureReason.SUPERSEDED
 
     async def _write(self, ops: Sequence[Create | SetData]) -> list[WriteResult]:
-        """Fenced. Raises FencedError, and records what was refused."""
+        """Writes with the fence. If fenced, records the rejected paths and raises FencedError."""
         try:
             return await self._store.write_each(ops, fence=await fence_of_states(self._context, self._store))
         except FencedError:
@@ -154,22 +155,22 @@ class StateZnodes:
 
 
 class Rewrite:
-    """A change that is decided from the context and written, and decided anew for whoever was stale:
+    """A read-modify-write loop over cached partition states, which retries version conflicts.
 
     while states := await rewrite.states():
-        await rewrite.write(decided from states)
+        await rewrite.write(decide(states))
     """
 
     def __init__(self, znodes: StateZnodes, tps: Iterable[TopicPartition]) -> None:
         self.changed = Changed()
-        """What came of it, once nobody is stale any more."""
+        """The accumulated outcome, complete when the loop ends."""
         self._znodes, self._pending = znodes, tps
 
     async def states(self) -> States:
-        """Those that are to be decided, as the context has them now; empty: it is done."""
+        """Returns the cached states that still need a decision. The loop ends when there are none."""
         states: States = {}
-        async for piece in Chunks(self._pending):
-            for tp in piece:
+        async for chunk in Chunks(self._pending):
+            for tp in chunk:
                 if (state := self._znodes.known(tp)) is None:
                     self.changed.failed[tp] = FailureReason.NO_STATE
                 else:
@@ -178,12 +179,12 @@ class Rewrite:
         return states
 
     async def write(self, decided: Mapping[TopicPartition, LeaderAndIsr]) -> None:
-        """Those of them that shall be otherwise. Raises FencedError."""
+        """Writes the changed states and queues version conflicts for the next round. Raises FencedError."""
         written = await self._znodes.compare_and_set(decided)
         self.changed.written.update(written.written)
         self.changed.failed.update(written.failed)
         self._pending = written.stale
 
     async def read_again(self, decided: Mapping[TopicPartition, LeaderAndIsr]) -> None:
-        """Of those that need no write, which would tell: whoever somebody has changed unseen is decided anew."""
+        """Rereads states that needed no write, and queues those that changed in ZooKeeper for the next round."""
         self._pending = [*self._pending, *await self._znodes.load_changed(decided)]

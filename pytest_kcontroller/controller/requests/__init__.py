@@ -1,6 +1,6 @@
-"""What clients ask of the controller, as on the wire: each is an event, and the event's answer is the response.
+"""Translates admin client requests into controller events, and their results into responses.
 
-A new request is a line in HANDLERS besides its module.
+To add a request, write its module and list it in HANDLERS.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pytest_kcontroller.wire.message import Response
 from pytest_kcontroller.wire.messages import ApiKey
 
 Ask = Callable[[Callable[[Any, asyncio.Future[Any]], RequestEvent], Any], Awaitable[Any]]
-"""Puts the event of this kind about a request, and gives its answer."""
+"""Enqueues a request as an event of the given class and waits for its result (Controller.submit)."""
 
 HANDLERS: Mapping[ApiKey, Callable[[Ask, Any], Awaitable[Response]]] = {
     ApiKey.ELECT_LEADERS: elect_leaders.handle,
@@ -29,6 +29,6 @@ HANDLERS: Mapping[ApiKey, Callable[[Ask, Any], Awaitable[Response]]] = {
 }
 
 
-def handlers_of(ask: Ask) -> Mapping[int, Callable[[Any], Awaitable[Response]]]:
-    """For wire.server.serve."""
-    return {int(key): partial(handle, ask) for key, handle in HANDLERS.items()}
+def handlers_of(submit: Ask) -> Mapping[int, Callable[[Any], Awaitable[Response]]]:
+    """Returns the handlers for wire.server.serve."""
+    return {int(key): partial(handle, submit) for key, handle in HANDLERS.items()}

@@ -1,4 +1,4 @@
-"""AlterPartitionReassignments: other replicas for partitions, or as they were before (KIP-455).
+"""AlterPartitionReassignments: starts or cancels reassignments (KIP-455).
 
 Source: kafka.server.KafkaApis.handleAlterPartitionReassignmentsRequest (3.9).
 """
@@ -22,16 +22,16 @@ from pytest_kcontroller.wire.messages import (
 
 
 async def handle(
-    ask: Callable[..., Awaitable[Any]], request: AlterPartitionReassignmentsRequest
+    submit: Callable[..., Awaitable[Any]], request: AlterPartitionReassignmentsRequest
 ) -> AlterPartitionReassignmentsResponse:
-    wanted = {
+    targets = {
         TopicPartition(topic.name, partition.partition_index): partition.replicas
         for topic in request.topics
         for partition in topic.partitions
     }
-    answer: ReassignmentAnswer = await ask(ApiPartitionReassignment, wanted)
+    outcome: ReassignmentAnswer = await submit(ApiPartitionReassignment, targets)
     topics: dict[str, list[ReassignablePartitionResponse]] = {}
-    for tp, result in answer.partitions.items():
+    for tp, result in outcome.partitions.items():
         topics.setdefault(tp.topic, []).append(
             ReassignablePartitionResponse(
                 partition_index=tp.partition, error_code=int(result.error), error_message=result.message
@@ -39,6 +39,6 @@ async def handle(
         )
     return AlterPartitionReassignmentsResponse(
         throttle_time_ms=0,
-        error_code=int(answer.error),
+        error_code=int(outcome.error),
         responses=[ReassignableTopicResponse(name=name, partitions=partitions) for name, partitions in topics.items()],
     )

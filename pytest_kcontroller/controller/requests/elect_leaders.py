@@ -1,7 +1,7 @@
-"""ElectLeaders: elect preferred leaders, or unclean ones (KIP-183, KIP-460).
+"""ElectLeaders: runs preferred or unclean elections (KIP-183, KIP-460).
 
-Source: kafka.server.KafkaApis.handleElectLeaders (3.9). It is answered when the controller has written the leaders; Kafka
-waits besides until its broker has heard of them.
+Source: kafka.server.KafkaApis.handleElectLeaders (3.9). The response is sent once the controller has written the
+leaders. Kafka also waits for them to reach the broker's metadata cache.
 """
 
 from __future__ import annotations
@@ -26,25 +26,27 @@ from pytest_kcontroller.wire.messages import (
 )
 
 
-async def handle(ask: Callable[..., Awaitable[Any]], request: ElectLeadersRequest) -> ElectLeadersResponse:
-    asked = None
+async def handle(submit: Callable[..., Awaitable[Any]], request: ElectLeadersRequest) -> ElectLeadersResponse:
+    requested = None
     if request.topic_partitions is not None:
-        asked = tuple(TopicPartition(each.topic, n) for each in request.topic_partitions for n in each.partitions)
+        requested = tuple(TopicPartition(each.topic, n) for each in request.topic_partitions for n in each.partitions)
     if request.election_type not in list(ElectionType):
-        return _response(ElectLeadersAnswer(ErrorCode.INVALID_REQUEST), asked)
-    wanted = ElectLeaders(type=ElectionType(request.election_type), partitions=asked)
-    return _response(await ask(ReplicaLeaderElection, wanted), asked)
+        return _response(ElectLeadersAnswer(ErrorCode.INVALID_REQUEST), requested)
+    election = ElectLeaders(type=ElectionType(request.election_type), partitions=requested)
+    return _response(await submit(ReplicaLeaderElection, election), requested)
 
 
-def _response(answer: ElectLeadersAnswer, asked: tuple[TopicPartition, ...] | None) -> ElectLeadersResponse:
-    """Who asked for all partitions is not told of those that needed no election, as in Kafka. An error of the whole is said
-    of each partition too: version 0 has no other place for it."""
-    results = answer.results
-    if answer.error is not ErrorCode.NONE:
-        results = dict.fromkeys(asked or (), ElectionResult(answer.error))
+def _response(outcome: ElectLeadersAnswer, requested: tuple[TopicPartition, ...] | None) -> ElectLeadersResponse:
+    """Builds the response. As in Kafka, a request for all partitions omits those that needed no election.
+
+    A top-level error is repeated for each partition, because version 0 has no field for it.
+    """
+    results = outcome.results
+    if outcome.error is not ErrorCode.NONE:
+        results = dict.fromkeys(requested or (), ElectionResult(outcome.error))
     topics: dict[str, list[ElectLeadersPartitionResult]] = {}
     for tp, result in results.items():
-        if asked is not None or result.error is not ErrorCode.ELECTION_NOT_NEEDED:
+        if requested is not None or result.error is not ErrorCode.ELECTION_NOT_NEEDED:
             topics.setdefault(tp.topic, []).append(
                 ElectLeadersPartitionResult(
                     partition_id=tp.partition, error_code=int(result.error), error_message=result.message
@@ -52,7 +54,7 @@ def _response(answer: ElectLeadersAnswer, asked: tuple[TopicPartition, ...] | No
             )
     return ElectLeadersResponse(
         throttle_time_ms=0,
-        error_code=int(answer.error),
+        error_code=int(outcome.error),
         replica_election_results=[
             ReplicaElectionResult(topic=topic, partition_result=each) for topic, each in topics.items()
         ],

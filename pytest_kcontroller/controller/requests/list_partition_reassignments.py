@@ -1,4 +1,4 @@
-"""ListPartitionReassignments: which partitions are being reassigned (KIP-455).
+"""ListPartitionReassignments: lists the reassignments in progress (KIP-455).
 
 Source: kafka.server.KafkaApis.handleListPartitionReassignmentsRequest (3.9).
 """
@@ -22,24 +22,26 @@ from pytest_kcontroller.wire.messages import (
 
 
 async def handle(
-    ask: Callable[..., Awaitable[Any]], request: ListPartitionReassignmentsRequest
+    submit: Callable[..., Awaitable[Any]], request: ListPartitionReassignmentsRequest
 ) -> ListPartitionReassignmentsResponse:
-    asked = None
+    requested = None
     if request.topics is not None:
-        asked = [TopicPartition(topic.name, number) for topic in request.topics for number in topic.partition_indexes]
-    answer: ReassignmentsUnderWay = await ask(ListPartitionReassignments, asked)
+        requested = [
+            TopicPartition(topic.name, number) for topic in request.topics for number in topic.partition_indexes
+        ]
+    ongoing: ReassignmentsUnderWay = await submit(ListPartitionReassignments, requested)
     topics: dict[str, list[OngoingPartitionReassignment]] = {}
-    for tp, now in answer.partitions.items():
+    for tp, assignment in ongoing.partitions.items():
         topics.setdefault(tp.topic, []).append(
             OngoingPartitionReassignment(
                 partition_index=tp.partition,
-                replicas=now.replicas,
-                adding_replicas=now.adding,
-                removing_replicas=now.removing,
+                replicas=assignment.replicas,
+                adding_replicas=assignment.adding,
+                removing_replicas=assignment.removing,
             )
         )
     return ListPartitionReassignmentsResponse(
         throttle_time_ms=0,
-        error_code=int(answer.error),
+        error_code=int(ongoing.error),
         topics=[OngoingTopicReassignment(name=name, partitions=partitions) for name, partitions in topics.items()],
     )
