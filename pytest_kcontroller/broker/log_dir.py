@@ -27,9 +27,7 @@ VERSION = 0
 
 
 class LogDirFailedError(EnvironmentFailure):
-    """The last log directory failed. The broker halts without a controlled shutdown or closing its session
-    (Exit.halt(1)).
-    """
+    """The last log directory failed. The broker halts at once and leaves its session to expire (Kafka: Exit.halt)."""
 
     exit_status = 1
 
@@ -53,9 +51,7 @@ class LogDir:
         """`fail` is called with the directory, the file and the first error."""
         self.name = name
         self.partitions: dict[TopicPartition, str] = {}
-        """Partition -> its line in the checkpoint, in creation order. Cached because every change rewrites the whole
-        file.
-        """
+        """Partition -> its cached checkpoint line, in creation order. Every change rewrites the whole file."""
         self.failed = False
         self._disk, self._fail = disk, fail
 
@@ -157,9 +153,7 @@ class LogDirs:
                 each.save()
 
     async def keep(self, clock: Clock, every_us: int) -> NoReturn:
-        """Writes the checkpoints until cancelled or all directories have failed. Kafka starts at the first
-        LeaderAndIsr.
-        """
+        """Writes checkpoints until cancelled or all directories fail. Kafka starts at the first LeaderAndIsr."""
         while True:
             await clock.sleep_us(every_us)
             for each in self.live:

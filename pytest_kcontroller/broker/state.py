@@ -26,9 +26,7 @@ class BrokerState:
     def __init__(
         self, broker: int, record: Record, link: Callable[[int], Address | None], log_dirs: LogDirs | None = None
     ) -> None:
-        """`link` returns a node's proxy address, or None to use its registered one. Without `log_dirs`, nothing is
-        persisted.
-        """
+        """`link` returns a node's proxy address, if it has one. Without `log_dirs`, nothing is persisted."""
         self.broker, self.record, self._link, self.log_dirs = broker, record, link, log_dirs
         if log_dirs is not None:
             log_dirs.gone_offline = self._go_offline

@@ -125,9 +125,7 @@ class Batch:
             self._metadata_to_all = True
 
     def update_metadata(self, brokers: Iterable[int], tps: Iterable[TopicPartition] = ()) -> None:
-        """Adds an UpdateMetadata; without partitions it lists only the live brokers. Partitions with no state are
-        omitted.
-        """
+        """Adds an UpdateMetadata. It always lists the live brokers, and omits partitions that have no state."""
         self._metadata_to.update(dict.fromkeys(broker for broker in brokers if broker >= 0))
         self._add_metadata(tps)
 

@@ -99,9 +99,7 @@ class Context:
         return self.live(broker) and tp not in self.failed_on(broker)
 
     def set_on_failed_disk(self, broker: int, tps: Iterable[TopicPartition], *, failed: bool) -> list[TopicPartition]:
-        """Sets whether replicas are in a failed log directory, until the broker unregisters. Returns those that
-        changed.
-        """
+        """Sets whether replicas are in a failed log directory. Returns those that changed. `unregister` resets it."""
         known = self._failed_disks.setdefault(broker, {})
         changed = [tp for tp in tps if (tp in known) is not failed]
         for tp in changed:

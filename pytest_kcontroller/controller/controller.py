@@ -63,8 +63,7 @@ class Controller:
         channels: MakeChannels | None = None,
         plugin_limit_s: float = LIMIT_S,
     ) -> None:
-        """`config` uses Kafka's setting names. `link(broker)` returns an address that overrides the registered one, or
-        None.
+        """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
 
         `channels` creates the channels to the brokers; by default they use the runtime's transport.
         """

@@ -18,9 +18,7 @@ from pytest_kcontroller.zookeeper.znodes import ISR_CHANGE_NOTIFICATION, LOG_DIR
 
 
 async def fail_over(term: Term) -> None:
-    """Loads the cluster state, starts the state machines, and resumes reassignments and deletions. Store errors
-    propagate.
-    """
+    """Loads the cluster state, starts the state machines, and resumes pending work. Store errors propagate."""
     start_us = term.runtime.clock.now_us()
     for parent in (LOG_DIR_EVENT_NOTIFICATION, ISR_CHANGE_NOTIFICATION):
         await forget_notifications(term, parent)

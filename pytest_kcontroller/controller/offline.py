@@ -14,8 +14,7 @@ from pytest_kcontroller.controller.transitions import (
 
 
 async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> None:
-    """Elects new leaders, shrinks ISRs and pauses affected deletions. The context must already show the replicas
-    offline.
+    """Elects new leaders, shrinks ISRs and pauses deletions for replicas that the context already shows as offline.
 
     All brokers get the new list of live brokers even if nothing else changed (KAFKA-13225). Source:
     KafkaController.onReplicasBecomeOffline.

@@ -59,9 +59,7 @@ async def resume(term: Term, predicate: Callable[[TopicPartition, Assignment], b
 
 
 async def complete(term: Term, tps: Iterable[TopicPartition]) -> None:
-    """Finishes the reassignments whose target is in sync (KafkaController.maybeCompleteReassignment). Raises as
-    `start`.
-    """
+    """Finishes reassignments whose target is in sync (KafkaController.maybeCompleteReassignment). Raises as `start`."""
     for tp in tps:
         if term.context.is_reassigning(tp) and await _in_sync(term, tp):
             await _advance_or_fail(term, tp, term.context.assignments[tp])
@@ -242,9 +240,7 @@ def tell_target(context: Context, tp: TopicPartition, done: Assignment) -> None:
 
 
 async def _move_leader_if_required(term: Term, tp: TopicPartition, target: Sequence[int]) -> bool:
-    """Moves leadership to `target` if needed; returns success
-    (KafkaController.moveReassignedPartitionLeaderIfRequired).
-    """
+    """Tries to make a target replica lead; returns success (KafkaController.moveReassignedPartitionLeaderIfRequired)."""
     context = term.context
     if (known := context.leadership.get(tp)) is None:
         raise CannotReassignError(f"{tp} has no leader yet")

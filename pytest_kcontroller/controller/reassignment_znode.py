@@ -68,9 +68,7 @@ def version_to_replace(node: Node) -> int:
 
 
 def _entries(term: Term, node: Node | None) -> Targets:
-    """Decodes the znode. As in Kafka, an unreadable one counts as empty; it is reported, and removed by the next
-    update.
-    """
+    """Decodes the znode. An unreadable one is reported and, as in Kafka, counts as empty and is later removed."""
     if node is None:
         return {}
     try:

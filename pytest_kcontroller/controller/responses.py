@@ -16,9 +16,7 @@ from pytest_kcontroller.wire.messages import (
 
 
 def record_answer(record: Record, broker: int, request: Any, response: Any) -> None:
-    """Records `leader.answered` for the partitions that `broker` now leads, and `replicas.deleted` for deleted
-    replicas.
-    """
+    """Records `leader.answered` for partitions that `broker` now leads, and `replicas.deleted` for its deletions."""
     if response.error_code != ErrorCode.NONE:
         return
     if isinstance(request, LeaderAndIsrRequest):

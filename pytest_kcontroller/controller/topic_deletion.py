@@ -165,10 +165,9 @@ def _adopt_stateless_replicas(context: Context, topics: Sequence[str]) -> None:
 
 
 async def _complete_deletion(term: Term, topics: Sequence[str]) -> None:
-    """Removes the znodes of topics whose replicas are all deleted. Markers go last, so that a new controller can
-    resume.
+    """Removes the znodes of topics whose replicas are all deleted. Markers go last, so that a successor can resume.
 
-    Source: completeDeleteTopic. Kafka first mutes the watch on the topic znode, which is harmless here.
+    Source: completeDeleteTopic. Kafka first mutes the watch on the topic znode; here that watch is harmless.
     """
     context = term.context
     replicas = {str(tp): list(context.assignments[tp].replicas) for tp in _partitions(context, topics)}

@@ -29,9 +29,7 @@ def _with_faults(handler: Handler, api: str, holds: Holds) -> Handler:
     request_point, reply_point = f"{REQUEST}:{api}", f"{REPLY}:{api}"
 
     async def handle(request: Any) -> Response:
-        """Handles the request. To drop the response afterwards, raises ConnectionClosedError, which closes the
-        connection.
-        """
+        """Handles the request. Drops the response by raising ConnectionClosedError, which closes the connection."""
         await holds.reach(request_point)
         response = await handler(request)
         if holds.loses(reply_point):

@@ -45,9 +45,7 @@ class ClientSide:
         self._changed = asyncio.Event()
 
     async def wait_until(self, ready: Callable[[], bool], *, timeout_ms: int) -> bool:
-        """Waits until `ready()` holds, checking after each metadata change. Returns False on timeout (Kafka's
-        purgatory).
-        """
+        """Waits for the metadata to satisfy `ready()`, like Kafka's purgatory. Returns False on timeout."""
         try:
             async with within(max(0, timeout_ms) / 1000):
                 while not ready():

@@ -24,9 +24,7 @@ from pytest_kcontroller.zookeeper.store import Store
 
 
 async def create(store: Store, path: str, data: bytes = b"") -> bool:
-    """Creates a znode; returns False if it existed. After a connection loss, an existing one with `data` counts as
-    created.
-    """
+    """Creates a znode; returns False if it existed. After a connection loss, one with this `data` counts as created."""
     lost = False
     while True:
         try:

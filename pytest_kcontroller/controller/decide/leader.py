@@ -41,9 +41,7 @@ class Elected:
 
 
 def first_leader(context: Context, tp: TopicPartition) -> LeaderAndIsr | None:
-    """Returns a new partition's state, or None if no replica is online. The first online replica leads; all are in
-    sync.
-    """
+    """Returns a new partition's state: the online replicas are the ISR and the first leads. None if there are none."""
     live = tuple(replica for replica in context.assignments[tp].replicas if context.online(tp, replica))
     if not live:
         return None
@@ -107,8 +105,7 @@ class Elections:
         unclean: Container[TopicPartition] = (),
         counts: dict[int, int] | None = None,
     ) -> list[tuple[TopicPartition, Elected | None]]:
-        """Returns each partition's election, or None if it gets no leader. Selectors see the earlier choices in the
-        counts.
+        """Returns each partition's election, or None if it gets no leader. Leader counts include earlier choices.
 
         `unclean` holds the partitions that allow a leader from outside the ISR if no ISR member is live. `counts`, the
         number of partitions that each broker leads, is updated in place for elections that run before these are
@@ -148,9 +145,7 @@ class Elections:
         return selections
 
     def _select_remaining(self, batch: _ElectionBatch, selector: LeaderSelector, selections: list[_Selection]) -> None:
-        """Appends the missing results in partition order. Changes nothing else, since it may run in an abandoned
-        thread.
-        """
+        """Appends the missing results in partition order. No other side effects: it may run in an abandoned thread."""
         counts = dict(batch.counts)
         table = batch.context.table(counts)
         for index, (tp, state) in enumerate(batch.states.items()):
@@ -167,7 +162,7 @@ class Elections:
             propagate = isinstance(error, CallAborted) or type(selector) in self._trusted
             if propagate and not isinstance(error, Exception):
                 raise
-            choice, why = None, f"it raised {safe_repr(error)}"
+            choice, why = None, f"the selector raised {safe_repr(error)}"
         return _Selection(choice) if why is None else _Selection(self._defaults[reason].select(view, reason), why)
 
 

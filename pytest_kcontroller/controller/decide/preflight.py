@@ -17,9 +17,7 @@ TOPIC = "__trial"
 def without_answer(
     selectors: Mapping[ElectionReason, LeaderSelector], trusted: Iterable[type], *, limit_s: float
 ) -> dict[str, str]:
-    """Returns name -> message for each selector that exceeds `limit_s` of real time. Results and exceptions are
-    ignored.
-    """
+    """Returns name -> message for each selector that exceeds `limit_s` of real time. Ignores results and exceptions."""
     hanging: dict[str, str] = {}
     for reason, selector in selectors.items():
         if type(selector) in trusted or selector.name in hanging:

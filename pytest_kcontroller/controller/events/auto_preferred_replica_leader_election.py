@@ -24,9 +24,7 @@ FIRST_S = 5
 
 @dataclass(frozen=True, slots=True)
 class AutoPreferredReplicaLeaderElection(TermEvent):
-    """Source: KafkaController.checkAndTriggerAutoLeaderRebalance. As since Kafka 3.4, it also runs during
-    reassignments.
-    """
+    """Source: KafkaController.checkAndTriggerAutoLeaderRebalance. Also runs during reassignments (Kafka 3.4+)."""
 
     name = "AutoPreferredReplicaLeaderElection"
     source = "a timer, if auto.leader.rebalance.enable"

@@ -29,9 +29,7 @@ class Refusals:
         cause: str,
         failures: Mapping[TopicPartition, FailureReason] | Mapping[tuple[TopicPartition, int], FailureReason],
     ) -> None:
-        """Reports failures; `machine` is "partition" or "replica". Having no eligible leader is normal and not
-        reported.
-        """
+        """Reports the failures of the "partition" or "replica" `machine`, except NO_LEADER, which is normal."""
         errors = {_name(key): why for key, why in failures.items() if why is not FailureReason.NO_LEADER}
         if not errors:
             return

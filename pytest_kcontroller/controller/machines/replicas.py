@@ -146,9 +146,7 @@ class ReplicaMachine:
         return failures
 
     def _send_removal(self, broker: int, done: list[TopicPartition], batch: Batch) -> None:
-        """Notifies the other replicas. Unchanged states also get the current controller epoch
-        (doRemoveReplicasFromIsr).
-        """
+        """Notifies the other replicas, with the current controller epoch even if unwritten (doRemoveReplicasFromIsr)."""
         context, leadership = self._context, self._context.leadership
         context.set_leadership({tp: leadership[tp].by(context.epoch) for tp in done})
         for tp in context.not_deleted(done):
