@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 
 from pytest_kcontroller.broker.clients import handlers_of as handlers_of_clients
-from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.handlers import handlers_of
 from pytest_kcontroller.broker.isr import IsrSender
 from pytest_kcontroller.broker.log_dir import LogDirs
@@ -35,7 +35,7 @@ class BrokerHalf:
         `request_timeout_us` limits one AlterPartition (Kafka: controller.socket.timeout.ms, 30 s).
         """
         self.state = BrokerState(broker, record, address_of, log_dirs)
-        self.clients: ClientSide | None = None
+        self.clients: ClientContext | None = None
         """None if this broker does not serve clients."""
         self._transport = transport
         self._isr = IsrSender(self.state, transport, request_timeout_us=request_timeout_us)
@@ -45,7 +45,7 @@ class BrokerHalf:
         """Returns the handlers for wire.server.serve."""
         return {**handlers_of(self.state), **({} if self.clients is None else handlers_of_clients(self.clients))}
 
-    def registered(self, broker_epoch: int) -> None:
+    def on_registered(self, broker_epoch: int) -> None:
         """Sets the broker epoch, which is the czxid of the new registration in /brokers/ids."""
         self.state.broker_epoch = broker_epoch
         self._isr.wake()
@@ -59,6 +59,6 @@ class BrokerHalf:
         """Sends ISR changes to the controller until cancelled."""
         await self._isr.run()
 
-    async def ask_for_shutdown(self, clock: Clock, limits: ShutdownLimits) -> ShutdownResult:
+    async def controlled_shutdown(self, clock: Clock, limits: ShutdownLimits) -> ShutdownResult:
         """Asks the controller to move leadership off this broker before it stops."""
         return await controlled_shutdown(self.state, limits, transport=self._transport, clock=clock)

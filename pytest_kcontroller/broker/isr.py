@@ -26,8 +26,8 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.topic_ids import topic_id_text, topic_uuid
 
-FIRST_PAUSE_US = 50_000
-LONGEST_PAUSE_US = 1_000_000
+INITIAL_BACKOFF_US = 50_000
+MAX_BACKOFF_US = 1_000_000
 
 
 class IsrSender:
@@ -44,24 +44,24 @@ class IsrSender:
         """Triggers a check for ISR changes, and drops the connection to a replaced controller."""
         if self._client_key is not None and self._client_key[:2] != self._controller():
             self._drop_client()
-        if self._replicas.any_short or self._state.several_dirs:
+        if self._replicas.any_under_replicated or self._state.several_dirs:
             self._wake.set()
 
     async def run(self) -> None:
         """Sends pending ISR changes until cancelled."""
-        backoff_us = FIRST_PAUSE_US
+        backoff_us = INITIAL_BACKOFF_US
         try:
             while True:
                 self._wake.clear()
                 pending = self._state.pending_isrs()
                 if not pending:
-                    backoff_us = FIRST_PAUSE_US
+                    backoff_us = INITIAL_BACKOFF_US
                     await self._wake.wait()
                 elif await self._send(pending):
-                    backoff_us = FIRST_PAUSE_US
+                    backoff_us = INITIAL_BACKOFF_US
                 else:
                     await self._back_off(backoff_us)
-                    backoff_us = min(backoff_us * 2, LONGEST_PAUSE_US)
+                    backoff_us = min(backoff_us * 2, MAX_BACKOFF_US)
         finally:
             self._drop_client()
 

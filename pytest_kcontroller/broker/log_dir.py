@@ -93,7 +93,7 @@ class LogDirs:
         self._record = record
         self._all = tuple(LogDir(name, disk, self._fail) for name in log_dir_names(count))
         self.several = count > 1
-        self.gone_offline: Callable[[Iterable[TopicPartition]], list[TopicPartition]] = lambda _: []
+        self.on_offline: Callable[[Iterable[TopicPartition]], list[TopicPartition]] = lambda _: []
         """Called with the partitions of a failed directory, unless it was the last. Returns those that were hosted."""
         self._notify_due, self._unreported = asyncio.Event(), False
         self._all_failed = asyncio.Event()
@@ -152,7 +152,7 @@ class LogDirs:
             for each in changed:
                 each.save()
 
-    async def keep(self, clock: Clock, every_us: int) -> NoReturn:
+    async def checkpoint_periodically(self, clock: Clock, every_us: int) -> NoReturn:
         """Writes checkpoints until cancelled or all directories fail. Kafka starts at the first LeaderAndIsr."""
         while True:
             await clock.sleep_us(every_us)
@@ -173,7 +173,7 @@ class LogDirs:
         if self._halted is not None:
             raise self._halted
 
-    async def announce(self, notify: Callable[[], Awaitable[bool]]) -> NoReturn:
+    async def notify_failures(self, notify: Callable[[], Awaitable[bool]]) -> NoReturn:
         """Calls `notify` after directories fail. If it returns False, calls it again after `retry_notification`."""
         while True:
             await self._notify_due.wait()
@@ -182,7 +182,7 @@ class LogDirs:
                 self._unreported = False
                 self._unreported = not await notify() or self._unreported
 
-    def remind(self) -> None:
+    def retry_notification(self) -> None:
         """Retries a failed notification. Call it when the node has a new session."""
         self._notify_due.set()
 
@@ -200,5 +200,5 @@ class LogDirs:
             self._all_failed.set()
             raise self._halted from None
         self._notify_due.set()
-        offline = [str(tp) for tp in self.gone_offline(lost)]
+        offline = [str(tp) for tp in self.on_offline(lost)]
         self._record(BrokerLogDirOffline(directory=log_dir.name, partitions=offline, file=file, code=code, why=why))

@@ -88,7 +88,7 @@ class Replicas:
     def get(self, tp: TopicPartition) -> Replica | None:
         return self._hosted.get(tp)
 
-    def unheard_of(self, tp: TopicPartition) -> bool:
+    def is_unknown(self, tp: TopicPartition) -> bool:
         """Whether the partition is neither hosted nor offline."""
         return tp not in self._hosted and tp not in self._offline
 
@@ -103,7 +103,7 @@ class Replicas:
         return len(self._led)
 
     @property
-    def any_short(self) -> bool:
+    def any_under_replicated(self) -> bool:
         """Whether `pending` may find followers to add, or changes to retry."""
         return bool(self._under_replicated)
 
@@ -112,7 +112,7 @@ class Replicas:
 
         A `broker_epoch` below this broker's own is stale. An unknown (-1) or higher one passes (KIP-380, KAFKA-9965).
         """
-        if is_for_earlier_life(broker_epoch, own_broker_epoch):
+        if is_broker_epoch_stale(broker_epoch, own_broker_epoch):
             return ErrorCode.STALE_BROKER_EPOCH
         if controller_epoch < self.controller_epoch:
             return ErrorCode.STALE_CONTROLLER_EPOCH
@@ -247,7 +247,7 @@ class Replicas:
 
 
 @seam("broker.is-for-earlier-life")
-def is_for_earlier_life(broker_epoch: int, own_broker_epoch: int) -> bool:
+def is_broker_epoch_stale(broker_epoch: int, own_broker_epoch: int) -> bool:
     """Whether a request has a broker epoch from before this broker's latest registration (KAFKA-7235)."""
     return UNKNOWN_EPOCH != broker_epoch < own_broker_epoch
 

@@ -29,7 +29,7 @@ class ShutdownLimits:
     """The retry limits. Like Kafka's controlled.shutdown.max.retries, `tries` includes the first attempt."""
 
     tries: int
-    pause_us: int
+    backoff_us: int
 
     @classmethod
     def of(cls, config: Mapping[str, Any]) -> ShutdownLimits | None:
@@ -38,12 +38,12 @@ class ShutdownLimits:
         if not CONTROLLED_SHUTDOWN.of(config) or tries == 0:
             return None
         backoff_us = CONTROLLED_SHUTDOWN_BACKOFF_MS.of(config) * 1000
-        return cls(tries=tries, pause_us=backoff_us)
+        return cls(tries=tries, backoff_us=backoff_us)
 
     @property
     def max_duration_us(self) -> int:
         """The total duration if every attempt times out."""
-        return self.tries * REQUEST_TIMEOUT_US + (self.tries - 1) * self.pause_us
+        return self.tries * REQUEST_TIMEOUT_US + (self.tries - 1) * self.backoff_us
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,7 +63,7 @@ async def controlled_shutdown(
     why = "no request was sent"
     for attempt in range(1, limits.tries + 1):
         if attempt > 1:
-            await clock.sleep_us(limits.pause_us)
+            await clock.sleep_us(limits.backoff_us)
         if (address := state.address_of(state.metadata.controller)) is None:
             why = "no controller is known"
             continue

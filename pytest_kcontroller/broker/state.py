@@ -29,7 +29,7 @@ class BrokerState:
         """`link` returns a node's proxy address, if it has one. Without `log_dirs`, nothing is persisted."""
         self.broker, self.record, self._link, self.log_dirs = broker, record, link, log_dirs
         if log_dirs is not None:
-            log_dirs.gone_offline = self._go_offline
+            log_dirs.on_offline = self._go_offline
         self.replicas = Replicas(broker)
         self.metadata = MetadataCache()
         self.broker_epoch = UNKNOWN_EPOCH

@@ -77,7 +77,7 @@ class Requests:
             self._send(broker, request)
             await breather.after(sum(len(topic.partition_states) for topic in request.topic_states))
         self._open = None
-        await batch.let_go()
+        await batch.release()
 
     async def update_metadata(self, brokers: Iterable[int], tps: Iterable[TopicPartition] = ()) -> None:
         """Sends a batch that contains only an UpdateMetadata."""
@@ -164,7 +164,7 @@ class Batch:
             for tps in _chunks(sorted(self._stop[broker])):
                 yield broker, self._build_stop(broker, tps)
 
-    async def let_go(self) -> None:
+    async def release(self) -> None:
         """Frees a sent batch in chunks, because freeing it at once would block the event loop."""
         breather = Yielder()
         for by_broker in (self._leader_and_isr, self._new, self._stop):

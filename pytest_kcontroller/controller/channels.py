@@ -14,7 +14,7 @@ from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Trans
 from pytest_kcontroller.wire.client import RequestClient
 
 RETRY_US = 100_000
-Answered = Callable[[int, Any, Any], None]
+ResponseCallback = Callable[[int, Any, Any], None]
 """Called with (broker, request, response), in request order."""
 
 
@@ -47,7 +47,7 @@ class ChannelManager(Protocol):
         ...
 
 
-MakeChannels = Callable[[Answered], ChannelManager]
+ChannelFactory = Callable[[ResponseCallback], ChannelManager]
 """Creates the channel manager for one term."""
 
 
@@ -85,7 +85,7 @@ class Channels:
         transport: Transport,
         clock: Clock,
         address_of: Callable[[Broker], Address],
-        on_response: Answered,
+        on_response: ResponseCallback,
         *,
         timeout_us: int,
         holds: Holds,

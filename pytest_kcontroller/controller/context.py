@@ -248,7 +248,7 @@ class Context:
         """Whether the topic is queued for deletion. Its partitions then get no elections and no LeaderAndIsr."""
         return tp.topic in self.deletions.queued
 
-    def not_deleted(self, tps: list[TopicPartition]) -> list[TopicPartition]:
+    def excluding_deleted(self, tps: list[TopicPartition]) -> list[TopicPartition]:
         """Returns the partitions whose topics are not queued for deletion."""
         return [tp for tp in tps if tp.topic not in self.deletions.queued] if self.deletions.queued else tps
 
@@ -295,14 +295,11 @@ class Context:
         """Whether any partition of the topic has a state znode, which implies that its `partitions` znode exists."""
         return any(tp in self._leadership for tp in self._topics[topic].partitions)
 
-    def led_by(self, broker: int) -> list[TopicPartition]:
-        return sorted(self._led.get(broker, ()))
-
     def leader_counts(self) -> dict[int, int]:
         """Returns a new mapping from each broker to the number of partitions that it leads."""
         return {broker: len(led) for broker, led in sorted(self._led.items()) if led}
 
-    def led_by_nobody_live(self) -> list[TopicPartition]:
+    def without_live_leader(self) -> list[TopicPartition]:
         """Returns the partitions whose state has no leader or an offline one, except those queued for deletion."""
         dead = [tp for leader in sorted(self._led) if not self.live(leader) for tp in self._led[leader]]
         failed = [
@@ -312,7 +309,7 @@ class Context:
             for tp in self._failed_disks[broker]
             if tp in self._led.get(broker, ())
         ]
-        return self.not_deleted(sorted(dead + failed))
+        return self.excluding_deleted(sorted(dead + failed))
 
     # --- state machine states
 
@@ -327,9 +324,6 @@ class Context:
     def partitions_in(self, *states: PartitionState) -> list[TopicPartition]:
         """Returns the partitions in any of these states. NonExistent partitions are not tracked, so cannot be listed."""
         return sorted(tp for state in states for tp in self._in_state[state])
-
-    def count_in(self, state: PartitionState) -> int:
-        return len(self._in_state[state])
 
     @property
     def offline_partition_count(self) -> int:

@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Literal
 
 from pytest_kcontroller.controller.candidacy import register_controller, step_down
-from pytest_kcontroller.controller.channels import Answered, Channels, MakeChannels
+from pytest_kcontroller.controller.channels import ResponseCallback, Channels, ChannelFactory
 from pytest_kcontroller.controller.decide.leader import Elections, Selectors
 from pytest_kcontroller.controller.event_queue import EventQueue
 from pytest_kcontroller.controller.events.allocate_producer_ids import AllocateProducerIds
@@ -20,14 +20,14 @@ from pytest_kcontroller.controller.events.controlled_shutdown import ControlledS
 from pytest_kcontroller.controller.events.event import Event, RequestEvent
 from pytest_kcontroller.controller.events.expire import Expire
 from pytest_kcontroller.controller.events.register_broker_and_reelect import announce_session
-from pytest_kcontroller.controller.events.responses import event_of_answer
+from pytest_kcontroller.controller.events.responses import event_of_response
 from pytest_kcontroller.controller.events.watches import event_of
 from pytest_kcontroller.controller.failover import fail_over
 from pytest_kcontroller.controller.failures import consequence, log_failure
 from pytest_kcontroller.controller.metrics import Metrics
 from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
-from pytest_kcontroller.controller.responses import record_answer
+from pytest_kcontroller.controller.responses import record_response
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
@@ -60,7 +60,7 @@ class Controller:
         defaults: Selectors,
         link: Callable[[int], Address | None],
         *,
-        channels: MakeChannels | None = None,
+        channels: ChannelFactory | None = None,
         plugin_limit_s: float = LIMIT_S,
     ) -> None:
         """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
@@ -68,7 +68,7 @@ class Controller:
         `channels` creates the channels to the brokers; by default they use the runtime's transport.
         """
         self._runtime, self._node, self._link = runtime, node, link
-        self._make_channels: MakeChannels = channels or self._connect
+        self._make_channels: ChannelFactory = channels or self._connect
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
         self._config = config
         self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s)
@@ -81,9 +81,9 @@ class Controller:
         self._phase = "starting"
         self._busy = False
 
-    def try_out(self, selectors: Selectors) -> None:
+    def run_preflight(self, selectors: Selectors) -> None:
         """Checks the selectors for hangs; see `Elections.run_preflight`. Call it before `run`."""
-        self._elections.try_out(selectors)
+        self._elections.run_preflight(selectors)
 
     # --- interface for the node
 
@@ -114,13 +114,13 @@ class Controller:
     def handlers(self) -> Mapping[int, Callable[[Any], Awaitable[Any]]]:
         """Returns the handlers for wire.server.serve. Each one enqueues an event and waits for its response."""
         return {
-            int(ApiKey.ALTER_PARTITION): partial(self.ask, AlterPartition),
-            int(ApiKey.CONTROLLED_SHUTDOWN): partial(self.ask, ControlledShutdown),
-            int(ApiKey.ALLOCATE_PRODUCER_IDS): partial(self.ask, AllocateProducerIds),
-            **handlers_of(self.ask),
+            int(ApiKey.ALTER_PARTITION): partial(self.submit, AlterPartition),
+            int(ApiKey.CONTROLLED_SHUTDOWN): partial(self.submit, ControlledShutdown),
+            int(ApiKey.ALLOCATE_PRODUCER_IDS): partial(self.submit, AllocateProducerIds),
+            **handlers_of(self.submit),
         }
 
-    async def ask(self, kind: Callable[[Any, asyncio.Future[Any]], RequestEvent], request: Any) -> Any:
+    async def submit(self, kind: Callable[[Any, asyncio.Future[Any]], RequestEvent], request: Any) -> Any:
         """Enqueues `request` as an event of class `kind` and waits for the response."""
         response: asyncio.Future[Any] = asyncio.get_running_loop().create_future()
         self.put(kind(request, response))
@@ -152,9 +152,9 @@ class Controller:
 
     def _on_response(self, broker: int, request: Any, response: Any) -> None:
         """Records a broker's response and enqueues its event, if it has one."""
-        record_answer(self._runtime.record, broker, request, response)
+        record_response(self._runtime.record, broker, request, response)
         term = self._term
-        if term is not None and (queued := event_of_answer(term.context, broker, request, response)) is not None:
+        if term is not None and (queued := event_of_response(term.context, broker, request, response)) is not None:
             self.put(queued)
 
     async def _consume(self, event: Event) -> None:
@@ -188,7 +188,7 @@ class Controller:
         except Exception as error:  # noqa: BLE001 - as above
             self._record_failure(event, error)
 
-    async def give_up(self, reason: str) -> None:
+    async def resign_and_step_down(self, reason: str) -> None:
         """Resigns and deletes /controller, which leaves the unfinished work to the next controller."""
         store = self._store
         self.resign(reason)
@@ -267,7 +267,7 @@ class Controller:
 
     # --- channels to brokers
 
-    def _connect(self, on_response: Answered) -> Channels:
+    def _connect(self, on_response: ResponseCallback) -> Channels:
         assert self._tasks is not None
         return Channels(
             self._tasks,
@@ -293,4 +293,4 @@ def resign_when_moved(controller: Controller) -> None:
 async def resign_with_unsent_requests(controller: Controller) -> None:
     """Resigns if an event failed between writing and sending, so that a new term updates the brokers (KAFKA-2300)."""
     if controller.term is not None and controller.term.requests.unsent:
-        await controller.give_up("requests to brokers were prepared and could not be sent")
+        await controller.resign_and_step_down("requests to brokers were prepared and could not be sent")

@@ -44,7 +44,7 @@ class Deletions:
         self._ineligible |= dict.fromkeys(marked)
         return marked
 
-    def release(self, topics: Iterable[str]) -> None:
+    def mark_eligible(self, topics: Iterable[str]) -> None:
         for topic in topics:
             self._ineligible.pop(topic, None)
 

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from pytest_kcontroller.controller import topic_deletion
-from pytest_kcontroller.controller.decide.reassignment import strangers
+from pytest_kcontroller.controller.decide.reassignment import stray_replicas
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import schedule_first
 from pytest_kcontroller.controller.events.replica_leader_election import PreferredReplicaElection
 from pytest_kcontroller.controller.events.zk_partition_reassignment import start_requested
 from pytest_kcontroller.controller.loading import read_topics, registered_brokers, topic_names
-from pytest_kcontroller.controller.notifications import forget_notifications
+from pytest_kcontroller.controller.notifications import delete_notifications
 from pytest_kcontroller.controller.reassignment import resume_at_failover
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.history import ControllerFailover
@@ -21,7 +21,7 @@ async def fail_over(term: Term) -> None:
     """Loads the cluster state, starts the state machines, and resumes pending work. Store errors propagate."""
     start_us = term.runtime.clock.now_us()
     for parent in (LOG_DIR_EVENT_NOTIFICATION, ISR_CHANGE_NOTIFICATION):
-        await forget_notifications(term, parent)
+        await delete_notifications(term, parent)
     await term.configs.skip_changes()
     await term.configs.load_default()
     await load(term)
@@ -64,5 +64,8 @@ async def load(term: Term) -> None:
         await breather.after(len(topic.partitions))
     await term.states.load(context.partitions())
     context.strays = {
-        tp: strays async for chunk in Chunks(context.leadership) for tp in chunk if (strays := strangers(context, tp))
+        tp: strays
+        async for chunk in Chunks(context.leadership)
+        for tp in chunk
+        if (strays := stray_replicas(context, tp))
     }

@@ -27,7 +27,7 @@ async def notifications(term: Term, parent: str, decode: Callable[[bytes, str], 
         await _delete(term, paths)
 
 
-async def forget_notifications(term: Term, parent: str) -> None:
+async def delete_notifications(term: Term, parent: str) -> None:
     """Deletes all notifications unread. Used at failover, which reloads the state anyway."""
     await _delete(term, await _watch(term, parent))
 

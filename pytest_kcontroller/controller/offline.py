@@ -13,7 +13,7 @@ from pytest_kcontroller.controller.transitions import (
 )
 
 
-async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> None:
+async def on_replicas_become_offline(term: Term, replicas: Replicas, cause: str) -> None:
     """Elects new leaders, shrinks ISRs and pauses deletions for replicas that the context already shows as offline.
 
     All brokers get the new list of live brokers even if nothing else changed (KAFKA-13225). Source:
@@ -21,11 +21,13 @@ async def replicas_go_offline(term: Term, replicas: Replicas, cause: str) -> Non
     """
     context = term.context
     leaderless = [
-        tp for tp in context.led_by_nobody_live() if context.partition_state(tp) is not PartitionState.NON_EXISTENT
+        tp for tp in context.without_live_leader() if context.partition_state(tp) is not PartitionState.NON_EXISTENT
     ]
     await term.partitions.transition(leaderless, PartitionTransition(target=PartitionState.OFFLINE, cause=cause))
     any_elected = await term.partitions.trigger_online(cause)
-    kept = {broker: remaining for broker, tps in replicas.items() if (remaining := context.not_deleted(list(tps)))}
+    kept = {
+        broker: remaining for broker, tps in replicas.items() if (remaining := context.excluding_deleted(list(tps)))
+    }
     await term.replicas.transition(kept, ReplicaTransition(target=ReplicaState.OFFLINE, cause=cause))
     await topic_deletion.fail_replica_deletion(term, replicas)
     if not kept and not any_elected:

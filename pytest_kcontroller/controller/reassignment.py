@@ -14,10 +14,10 @@ from dataclasses import replace
 
 from pytest_kcontroller.controller import topic_deletion
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.decide.reassignment import is_complete, strangers
+from pytest_kcontroller.controller.decide.reassignment import is_complete, stray_replicas
 from pytest_kcontroller.controller.failures import consequence
 from pytest_kcontroller.controller.fences import fence_of_topics
-from pytest_kcontroller.controller.reassignment_znode import take_out
+from pytest_kcontroller.controller.reassignment_znode import remove_entries
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import (
     PartitionState,
@@ -74,7 +74,7 @@ async def complete_elected(term: Term) -> None:
     await complete(term, [tp for tp in elected if context.is_reassigning(tp) and is_complete(context, tp)])
 
 
-async def resume_with(term: Term, brokers: Sequence[int]) -> None:
+async def resume_for_brokers(term: Term, brokers: Sequence[int]) -> None:
     """Resumes the reassignments whose target includes one of these newly started brokers.
 
     Also resumes those that are already complete, because a partition may only now have got its first leader.
@@ -93,12 +93,16 @@ async def resume_at_failover(term: Term, exclude: Iterable[TopicPartition]) -> N
     """
     context, started = term.context, frozenset(exclude)
     strays = {tp: context.assignments[tp] for tp in context.strays}
-    due = {tp: a for tp, a in (strays | under_way(term)).items() if tp not in started and not context.to_be_deleted(tp)}
+    due = {
+        tp: a
+        for tp, a in (strays | ongoing_reassignments(term)).items()
+        if tp not in started and not context.to_be_deleted(tp)
+    }
     await start(term, due)
 
 
 @seam("controller.reassignments-under-way")
-def under_way(term: Term) -> dict[TopicPartition, Assignment]:
+def ongoing_reassignments(term: Term) -> dict[TopicPartition, Assignment]:
     """Returns the reassignments in progress according to ZooKeeper, ignoring earlier terms (KAFKA-5310)."""
     return {tp: term.context.assignments[tp] for tp in term.context.reassigning()}
 
@@ -145,7 +149,7 @@ async def _update(term: Term, tp: TopicPartition, assignment: Assignment) -> Non
     if current != assignment:
         await _write_assignment(term, tp, assignment)
         context.reassign(tp, assignment)
-    strays = strangers(context, tp)
+    strays = stray_replicas(context, tp)
     for replica in (r for r in strays if r not in current.replicas):
         context.set_replica_state(replica, [tp], ReplicaState.DELETION_INELIGIBLE)
     dropped = [r for r in current.replicas if r not in assignment.replicas]
@@ -220,21 +224,21 @@ async def _finish(term: Term, tp: TopicPartition) -> None:
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition({r: [tp] for r in sorted(assignment.adding)}, online)
     done = Assignment(assignment.target)
-    tell_target(context, tp, done)
+    use_target_assignment(context, tp, done)
     if not await _move_leader_if_required(term, tp, done.replicas) and _in_sync_among(context, tp, assignment.removing):
         context.reassign(tp, assignment)
         raise CannotReassignError(f"no replica in the target {list(done.replicas)} can lead {tp} now")
     await _stop_replicas(term, tp, assignment.removing)
     await _write_assignment(term, tp, done)
     context.reassign(tp, done)
-    await take_out(term, lambda other, target: other == tp and target == done.replicas)
+    await remove_entries(term, lambda other, target: other == tp and target == done.replicas)
     context.end_reassignment(tp)
     await term.requests.update_metadata(context.registered_ids(), [tp])
     await topic_deletion.resume_for_topics(term, [tp.topic])
 
 
 @seam("controller.tell-target")
-def tell_target(context: Context, tp: TopicPartition, done: Assignment) -> None:
+def use_target_assignment(context: Context, tp: TopicPartition, done: Assignment) -> None:
     """Caches the target as the assignment, so that from B3 on the leader cannot re-add removed replicas (KAFKA-9672)."""
     context.reassign(tp, done)
 

@@ -32,7 +32,7 @@ async def read_requested(term: Term) -> Targets:
     return {tp: target for tp, target in entries.items() if before.get(tp) != target}
 
 
-async def take_out(term: Term, done: Callable[[TopicPartition, tuple[int, ...]], bool]) -> None:
+async def remove_entries(term: Term, done: Callable[[TopicPartition, tuple[int, ...]], bool]) -> None:
     """Removes the entries that match `done`, and deletes the znode when it is empty. Raises FencedError.
 
     Source: KafkaController.maybeRemoveFromZkReassignment.

@@ -15,7 +15,7 @@ from pytest_kcontroller.wire.messages import (
 )
 
 
-def record_answer(record: Record, broker: int, request: Any, response: Any) -> None:
+def record_response(record: Record, broker: int, request: Any, response: Any) -> None:
     """Records `leader.answered` for partitions that `broker` now leads, and `replicas.deleted` for its deletions."""
     if response.error_code != ErrorCode.NONE:
         return

@@ -13,7 +13,7 @@ from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
-from pytest_kcontroller.controller.machines.rejections import Refusals
+from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
@@ -47,7 +47,7 @@ class Term:
         self.requests = Requests(node, context, channels.send)
         self.skipped = skipped = Skipped(runtime.record)
         self.states = StateZnodes(context, store, runtime.holds, runtime.record, skipped)
-        state_change_log = Refusals(context, runtime.record)
+        state_change_log = StateChangeLog(context, runtime.record)
         unclean = UNCLEAN_LEADER_ELECTION.of(config)
         self.configs = configs = Configs(store, node, skipped, unclean=unclean)
         self.partitions = PartitionMachine(
@@ -58,7 +58,7 @@ class Term:
     def record(self, event: HistoryEvent) -> None:
         self.runtime.record(event)
 
-    def put_later(self, seconds: float, event: Event) -> None:
+    def schedule(self, seconds: float, event: Event) -> None:
         """Enqueues `event` after a delay, unless the term ends first. Only one event may be scheduled at a time."""
         self._timer = asyncio.get_running_loop().call_later(seconds, self.put, event)
 

@@ -15,7 +15,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 from pytest_kcontroller.controller.context import Context, Replicas
 from pytest_kcontroller.controller.fences import fence_of_deleted_topics, fence_of_deletion_markers
 from pytest_kcontroller.controller.loading import topics_to_delete
-from pytest_kcontroller.controller.reassignment_znode import take_out
+from pytest_kcontroller.controller.reassignment_znode import remove_entries
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import (
     PartitionState,
@@ -64,7 +64,7 @@ async def enqueue(term: Term, topics: Collection[str]) -> None:
     await resume(term)
 
 
-async def resume_with(term: Term, brokers: Iterable[int]) -> None:
+async def resume_for_brokers(term: Term, brokers: Iterable[int]) -> None:
     """Resumes the deletion of topics that have replicas on these newly started brokers."""
     context = term.context
     if not context.deletions.queued:
@@ -77,7 +77,7 @@ async def resume_for_topics(term: Term, topics: Sequence[str]) -> None:
     """Makes these topics eligible again and resumes their deletion."""
     queued = [topic for topic in topics if topic in term.context.deletions.queued]
     if queued:
-        term.context.deletions.release(queued)
+        term.context.deletions.mark_eligible(queued)
         await resume(term)
 
 
@@ -182,7 +182,7 @@ async def _complete_deletion(term: Term, topics: Sequence[str]) -> None:
     for topic in topics:
         context.drop_topic(topic)
     if reassigned:
-        await take_out(term, lambda tp, _: tp.topic in topics)
+        await remove_entries(term, lambda tp, _: tp.topic in topics)
 
 
 async def _transition(term: Term, replicas: Replicas, target: ReplicaState) -> None:

@@ -30,7 +30,7 @@ from pytest_kcontroller.runtime.holds import Holds, UnknownHoldPointError
 from pytest_kcontroller.runtime.timeouts import within
 
 CATCH_UP = "catch-up"
-LONGEST_LINE = 64 * 1024 * 1024
+MAX_LINE_BYTES = 64 * 1024 * 1024
 MAX_SOCKET_PATH_BYTES = 100
 """A Unix socket's path must fit into 108 bytes on Linux, 104 elsewhere."""
 
@@ -111,7 +111,7 @@ class ControlServer:
             )
         self._path.unlink(missing_ok=True)  # left over from a killed node
         try:
-            self._server = await asyncio.start_unix_server(self._serve, self._path, limit=LONGEST_LINE)
+            self._server = await asyncio.start_unix_server(self._serve, self._path, limit=MAX_LINE_BYTES)
         except OSError as error:
             raise UsageError(f"cannot create the control socket: {error}", where=str(self._path)) from None
         return self
@@ -179,28 +179,11 @@ class ControlServer:
 class ControlClient:
     """A client for one node's control socket. It connects for each command, so it survives node restarts.
 
-    `timeout_s` must already be scaled. Every method raises ControlError on failure.
+    `timeout_s` must already be scaled. Failures raise ControlError.
     """
 
     def __init__(self, path: Path | str, *, timeout_s: float = 2.0) -> None:
         self._path, self._timeout_s = Path(path), timeout_s
-
-    async def status(self) -> dict[str, Any]:
-        """Returns the fields of NodeReport, plus "ok"."""
-        return await self.send({"cmd": "status"})
-
-    async def metadata(self) -> dict[str, Any]:
-        """Returns the node's metadata cache; see MetadataCache.to_json."""
-        response = await self.send({"cmd": "metadata"})
-        metadata: dict[str, Any] = response["metadata"]
-        return metadata
-
-    async def hold(self, point: str) -> None:
-        """Makes the next task that reaches `point` wait there."""
-        await self.send({"cmd": "hold", "point": point})
-
-    async def release(self, point: str) -> None:
-        await self.send({"cmd": "release", "point": point})
 
     async def send(self, command: Mapping[str, object]) -> dict[str, Any]:
         """Sends one command and returns its successful response."""
@@ -218,7 +201,7 @@ class ControlClient:
         return response
 
     async def _exchange(self, line: bytes) -> bytes:
-        reader, writer = await asyncio.open_unix_connection(self._path, limit=LONGEST_LINE)
+        reader, writer = await asyncio.open_unix_connection(self._path, limit=MAX_LINE_BYTES)
         try:
             writer.write(line)
             await writer.drain()

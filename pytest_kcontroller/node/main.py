@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from pytest_kcontroller.broker.broker import BrokerHalf
-from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.znodes import notify
 from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.broker.log_dir import LogDirFailedError, LogDirs
@@ -101,7 +101,7 @@ class Node:
         self._address = self._listen_at
         self._phase = "connecting"
 
-    def _client_context(self, plugins: Plugins) -> ClientSide:
+    def _client_context(self, plugins: Plugins) -> ClientContext:
         settings, rng, record = self._settings, self._runtime.rng, self._runtime.record
         draw = rng.stream("assignment").randrange
         limit_s = settings.plugin_limit_s
@@ -113,7 +113,7 @@ class Node:
                 record(StrategyBadAnswer(plugin=assigned.by, topic=topic, why=assigned.bad_answer))
             return assigned.replicas
 
-        return ClientSide(
+        return ClientContext(
             state=self._broker.state,
             config=settings.config,
             address_of=lambda broker: self._link(broker, CLIENT_PLANE),
@@ -137,7 +137,7 @@ class Node:
         Calls `ready` once, when the broker is registered. Raises UsageError or EnvironmentFailure at start-up. May
         raise LogDirFailedError at any time, which leaves the session open, as a killed process would.
         """
-        self._controller.try_out(self._preflight_selectors)
+        self._controller.run_preflight(self._preflight_selectors)
         try:
             async with within(self._start_limit_s):
                 store = await self._open()
@@ -157,7 +157,9 @@ class Node:
                     tasks.start(self._write_checkpoints(), name="log dir")
                     tasks.start(self._log_dirs.until_all_failed(), name="last log dir")
                     if self._log_dirs.several:
-                        tasks.start(self._log_dirs.announce(self._notify_log_dir_failure), name="failed log dirs")
+                        tasks.start(
+                            self._log_dirs.notify_failures(self._notify_log_dir_failure), name="failed log dirs"
+                        )
                     try:
                         await self._run_sessions(store, ready)
                     except asyncio.CancelledError:
@@ -193,7 +195,7 @@ class Node:
         try:
             async with timeout:
                 self._shutdown_timeout = timeout
-                result = await self._broker.ask_for_shutdown(self._runtime.clock, limits)
+                result = await self._broker.controlled_shutdown(self._runtime.clock, limits)
         except TimeoutError:
             why = "the session ended" if self._session_ended.is_set() else "an immediate stop was requested"
             self._runtime.record(BrokerControlledShutdown(done=False, tries=0, remaining=[], why=why))
@@ -223,8 +225,8 @@ class Node:
                 self._clients.cluster_id = await prepare_cluster(store, self._log_dirs.live, rng, node)
                 epoch = await self._register(store, previous)
                 self._clients.store = store
-                self._log_dirs.remind()
-                self._broker.registered(epoch)
+                self._log_dirs.retry_notification()
+                self._broker.on_registered(epoch)
                 self._registered.set()
                 self._phase = "running"
                 if ready is not None:
@@ -245,7 +247,7 @@ class Node:
         """Writes the log directory checkpoints, starting after the first registration."""
         await self._registered.wait()
         every_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(self._settings.config) * 1000
-        await self._log_dirs.keep(self._runtime.clock, every_us)
+        await self._log_dirs.checkpoint_periodically(self._runtime.clock, every_us)
 
     async def _notify_log_dir_failure(self) -> bool:
         """Notifies the controller of a failed log directory. Returns False if there is no session."""

@@ -41,9 +41,9 @@ MUTANTS = "kcontroller_chaos.mutants"
 COUNTS_EVERY_S = 0.1
 INTERRUPTED = 130
 
-GARBAGE_EVERY_S = 0.25
-MANY_OBJECTS = 10_000
-LONG_S = 0.01
+GC_INTERVAL_S = 0.25
+GC_FREEZE_OBJECTS = 10_000
+GC_FREEZE_AFTER_S = 0.01
 """See `collect_garbage`."""
 
 
@@ -138,11 +138,11 @@ async def collect_garbage() -> None:
     gc.disable()
     try:
         while True:
-            await asyncio.sleep(GARBAGE_EVERY_S)
+            await asyncio.sleep(GC_INTERVAL_S)
             start_s = time.thread_time()
-            if not (many := _new_object_count() >= MANY_OBJECTS):
+            if not (many := _new_object_count() >= GC_FREEZE_OBJECTS):
                 gc.collect()
-            if many or time.thread_time() - start_s > LONG_S:
+            if many or time.thread_time() - start_s > GC_FREEZE_AFTER_S:
                 gc.freeze()
     finally:
         gc.enable()
@@ -154,7 +154,7 @@ def _new_object_count() -> int:
     Python's own count subtracts freed objects, including old ones. It is a lower bound, so a high count needs no scan.
     """
     net = gc.get_count()[0]
-    return net if net >= MANY_OBJECTS else len(gc.get_objects(generation=0))
+    return net if net >= GC_FREEZE_OBJECTS else len(gc.get_objects(generation=0))
 
 
 async def _watch_counts(mutant: Mutant, record: Record) -> None:

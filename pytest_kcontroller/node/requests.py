@@ -15,12 +15,12 @@ from pytest_kcontroller.wire.server import Handler
 def with_faults(handlers: Mapping[int, Handler], holds: Holds) -> Mapping[int, Handler]:
     """Returns `handlers` with hold points added for the APIs in REQUESTS."""
     return {
-        key: _with_faults(handler, name, holds) if (name := kafkas(APIS[key].name)) in REQUESTS else handler
+        key: _with_faults(handler, name, holds) if (name := kafka_api_name(APIS[key].name)) in REQUESTS else handler
         for key, handler in handlers.items()
     }
 
 
-def kafkas(name: str) -> str:
+def kafka_api_name(name: str) -> str:
     """Converts an API key name to Kafka's class name style: LEADER_AND_ISR -> LeaderAndIsr."""
     return "".join(word.capitalize() for word in name.split("_"))
 

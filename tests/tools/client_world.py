@@ -1,4 +1,4 @@
-"""Three simulated nodes, and a client that asks them: in virtual time, over the network that the nodes use."""
+"""Three simulated nodes and a client that sends them requests over the simulated network."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ R = TypeVar("R", bound=Response)
 
 
 class ClientWorld:
-    """What a script gets. Every request has a connection of its own."""
+    """The argument of a test script. Each request uses a new connection."""
 
     def __init__(self, cluster: SimCluster, world: World) -> None:
         self.cluster, self.world = cluster, world
 
-    async def ask(self, request: Request[R], *, node: int | None = None, version: int | None = None) -> R:
-        """The answer of `node`, by default of the controller."""
+    async def send(self, request: Request[R], *, node: int | None = None, version: int | None = None) -> R:
+        """Sends a request to `node`, by default the controller, and returns the response."""
         if node is None:
             node = await self.controller()
         client = RequestClient(*self.cluster.route("0" if node else "1", str(node)))
@@ -44,7 +44,7 @@ class ClientWorld:
         return (await self.controller() + 1) % 3
 
     async def data(self, path: str) -> bytes | None:
-        """Of a znode; None: there is none."""
+        """Returns a znode's data, or None if it does not exist."""
         try:
             node: Any = await self.cluster.admin.submit(GetData(path))
         except NoNodeError:
@@ -64,23 +64,23 @@ class ClientWorld:
         await self.cluster.wait_until_converged(timeout_s=30)
 
 
-def played(
+def run_script(
     directory: Path,
     script: Callable[[ClientWorld], Awaitable[None]],
     *,
     config: Mapping[str, Any] | None = None,
     seed: int = 1,
 ) -> World:
-    """Runs `script`; gives the world as it was left."""
+    """Runs `script` on a converged cluster and returns the final simulation state."""
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, seed), scheduler.process("test")
 
-        async def live() -> None:
+        async def main() -> None:
             settings = ClusterSettings(nodes=3, session_timeout_ms=1000, config=config or {})
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
             await cluster.wait_until_converged(timeout_s=10)
             await script(ClientWorld(cluster, world))
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(main(), name="test"))
         return world

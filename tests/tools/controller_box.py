@@ -1,16 +1,15 @@
-"""The controller in a box: a real Controller over the real Store, on a simulated ZooKeeper, with nobody else around.
+"""Runs a real Controller and Store on a simulated ZooKeeper, without brokers or sockets.
 
     with ControllerBox(brokers=(1, 2, 3)) as box:
         box.create_topic("t", [[1, 2]])
-        box.start()  # elected, failed over
-        box.forget()  # what was read, written and sent so far
+        box.start()  # election and failover
+        box.forget()  # clear the recorded reads, writes and requests
         box.remove_broker(1)
         assert box.state("t-0").leader == 2
         assert box.recipients("LeaderAndIsr") == {2: ["t-0"]}
 
-There is no cluster, no broker and no socket: brokers are znodes that the box writes, and what the controller sends to them
-goes through the codec and is kept. Each action ends when the controller has nothing to do any more; inside `with
-box.paused():` its process stands still, so that events pile up. Partitions are called as in Kafka's logs: `t-0`.
+Brokers are only znodes that the box writes. Controller requests go through the codec and are recorded. Each action
+returns when the controller is idle; inside `with box.paused():` events pile up instead. Partitions are named like `t-0`.
 """
 
 from __future__ import annotations
@@ -23,7 +22,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import Any, Self, TypeVar
 
-from pytest_kcontroller.controller.channels import Answered
+from pytest_kcontroller.controller.channels import ResponseCallback
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.controller.events.event import RequestEvent
 from pytest_kcontroller.hookspecs import LeaderSelector
@@ -83,35 +82,35 @@ Replicas = Sequence[Sequence[int]]
 """The replicas of partition 0, 1, ..."""
 
 NODE = 1
-"""The controller's own id."""
+"""The controller's broker id."""
 CONTROLLER_HOST, OUTSIDE = "controller", "outside"
-"""The two processes: the controller's, and that of everybody else who writes into ZooKeeper."""
+"""The two simulated processes: the controller, and the one that writes to ZooKeeper for the test."""
 SESSION_MS = 60_000
 QUIET_US = 300_000
-"""Nothing has run for so long: nobody has anything to do. A client looks for ZooKeeper again sooner than that."""
+"""The simulation counts as idle after this long without activity. It exceeds the ZooKeeper client's reconnect delay."""
 
-_STOCK = load_plugins(installed=False).selectors_for({})
+_DEFAULT_SELECTORS = load_plugins(installed=False).selectors_for({})
 
 
 def partition(name: str) -> TopicPartition:
-    """`t-0` as a value."""
+    """Parses a name like `t-0`."""
     topic, _, number = name.rpartition("-")
     return TopicPartition(topic, int(number))
 
 
 class ControllerBox:
-    """See the module."""
+    """One controller under test, with methods to drive it and inspect what it did."""
 
     def __init__(
         self,
         *,
         brokers: Sequence[int] = (1, 2, 3),
         config: Mapping[str, Any] | None = None,
-        selectors: Mapping[ElectionReason, LeaderSelector] = _STOCK,
+        selectors: Mapping[ElectionReason, LeaderSelector] = _DEFAULT_SELECTORS,
         chunk_ops: int = CHUNK_OPS,
         plugin_limit_s: float = LIMIT_S,
     ) -> None:
-        """`config` has Kafka's names; `chunk_ops` as Store's, `plugin_limit_s` as Controller's."""
+        """`config` uses Kafka's setting names. `chunk_ops` goes to Store and `plugin_limit_s` to Controller."""
         self._scheduler = Scheduler()
         self._world = World(self._scheduler, seed=1)
         self._loop = self._scheduler.process(CONTROLLER_HOST)
@@ -123,7 +122,7 @@ class ControllerBox:
             NODE,
             config or {},
             selectors,
-            _STOCK,
+            _DEFAULT_SELECTORS,
             lambda _: None,
             channels=self.make_channels,
             plugin_limit_s=plugin_limit_s,
@@ -131,7 +130,7 @@ class ControllerBox:
         self.terms: list[RecordingChannels] = []
         """The channels of each term, the newest last."""
         self.sessions: list[SimSession] = []
-        """The controller's, the newest last."""
+        """The controller's sessions, the newest last."""
         self._sent: list[Sent] = []
         self._requests: list[Request] = []
         self._events_from = self._txns_from = 0
@@ -149,28 +148,28 @@ class ControllerBox:
     ) -> None:
         self._scheduler.close()
 
-    # --- the controller's life
+    # --- controller lifecycle
 
     def start(self) -> None:
-        """Opens its first session; it is elected unless somebody else is."""
-        self._loop.create_task(self._live(), name="life")
+        """Opens the first session and runs for election."""
+        self._loop.create_task(self._run_sessions(), name="life")
         self.settle()
 
     def settle(self) -> None:
-        """Until nobody has anything to do."""
+        """Runs the simulation until it is idle."""
         ran = -1
         while ran != self._scheduler.ran:
             ran = self._scheduler.ran
             self._scheduler.run(self._scheduler.now_us + QUIET_US)
 
     def pass_time(self, seconds: float) -> None:
-        """And whatever becomes of it."""
+        """Advances simulated time, then settles."""
         self._scheduler.run(self._scheduler.now_us + round(seconds * 1_000_000))
         self.settle()
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """The controller's process stands still meanwhile; what was done in the block comes all at once behind it."""
+        """Pauses the controller's process, so that it sees the block's changes all at once afterwards."""
         self._scheduler.pause(self._loop)
         yield
         self._scheduler.resume(self._loop)
@@ -185,18 +184,18 @@ class ControllerBox:
         self.settle()
 
     def expire_session(self) -> None:
-        """ZooKeeper ends the controller's session. It opens the next one when it has processed that."""
+        """Expires the controller's session. It opens a new one after handling the expiry."""
         self._world.zookeeper.expire(self.sessions[-1].session_id)
         self.settle()
 
     def end(self) -> None:
-        """Its process is killed, and so its session expires."""
+        """Kills the controller's process and expires its session."""
         self._scheduler.kill(self._loop)
         self._world.zookeeper.expire(self.sessions[-1].session_id)
         self.settle()
 
     def depose(self, by: int = 2) -> None:
-        """Another controller is elected, as if ours had been away: /controller is `by`'s, and the epoch is one more."""
+        """Makes broker `by` the controller, with the next epoch."""
         node = self._run_outside(lambda: self._others.get(CONTROLLER_EPOCH))
         assert node is not None
         self.write(
@@ -206,13 +205,13 @@ class ControllerBox:
         )
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
-        """In the controller's process, beside its consumer: for tests of what an active controller is made of."""
+        """Runs `work` in the controller's process, next to its event loop, until it completes."""
         return self._scheduler.run_until_complete(self._loop.create_task(work, name="test"))
 
-    # --- what others do in ZooKeeper
+    # --- external changes in ZooKeeper
 
     def write(self, *ops: WriteOp) -> None:
-        """One transaction of somebody else's."""
+        """Commits one transaction from another session."""
         self._run_outside(lambda: self._others.write_all(ops))
         self.settle()
 
@@ -223,13 +222,13 @@ class ControllerBox:
         self.write(*[Delete(broker_path(broker)) for broker in brokers])
 
     def bounce_broker(self, broker: int) -> None:
-        """It is gone and registered again before anybody could look."""
+        """Re-registers a broker in one transaction, so that the controller never sees it missing."""
         self.write(
             Delete(broker_path(broker)), Create(broker_path(broker), _registration(broker, None), ephemeral=True)
         )
 
     def move_broker(self, broker: int, port: int, *, rack: str | None = None) -> None:
-        """It listens on another port, in the same registration."""
+        """Changes a broker's port without changing its broker epoch."""
         self.write(SetData(broker_path(broker), _registration(broker, rack, port)))
 
     def create_topic(
@@ -242,9 +241,10 @@ class ControllerBox:
         adding: Mapping[int, Sequence[int]] | None = None,
         removing: Mapping[int, Sequence[int]] | None = None,
     ) -> None:
-        """As an admin tool does, with an id of its own unless one is given (None: a tool of before Kafka 2.8).
+        """Creates a topic as an admin tool does, with a generated id by default. None omits the id, as before Kafka
+        2.8.
 
-        `states`, by partition, are what an earlier controller has left.
+        `states` maps partition numbers to states left by an earlier controller.
         """
         data = _topic_data(name, replicas, _id_of(name) if topic_id == "" else topic_id, adding, removing)
         ops: list[WriteOp] = [Create(topic_path(name), data)]
@@ -264,20 +264,20 @@ class ControllerBox:
         adding: Mapping[int, Sequence[int]] | None = None,
         removing: Mapping[int, Sequence[int]] | None = None,
     ) -> None:
-        """Other partitions, or other replicas, under the same id unless one is given (None as in create_topic)."""
+        """Overwrites a topic's assignment. Keeps its id by default; None omits it."""
         topic_id = self.topic_id(name) if topic_id == "" else topic_id
         self.write(SetData(topic_path(name), _topic_data(name, replicas, topic_id, adding, removing)))
 
     def set_state(self, name: str, state: LeaderAndIsr) -> None:
-        """Somebody else overwrites a partition's state."""
+        """Overwrites a partition's state from another session."""
         self.write(SetData(state_path(partition(name)), encode_state(state)))
 
     def act(self, work: Coroutine[Any, Any, T]) -> T:
-        """Runs `work` in the controller's process, as one of its events would, and gives its result."""
+        """Runs `work` in the controller's process, settles, and returns its result."""
         return self.begin(work).result()
 
     def begin(self, work: Coroutine[Any, Any, T]) -> asyncio.Task[T]:
-        """As `act`, of something that may stand at a hold point when this returns."""
+        """Like `act`, but returns the task, which may be waiting at a hold point."""
         task = self._loop.create_task(work, name="act")
         self.settle()
         return task
@@ -285,15 +285,15 @@ class ControllerBox:
     # --- requests to the controller
 
     def ask(self, request: Any) -> asyncio.Task[Any]:
-        """Its answer may still be awaited when this returns."""
+        """Sends a wire request. The returned task may still be waiting for the response."""
         handler = self.controller.handlers()[request.API_KEY]
-        return self._await_answer(handler(request), type(request).__name__)
+        return self._await_response(handler(request), type(request).__name__)
 
     def put(self, kind: Callable[[Any, asyncio.Future[Any]], RequestEvent], request: Any) -> asyncio.Task[Any]:
-        """The same for an event, whatever its request looks like on the wire."""
-        return self._await_answer(self.controller.ask(kind, request), kind.__name__)
+        """Like `ask`, but enqueues an event of class `kind` directly."""
+        return self._await_response(self.controller.submit(kind, request), kind.__name__)
 
-    def _await_answer(self, answer: Any, name: str) -> asyncio.Task[Any]:
+    def _await_response(self, answer: Any, name: str) -> asyncio.Task[Any]:
         task = self._loop.create_task(_await(answer), name=name)
         self.settle()
         return task
@@ -310,7 +310,7 @@ class ControllerBox:
         topic_id: str | None = None,
         recovering: bool = False,
     ) -> asyncio.Task[Any]:
-        """A leader asks for another ISR; what is not given is what ZooKeeper has."""
+        """Sends an AlterPartition from the leader. Omitted values are taken from ZooKeeper."""
         tp = partition(name)
         state = self.find_state(name) or LeaderAndIsr(leader=NODE, leader_epoch=0, isr=(), controller_epoch=1)
         leader = state.leader if leader is None else leader
@@ -326,43 +326,41 @@ class ControllerBox:
         return self.ask(AlterPartitionRequest(broker_id=leader, broker_epoch=epoch, topics=[topic]))
 
     def shut_down(self, broker: int, *, broker_epoch: int | None = None) -> asyncio.Task[Any]:
-        """`broker` asks for a controlled shutdown."""
+        """Sends a ControlledShutdown from `broker`."""
         epoch = self.broker_epoch(broker) if broker_epoch is None else broker_epoch
         return self.ask(ControlledShutdownRequest(broker_id=broker, broker_epoch=epoch))
 
-    def answer(
+    def respond(
         self,
         *sent: Sent,
         failed: Mapping[str, ErrorCode] | None = None,
         error: ErrorCode = ErrorCode.NONE,
         unnamed: Sequence[str] = (),
     ) -> None:
-        """The broker has done what a LeaderAndIsr or a StopReplica asked, but for the partitions that failed; with `error`
-        it has refused the request. A StopReplica's answer does not name those that are `unnamed`."""
+        """Delivers responses to LeaderAndIsr or StopReplica requests; see `response_to` for the options."""
         for one in sent:
             response = response_to(one.request, failed or {}, error, unnamed)
-            self._loop.call_soon(self.terms[-1].answered, one.broker, one.request, response)
+            self._loop.call_soon(self.terms[-1].on_response, one.broker, one.request, response)
         self.settle()
 
     def delete_topic(self, *names: str) -> None:
-        """Somebody wants them to be deleted."""
+        """Marks topics for deletion."""
         self.write(*[Create(delete_topic_path(name)) for name in names])
 
-    # --- what ZooKeeper has
+    # --- ZooKeeper's content
 
     def data(self, path: str) -> bytes | None:
         znode = self._world.zookeeper.tree.znodes.get(path)
         return None if znode is None else znode.data
 
     def version(self, path: str) -> int:
-        """Of a znode; -1: there is none."""
+        """Returns a znode's version, or -1 if it does not exist."""
         znode = self._world.zookeeper.tree.znodes.get(path)
         return -1 if znode is None else znode.version
 
     def children(self, path: str) -> list[str]:
-        """Their names, sorted."""
-        above = f"{path}/"
-        names = (znode.removeprefix(above) for znode in self._world.zookeeper.tree.znodes if znode.startswith(above))
+        prefix = f"{path}/"
+        names = (znode.removeprefix(prefix) for znode in self._world.zookeeper.tree.znodes if znode.startswith(prefix))
         return sorted(name for name in names if "/" not in name)
 
     def find_state(self, name: str) -> LeaderAndIsr | None:
@@ -370,13 +368,13 @@ class ControllerBox:
         return None if znode is None else decode_state(partition(name), znode.data, znode.version)
 
     def state(self, name: str) -> LeaderAndIsr:
-        """Of a partition; it must be there."""
+        """Returns a partition's state, which must exist."""
         state = self.find_state(name)
         assert state is not None, f"{name} has no state znode"
         return state
 
     def broker_epoch(self, broker: int) -> int:
-        """-1: it is not registered."""
+        """Returns -1 if the broker is not registered."""
         znode = self._world.zookeeper.tree.znodes.get(broker_path(broker))
         return -1 if znode is None else znode.czxid
 
@@ -384,7 +382,7 @@ class ControllerBox:
         znode = self._world.zookeeper.tree.znodes.get(topic_path(name))
         return None if znode is None else decode_topic(name, znode.data).topic_id
 
-    # --- what the controller has done since the last `forget`
+    # --- the controller's activity since the last `forget`
 
     def forget(self) -> None:
         self._sent.clear()
@@ -392,7 +390,7 @@ class ControllerBox:
         self._events_from, self._txns_from = len(self._world.events), len(self._world.zookeeper.txns)
 
     def sent(self, kind: str | None = None, *, to: int | None = None) -> list[Sent]:
-        """In order; of a kind (`LeaderAndIsr`), to a broker."""
+        """Returns the requests to brokers in order, optionally filtered by API name and recipient."""
         return [
             sent for sent in self._sent if (kind is None or sent.kind == kind) and (to is None or sent.broker == to)
         ]
@@ -405,11 +403,11 @@ class ControllerBox:
         return dict(sorted(partitions.items()))
 
     def entry(self, kind: str, name: str, *, to: int) -> Any:
-        """The last one that `broker` was sent of a partition."""
+        """Returns the partition's latest entry in the requests of `kind` to broker `to`."""
         return next(sent.entries[name] for sent in reversed(self.sent(kind, to=to)) if name in sent.entries)
 
     def requests(self, kind: type[T]) -> list[T]:
-        """To ZooKeeper, of a kind (`Multi`, `GetData`, ...)."""
+        """Returns the ZooKeeper requests of one class (`Multi`, `GetData`, ...)."""
         return [request for request in self._requests if isinstance(request, kind)]
 
     def reads(self) -> list[str]:
@@ -424,11 +422,13 @@ class ControllerBox:
 
     def txns(self) -> list[Txn]:
         """The transactions of the controller's sessions, as ZooKeeper's log has them."""
-        ours = [session.session_id for session in self.sessions]
-        return [txn for _, txn in self._world.zookeeper.txns[self._txns_from :] if txn.session in ours and txn.ops]
+        own_sessions = [session.session_id for session in self.sessions]
+        return [
+            txn for _, txn in self._world.zookeeper.txns[self._txns_from :] if txn.session in own_sessions and txn.ops
+        ]
 
     def written(self) -> list[Op]:
-        """Creates, sets and deletes that were done, in order."""
+        """Returns the successful creates, sets and deletes, in order."""
         return [op for txn in self.txns() if not txn.rejected for op in txn.ops if op.type != "check"]
 
     def states_written(self) -> list[tuple[str, LeaderAndIsr]]:
@@ -440,7 +440,7 @@ class ControllerBox:
         return states
 
     def events(self, kind: str) -> list[dict[str, Any]]:
-        """Of the controller's history: the fields of each event of `kind`."""
+        """Returns the fields of each history event of `kind`."""
         own = ("writer", "seq", "t_us", "kind")
         return [
             {name: value for name, value in event.items() if name not in own}
@@ -448,10 +448,9 @@ class ControllerBox:
             if event["kind"] == kind
         ]
 
-    # --- inside
+    # --- internals
 
-    def make_channels(self, answered: Answered) -> RecordingChannels:
-        """Of a new term."""
+    def make_channels(self, answered: ResponseCallback) -> RecordingChannels:
         self.terms.append(RecordingChannels(answered, self._sent))
         return self.terms[-1]
 
@@ -459,8 +458,8 @@ class ControllerBox:
         if link == CONTROLLER_HOST and not done:
             self._requests.append(request)
 
-    async def _live(self) -> None:
-        """One session after the other, in the order that node/main.py keeps."""
+    async def _run_sessions(self) -> None:
+        """Runs the controller through successive sessions, as node/main.py does."""
         async with Nursery() as tasks:
             tasks.start(self.controller.run(), name="controller")
             while True:
@@ -505,7 +504,7 @@ def _registration(broker: int, rack: str | None, port: int | None = None) -> byt
 
 
 def _id_of(topic: str) -> str:
-    """The same for the same name, another one for every other name."""
+    """Derives a topic id from the name."""
     return base64.urlsafe_b64encode(hashlib.sha256(topic.encode()).digest()[:16]).rstrip(b"=").decode()
 
 

@@ -1,4 +1,4 @@
-"""The controller's events, its state machines and its leader selectors as parts of a page, printed from the code."""
+"""Generates the event, state machine and selector tables of docs/controller.md."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from pytest_kcontroller.plugin.manager import load_plugins
 
 
 def events_table() -> str:
-    """In Markdown, by name. `answered`: whether somebody waits for it, and hears NOT_CONTROLLER if it is preempted."""
-    lines = ["| event | comes from | metric |", "|---|---|---|"]
+    """Returns the events as a Markdown table, sorted by name."""
+    lines = ["| Event | Trigger | Metric |", "|---|---|---|"]
     for event in sorted(all_events(), key=lambda event: (event.name, event.source)):
         metric = "" if event.metric is None else f"`{event.metric}`"
         lines.append(f"| `{event.name}` | {event.source} | {metric} |")
@@ -24,7 +24,7 @@ def events_table() -> str:
 
 
 def all_events() -> Iterator[type[Event]]:
-    """Those of every module, in the order of the modules."""
+    """Yields every concrete event class, in module order."""
     for module in sorted(pkgutil.iter_modules(events.__path__), key=lambda module: module.name):
         name = f"{events.__name__}.{module.name}"
         for _, kind in inspect.getmembers(importlib.import_module(name), inspect.isclass):
@@ -41,8 +41,8 @@ def replica_machine() -> str:
 
 
 def _machine(legal: Mapping[StrEnum, frozenset[StrEnum]], states: type[StrEnum]) -> str:
-    """The table of legal transitions, and the same as a Mermaid diagram; in the order in which the states are declared."""
-    lines = ["| to | from |", "|---|---|"]
+    """Returns the valid transitions as a table and a Mermaid diagram, in declaration order."""
+    lines = ["| Target state | Valid previous states |", "|---|---|"]
     arrows = []
     for target in states:
         origins = [state for state in states if state in legal[target]]
@@ -52,8 +52,8 @@ def _machine(legal: Mapping[StrEnum, frozenset[StrEnum]], states: type[StrEnum])
 
 
 def selectors_table() -> str:
-    """Name and the first paragraph of what each selector says of itself."""
-    lines = ["| selector | rule |", "|---|---|"]
+    """Returns each selector's name and the first paragraph of its docstring."""
+    lines = ["| Selector | Rule |", "|---|---|"]
     offered = load_plugins(installed=False).selectors
     for name in sorted(offered.names):
         paragraph = inspect.cleandoc(offered.get(name).__doc__ or "").split("\n\n")[0]

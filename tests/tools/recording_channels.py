@@ -1,11 +1,11 @@
-"""What a controller sends to its brokers, kept instead of sent."""
+"""A ChannelManager that records the controller's requests instead of sending them."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 from typing import Any
 
-from pytest_kcontroller.controller.channels import Answered
+from pytest_kcontroller.controller.channels import ResponseCallback
 from pytest_kcontroller.model.cluster import Broker
 from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.messages import APIS
@@ -13,7 +13,7 @@ from pytest_kcontroller.wire.messages import APIS
 
 @dataclass(frozen=True, slots=True)
 class Sent:
-    """One request as `broker` would have read it."""
+    """One request, as `broker` would have decoded it."""
 
     broker: int
     request: Any
@@ -25,7 +25,7 @@ class Sent:
 
     @property
     def entries(self) -> dict[str, Any]:
-        """Partition -> what the request says of it."""
+        """Partition name -> its entry in the request."""
         return {
             f"{topic.topic_name}-{entry.partition_index}": entry
             for topic in self.request.topic_states
@@ -34,13 +34,13 @@ class Sent:
 
 
 class RecordingChannels:
-    """See channels.ChannelManager: what one term sends, kept instead of sent."""
+    """Records the requests of one term in `sent`."""
 
-    def __init__(self, answered: Answered, sent: list[Sent]) -> None:
-        self.answered, self._sent = answered, sent
+    def __init__(self, answered: ResponseCallback, sent: list[Sent]) -> None:
+        self.on_response, self._sent = answered, sent
         self.brokers: dict[int, Broker] = {}
         self.added: list[int] = []
-        """Each time that one was: a channel of its own, with nothing in it."""
+        """The broker id of every `add` call. In `Channels`, each call starts an empty queue."""
         self.unanswered = 0
 
     def add(self, broker: Broker) -> None:

@@ -19,7 +19,7 @@ from pytest_kcontroller.broker.clients import (
     incremental_alter_configs,
     metadata,
 )
-from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import NoSessionError
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Response
@@ -28,7 +28,7 @@ from pytest_kcontroller.wire.rejections import error_response
 from pytest_kcontroller.wire.server import Handler
 from pytest_kcontroller.zookeeper.session import SessionExpiredError
 
-HANDLERS: Mapping[ApiKey, Callable[[ClientSide, Any], Awaitable[Response]]] = {
+HANDLERS: Mapping[ApiKey, Callable[[ClientContext, Any], Awaitable[Response]]] = {
     ApiKey.METADATA: metadata.handle,
     ApiKey.CREATE_TOPICS: create_topics.handle,
     ApiKey.DELETE_TOPICS: delete_topics.handle,
@@ -52,13 +52,13 @@ CONTROLLER_ONLY_APIS: tuple[ApiKey, ...] = (
 """The requests that every node except the active controller rejects with NOT_CONTROLLER."""
 
 
-def handlers_of(context: ClientSide) -> Mapping[int, Handler]:
+def handlers_of(context: ClientContext) -> Mapping[int, Handler]:
     """Returns the handlers for wire.server.serve."""
     return {key: partial(_handle, handle, context) for key, handle in HANDLERS.items()}
 
 
 async def _handle(
-    handle: Callable[[ClientSide, Any], Awaitable[Response]], context: ClientSide, request: Any
+    handle: Callable[[ClientContext, Any], Awaitable[Response]], context: ClientContext, request: Any
 ) -> Response:
     """Runs a handler. Responds with NOT_CONTROLLER if the node has no ZooKeeper session or loses it meanwhile."""
     try:

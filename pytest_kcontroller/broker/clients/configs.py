@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from enum import IntEnum
 from typing import Any
 
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, KafkaSetting
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -111,7 +111,7 @@ def check_broker_config(values: Values) -> None:
     """Raises RejectedError if a broker config is static, unknown or has an invalid value."""
     static = sorted(each.name for each in KAFKA_CONFIG if not each.dynamic and each.name in values)
     if static:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {', '.join(static)}")
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {', '.join(static)}")
     _check(values, "")
 
 
@@ -119,11 +119,11 @@ def _check(values: Values, prefix: str) -> None:
     known = {setting.name: setting for setting in DYNAMIC}
     for name, value in values.items():
         if (setting := known.get(name)) is None:
-            raise RefusedError(
+            raise RejectedError(
                 ErrorCode.INVALID_CONFIG,
                 f"Unknown {prefix}config name: {safe_repr(name, str)}. Supported configs: {', '.join(known)}.",
             )
         if parse_bool(value) is None:
-            raise RefusedError(
+            raise RejectedError(
                 ErrorCode.INVALID_CONFIG, f"Invalid value {safe_repr(value)} for configuration {name}: {setting.takes}"
             )

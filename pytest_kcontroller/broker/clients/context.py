@@ -21,7 +21,7 @@ Assign = Callable[[str, AssignmentRequest], Mapping[int, tuple[int, ...]]]
 
 
 @dataclass(slots=True, kw_only=True)
-class ClientSide:
+class ClientContext:
     """The first argument of every client request handler.
 
     `address_of` returns the address of a node's client proxy, or None to use its registered address. `active` returns
@@ -54,7 +54,7 @@ class ClientSide:
             return ready()
         return True
 
-    def answered(self, api: str, znode: str, **holds: object) -> None:
+    def record_response(self, api: str, znode: str, **holds: object) -> None:
         """Records a successful response, with the content that `znode` must now have."""
         self.state.record(BrokerAnsweredClient(api=api, znode=znode, holds=holds))
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import replace
 
-from pytest_kcontroller.broker.clients.context import ClientSide
-from pytest_kcontroller.broker.clients.create_topics import MOST_PARTITIONS
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.context import ClientContext
+from pytest_kcontroller.broker.clients.create_topics import MAX_PARTITIONS
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change
 from pytest_kcontroller.model.assignment import AssignmentError
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
@@ -37,31 +37,31 @@ from pytest_kcontroller.zookeeper.znodes import (
 Replicas = dict[int, tuple[int, ...]]
 
 
-async def handle(context: ClientSide, request: CreatePartitionsRequest) -> CreatePartitionsResponse:
+async def handle(context: ClientContext, request: CreatePartitionsRequest) -> CreatePartitionsResponse:
     counts = Counter(topic.name for topic in request.topics)
-    results: dict[str, RefusedError | None] = {}
+    results: dict[str, RejectedError | None] = {}
     added: list[TopicPartition] = []
     for topic in request.topics:
         if topic.name in results:
             continue
         try:
             if not context.active():
-                raise RefusedError(ErrorCode.NOT_CONTROLLER)
+                raise RejectedError(ErrorCode.NOT_CONTROLLER)
             if counts[topic.name] > 1:
-                raise RefusedError(ErrorCode.INVALID_REQUEST, "Duplicate topic in request.")
+                raise RejectedError(ErrorCode.INVALID_REQUEST, "Duplicate topic in request.")
             numbers = await _add(context, topic, write=not request.validate_only)
             added += [TopicPartition(topic.name, number) for number in numbers]
             results[topic.name] = None
         except AssignmentError as error:
-            results[topic.name] = RefusedError.of(error)
-        except RefusedError as error:
+            results[topic.name] = RejectedError.of(error)
+        except RejectedError as error:
             results[topic.name] = error
     if not request.validate_only:
         for name in await _wait_for_leaders(context, added, request.timeout_ms):
-            results[name] = RefusedError(ErrorCode.REQUEST_TIMED_OUT)
+            results[name] = RejectedError(ErrorCode.REQUEST_TIMED_OUT)
         for topic in request.topics:
             if results[topic.name] is None:
-                context.answered("CreatePartitions", topic_path(topic.name), partitions=topic.count)
+                context.record_response("CreatePartitions", topic_path(topic.name), partitions=topic.count)
     return CreatePartitionsResponse(
         throttle_time_ms=0,
         results=[
@@ -75,13 +75,15 @@ async def handle(context: ClientSide, request: CreatePartitionsRequest) -> Creat
     )
 
 
-async def _add(context: ClientSide, requested: CreatePartitionsTopic, *, write: bool) -> Replicas:
+async def _add(context: ClientContext, requested: CreatePartitionsTopic, *, write: bool) -> Replicas:
     """Validates the new partitions, writes them if `write`, and returns them. Raises RejectedError and AssignmentError."""
     if not is_topic_name(requested.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name")
+        raise RejectedError(
+            ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name"
+        )
     store, path, added = context.session_store(), topic_path(requested.name), Replicas()
     if await store.exists(delete_topic_path(requested.name)) is not None:
-        raise RefusedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
+        raise RejectedError(ErrorCode.INVALID_TOPIC_EXCEPTION, "The topic is queued for deletion.")
 
     def with_new_partitions(znode: Node | None) -> bytes:
         nonlocal added
@@ -102,43 +104,43 @@ async def _add(context: ClientSide, requested: CreatePartitionsTopic, *, write: 
 def _read(name: str, znode: Node | None) -> TopicState:
     """Decodes a topic znode. Raises RejectedError if it is missing or corrupt, or a reassignment is in progress."""
     if znode is None:
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
+        raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{name}' does not exist.")
     try:
         topic = decode_topic(name, znode.data)
     except CorruptZnodeError as error:
-        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
+        raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
     if any(each.adding or each.removing for each in topic.partitions.values()):
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.REASSIGNMENT_IN_PROGRESS, f"A partition reassignment is in progress for the topic '{name}'."
         )
     return topic
 
 
-def _assign(context: ClientSide, requested: CreatePartitionsTopic, topic: TopicState) -> Replicas:
+def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState) -> Replicas:
     """Returns the replicas of the new partitions. Raises RejectedError and AssignmentError."""
     existing = {number: each.replicas for number, each in topic.partitions.items()}
     extra = requested.count - len(existing)
     if extra < 0:
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.INVALID_PARTITIONS,
             f"Topic currently has {len(existing)} partitions, which is higher than the requested {requested.count}.",
         )
     if extra == 0:
-        raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"Topic already has {len(existing)} partitions.")
-    if requested.count > MOST_PARTITIONS:
-        raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"{requested.count} partitions do not fit into a znode")
+        raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"Topic already has {len(existing)} partitions.")
+    if requested.count > MAX_PARTITIONS:
+        raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"{requested.count} partitions do not fit into a znode")
     brokers = context.assignable()
     if requested.assignments is None:
         return dict(context.assign(requested.name, add_partitions_request(existing, requested.count, brokers)))
     ids = [broker.id for broker in brokers]
     chosen = [tuple(each.broker_ids) for each in requested.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
             f"Unknown broker(s) in replica assignment: {', '.join(map(str, unknown))}.",
         )
     if len(chosen) != extra:
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.INVALID_REPLICA_ASSIGNMENT,
             f"Increasing the number of partitions by {extra} but {len(chosen)} assignments provided.",
         )
@@ -147,7 +149,7 @@ def _assign(context: ClientSide, requested: CreatePartitionsTopic, topic: TopicS
     return added
 
 
-async def _wait_for_leaders(context: ClientSide, added: list[TopicPartition], timeout_ms: int) -> list[str]:
+async def _wait_for_leaders(context: ClientContext, added: list[TopicPartition], timeout_ms: int) -> list[str]:
     """Waits for the new partitions to have leaders in the metadata cache. Returns the topics that timed out."""
     leader = context.state.metadata.leader
     if timeout_ms > 0:

@@ -12,8 +12,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from pytest_kcontroller.broker.clients.configs import check_topic_config, topic_entries
-from pytest_kcontroller.broker.clients.context import ClientSide
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.context import ClientContext
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, create
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
@@ -39,7 +39,7 @@ from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, TOPICS, encode_to
 
 USE_DEFAULT = -1
 """A partition count or replication factor that defers to the broker config or the explicit assignment."""
-MOST_PARTITIONS = 100_000
+MAX_PARTITIONS = 100_000
 """More partitions do not fit into a topic znode."""
 
 
@@ -49,42 +49,42 @@ class _Plan:
     config: dict[str, str]
 
 
-async def handle(context: ClientSide, request: CreateTopicsRequest) -> CreateTopicsResponse:
+async def handle(context: ClientContext, request: CreateTopicsRequest) -> CreateTopicsResponse:
     counts = Counter(topic.name for topic in request.topics)
     requested = {topic.name: topic for topic in request.topics}
     if not context.active():
-        return _response([_failure(name, RefusedError(ErrorCode.NOT_CONTROLLER)) for name in requested])
+        return _response([_failure(name, RejectedError(ErrorCode.NOT_CONTROLLER)) for name in requested])
     created: dict[str, _Plan] = {}
     results: dict[str, CreatableTopicResult] = {}
     for name, topic in requested.items():
         try:
             if counts[name] > 1:
-                raise RefusedError(ErrorCode.INVALID_REQUEST, "Found multiple entries for this topic.")
+                raise RejectedError(ErrorCode.INVALID_REQUEST, "Found multiple entries for this topic.")
             plan = await _plan(context, topic)
             if not request.validate_only:
                 await _write(context.session_store(), plan)
                 created[name] = plan
             results[name] = _success(context, plan, with_id=not request.validate_only)
         except AssignmentError as error:
-            results[name] = _failure(name, RefusedError.of(error))
-        except RefusedError as error:
+            results[name] = _failure(name, RejectedError.of(error))
+        except RejectedError as error:
             results[name] = _failure(name, error)
     for name in await _wait_for_leaders(context, created, request.timeout_ms):
         del created[name]
-        results[name] = _failure(name, RefusedError(ErrorCode.REQUEST_TIMED_OUT))
+        results[name] = _failure(name, RejectedError(ErrorCode.REQUEST_TIMED_OUT))
     for name, plan in created.items():
         holds = {"topic_id": plan.topic.topic_id, "partitions": len(plan.topic.partitions)}
-        context.answered("CreateTopics", topic_path(name), **holds)
+        context.record_response("CreateTopics", topic_path(name), **holds)
     return _response([results[name] for name in requested])
 
 
-async def _plan(context: ClientSide, requested: CreatableTopic) -> _Plan:
+async def _plan(context: ClientContext, requested: CreatableTopic) -> _Plan:
     """Validates a topic in Kafka's order and assigns its replicas. Raises RejectedError and AssignmentError."""
     name = requested.name
     if name in context.state.metadata.topics:
         raise TopicExistsError(f"the topic {name!r} exists already")
     if nulls := [config.name for config in requested.configs if config.value is None]:
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.INVALID_CONFIG, f"Null value not supported for topic configs: {', '.join(map(safe_repr, nulls))}"
         )
     assignment = _assign(context, requested)
@@ -98,11 +98,11 @@ async def _plan(context: ClientSide, requested: CreatableTopic) -> _Plan:
     return _Plan(TopicState(name=name, topic_id=_new_id(context), partitions=partitions), config)
 
 
-def _assign(context: ClientSide, requested: CreatableTopic) -> dict[int, tuple[int, ...]]:
+def _assign(context: ClientContext, requested: CreatableTopic) -> dict[int, tuple[int, ...]]:
     partitions, replicas = requested.num_partitions, requested.replication_factor
     if requested.assignments:
         if (partitions, replicas) != (USE_DEFAULT, USE_DEFAULT):
-            raise RefusedError(
+            raise RejectedError(
                 ErrorCode.INVALID_REQUEST,
                 "Both numPartitions or replicationFactor and replicasAssignments were set. Both cannot be used at the "
                 "same time.",
@@ -110,8 +110,8 @@ def _assign(context: ClientSide, requested: CreatableTopic) -> dict[int, tuple[i
         return _explicit_assignment(requested)
     partitions = NUM_PARTITIONS.of(context.config) if partitions == USE_DEFAULT else partitions
     replicas = DEFAULT_REPLICATION_FACTOR.of(context.config) if replicas == USE_DEFAULT else replicas
-    if partitions > MOST_PARTITIONS:
-        raise RefusedError(ErrorCode.INVALID_PARTITIONS, f"{partitions} partitions do not fit into a znode")
+    if partitions > MAX_PARTITIONS:
+        raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"{partitions} partitions do not fit into a znode")
     request = AssignmentRequest(brokers=context.assignable(), partitions=partitions, replication_factor=replicas)
     return dict(context.assign(requested.name, request))
 
@@ -120,15 +120,15 @@ def _explicit_assignment(requested: CreatableTopic) -> dict[int, tuple[int, ...]
     """Validates an explicit assignment. As in Kafka, its brokers need not be registered."""
     numbers = [each.partition_index for each in requested.assignments]
     if len(dict.fromkeys(numbers)) != len(numbers):
-        raise RefusedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "a partition is assigned twice")
+        raise RejectedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, "a partition is assigned twice")
     if invalid := [
         each.partition_index for each in requested.assignments if any(broker < 0 for broker in each.broker_ids)
     ]:
-        raise RefusedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"partition {invalid[0]} has a negative broker id")
+        raise RejectedError(ErrorCode.INVALID_REPLICA_ASSIGNMENT, f"partition {invalid[0]} has a negative broker id")
     return {each.partition_index: tuple(each.broker_ids) for each in requested.assignments}
 
 
-def _new_id(context: ClientSide) -> str:
+def _new_id(context: ClientContext) -> str:
     return base64.urlsafe_b64encode(bytes(context.draw(256) for _ in range(16))).rstrip(b"=").decode()
 
 
@@ -137,10 +137,10 @@ async def _write(store: Store, plan: _Plan) -> None:
     name = plan.topic.name
     await change(store, config_path(TOPIC_CONFIGS, name), lambda _: encode_config(plan.config))
     if not await create(store, topic_path(name), encode_topic(plan.topic)):
-        raise RefusedError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
+        raise RejectedError(ErrorCode.TOPIC_ALREADY_EXISTS, f"Topic '{name}' already exists.")
 
 
-async def _wait_for_leaders(context: ClientSide, created: dict[str, _Plan], timeout_ms: int) -> list[str]:
+async def _wait_for_leaders(context: ClientContext, created: dict[str, _Plan], timeout_ms: int) -> list[str]:
     """Waits for all partitions to have leaders in the metadata cache. Returns the topics that timed out."""
     cache = context.state.metadata
 
@@ -157,7 +157,7 @@ async def _wait_for_leaders(context: ClientSide, created: dict[str, _Plan], time
     return leaderless()
 
 
-def _success(context: ClientSide, plan: _Plan, *, with_id: bool) -> CreatableTopicResult:
+def _success(context: ClientContext, plan: _Plan, *, with_id: bool) -> CreatableTopicResult:
     partitions = plan.topic.partitions
     return CreatableTopicResult(
         name=plan.topic.name,
@@ -178,7 +178,7 @@ def _success(context: ClientSide, plan: _Plan, *, with_id: bool) -> CreatableTop
     )
 
 
-def _failure(name: str, error: RefusedError) -> CreatableTopicResult:
+def _failure(name: str, error: RejectedError) -> CreatableTopicResult:
     return CreatableTopicResult(name=name, error_code=int(error.error), error_message=error.message)
 
 

@@ -7,8 +7,8 @@ Sources: kafka.server.KafkaApis.handleDeleteTopicsRequest, kafka.server.ZkAdminM
 
 from __future__ import annotations
 
-from pytest_kcontroller.broker.clients.context import ClientSide
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.context import ClientContext
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import create
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.model.text import safe_repr
@@ -30,7 +30,7 @@ FIRST_VERSION_WITH_DISABLED = 3
 """The first version that has the error TOPIC_DELETION_DISABLED."""
 
 
-async def handle(context: ClientSide, request: DeleteTopicsRequest) -> DeleteTopicsResponse:
+async def handle(context: ClientContext, request: DeleteTopicsRequest) -> DeleteTopicsResponse:
     requested = (
         request.topics
         if request.version >= FIRST_VERSION_WITH_IDS
@@ -46,45 +46,47 @@ async def handle(context: ClientSide, request: DeleteTopicsRequest) -> DeleteTop
             result.topic_id = context.state.metadata.topic_id(name)
             await _mark(context, name)
             marked[name] = result
-        except RefusedError as error:
+        except RejectedError as error:
             _set_error(result, error)
     await context.wait_until(
         lambda: not any(name in context.state.metadata.topics for name in marked), timeout_ms=request.timeout_ms
     )
     for name, result in marked.items():
         if request.timeout_ms <= 0 or name in context.state.metadata.topics:
-            _set_error(result, RefusedError(ErrorCode.REQUEST_TIMED_OUT))
+            _set_error(result, RejectedError(ErrorCode.REQUEST_TIMED_OUT))
     return DeleteTopicsResponse(responses=results)
 
 
-def _resolve_name(context: ClientSide, requested: DeleteTopicState, version: int) -> str:
+def _resolve_name(context: ClientContext, requested: DeleteTopicState, version: int) -> str:
     """Validates the request for one topic and returns the topic's name. Raises RejectedError."""
     if not context.active():
-        raise RefusedError(ErrorCode.NOT_CONTROLLER)
+        raise RejectedError(ErrorCode.NOT_CONTROLLER)
     if not DELETE_TOPIC.of(context.config):
         error = (
             ErrorCode.TOPIC_DELETION_DISABLED if version >= FIRST_VERSION_WITH_DISABLED else ErrorCode.INVALID_REQUEST
         )
-        raise RefusedError(error, "Topic deletion is disabled.")
+        raise RejectedError(error, "Topic deletion is disabled.")
     if requested.name is None:
         name = context.state.metadata.topic_of_id(requested.topic_id)
         if name is None:
-            raise RefusedError(ErrorCode.UNKNOWN_TOPIC_ID, "This server does not host this topic ID.")
+            raise RejectedError(ErrorCode.UNKNOWN_TOPIC_ID, "This server does not host this topic ID.")
         return name
     if requested.topic_id != ZERO_TOPIC_ID:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, "Topic name and topic ID can not both be specified.")
+        raise RejectedError(ErrorCode.INVALID_REQUEST, "Topic name and topic ID can not both be specified.")
     if not is_topic_name(requested.name):
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name")
+        raise RejectedError(
+            ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"{safe_repr(requested.name)} is not a valid topic name"
+        )
     return requested.name
 
 
-async def _mark(context: ClientSide, name: str) -> None:
+async def _mark(context: ClientContext, name: str) -> None:
     """Creates the deletion marker, unless it exists. Raises RejectedError if the topic does not exist."""
     store = context.session_store()
     if await store.exists(topic_path(name)) is None:
-        raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "This server does not host this topic-partition.")
+        raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, "This server does not host this topic-partition.")
     await create(store, delete_topic_path(name))
 
 
-def _set_error(result: DeletableTopicResult, error: RefusedError) -> None:
+def _set_error(result: DeletableTopicResult, error: RejectedError) -> None:
     result.error_code, result.error_message = int(error.error), error.message

@@ -5,7 +5,7 @@ Source: kafka.server.KafkaApis.handleDescribeCluster (3.9).
 
 from __future__ import annotations
 
-from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import DescribeClusterBroker, DescribeClusterRequest, DescribeClusterResponse
 
@@ -13,7 +13,7 @@ BROKERS = 1
 """The only supported endpoint type. Type 2 is for KRaft controllers."""
 
 
-async def handle(context: ClientSide, request: DescribeClusterRequest) -> DescribeClusterResponse:
+async def handle(context: ClientContext, request: DescribeClusterRequest) -> DescribeClusterResponse:
     if request.endpoint_type != BROKERS:
         return DescribeClusterResponse(
             throttle_time_ms=0,

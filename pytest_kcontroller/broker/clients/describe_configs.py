@@ -15,8 +15,8 @@ from pytest_kcontroller.broker.clients.configs import (
     common_entries,
     topic_entries,
 )
-from pytest_kcontroller.broker.clients.context import ClientSide
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.context import ClientContext
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -37,7 +37,7 @@ from pytest_kcontroller.zookeeper.config_znodes import (
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
 
-async def handle(context: ClientSide, request: DescribeConfigsRequest) -> DescribeConfigsResponse:
+async def handle(context: ClientContext, request: DescribeConfigsRequest) -> DescribeConfigsResponse:
     results: list[DescribeConfigsResult] = []
     for resource in request.resources:
         result = DescribeConfigsResult(
@@ -49,7 +49,7 @@ async def handle(context: ClientSide, request: DescribeConfigsRequest) -> Descri
         )
         try:
             entries = await _entries(context, resource)
-        except RefusedError as error:
+        except RejectedError as error:
             result.error_code, result.error_message = int(error.error), error.message
         else:
             selected = [
@@ -60,43 +60,43 @@ async def handle(context: ClientSide, request: DescribeConfigsRequest) -> Descri
     return DescribeConfigsResponse(throttle_time_ms=0, results=results)
 
 
-async def _entries(context: ClientSide, resource: DescribeConfigsResource) -> Sequence[Entry]:
+async def _entries(context: ClientContext, resource: DescribeConfigsResource) -> Sequence[Entry]:
     """Returns all configs of one resource. Raises RejectedError."""
     name = resource.resource_name
     if resource.resource_type == Resource.TOPIC:
         if name not in context.state.metadata.topics:
-            raise RefusedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {safe_repr(name)}")
+            raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {safe_repr(name)}")
         of_topic, own, common = await _read(context, config_path(TOPIC_CONFIGS, name), *_broker_paths(context))
         return topic_entries(context.config, of_topic, own, common)
     if resource.resource_type != Resource.BROKER:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
     own, common = await _read(context, *_broker_paths(context))
     if not name:
         return common_entries(common)
-    check_own(context, name)
+    check_broker_id(context, name)
     return broker_entries(context.config, own, common)
 
 
-def check_own(context: ClientSide, name: str) -> None:
+def check_broker_id(context: ClientContext, name: str) -> None:
     """Raises RejectedError unless `name` is this broker's id."""
     if name != str(context.state.broker):
-        raise RefusedError(
+        raise RejectedError(
             ErrorCode.INVALID_REQUEST,
             f"Unexpected broker id, expected {context.state.broker} or empty string, but received {safe_repr(name, str)}",
         )
 
 
-def _broker_paths(context: ClientSide) -> tuple[str, str]:
+def _broker_paths(context: ClientContext) -> tuple[str, str]:
     return config_path(BROKER_CONFIGS, str(context.state.broker)), config_path(BROKER_CONFIGS, DEFAULT)
 
 
-async def _read(context: ClientSide, *paths: str) -> list[dict[str, str]]:
+async def _read(context: ClientContext, *paths: str) -> list[dict[str, str]]:
     """Reads the config at each path. Raises RejectedError if one is corrupt."""
     nodes = await context.session_store().get_many(paths)
     try:
         return [{} if node is None else decode_config(node.data, path) for path, node in zip(paths, nodes, strict=True)]
     except CorruptZnodeError as error:
-        raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
+        raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
 
 
 def _describe(entry: Entry, request: DescribeConfigsRequest) -> DescribeConfigsResourceResult:

@@ -18,7 +18,7 @@ _CODES: Mapping[str, ErrorCode] = {
 """Error codes by Kafka's exception names. AdminOperationException has no code in Kafka."""
 
 
-class RefusedError(Exception):
+class RejectedError(Exception):
     """One topic or resource of a request is rejected. The others may still succeed."""
 
     def __init__(self, error: ErrorCode, message: str | None = None) -> None:
@@ -26,7 +26,7 @@ class RefusedError(Exception):
         super().__init__(f"{error.name}: {message}")
 
     @classmethod
-    def of(cls, cause: AssignmentError) -> RefusedError:
+    def of(cls, cause: AssignmentError) -> RejectedError:
         return cls(_CODES.get(cause.code, ErrorCode.UNKNOWN_SERVER_ERROR), cause.what)
 
 

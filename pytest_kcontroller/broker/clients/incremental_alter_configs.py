@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from enum import IntEnum
 
 from pytest_kcontroller.broker.clients.configs import Resource, check_broker_config, check_topic_config
-from pytest_kcontroller.broker.clients.context import ClientSide
-from pytest_kcontroller.broker.clients.describe_configs import check_own
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.context import ClientContext
+from pytest_kcontroller.broker.clients.describe_configs import check_broker_id
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -46,7 +46,7 @@ class Operation(IntEnum):
     DELETE = 1
 
 
-async def handle(context: ClientSide, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
+async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
     counts = Counter((each.resource_type, each.resource_name) for each in request.resources)
     responses: list[AlterConfigsResourceResponse] = []
     for resource in request.resources:
@@ -58,15 +58,15 @@ async def handle(context: ClientSide, request: IncrementalAlterConfigsRequest) -
         )
         try:
             if counts[resource.resource_type, resource.resource_name] > 1:
-                raise RefusedError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once")
+                raise RejectedError(ErrorCode.INVALID_REQUEST, "Each resource must appear at most once")
             await _alter(context, resource, write=not request.validate_only)
-        except RefusedError as error:
+        except RejectedError as error:
             response.error_code, response.error_message = int(error.error), error.message
         responses.append(response)
     return IncrementalAlterConfigsResponse(throttle_time_ms=0, responses=responses)
 
 
-async def _alter(context: ClientSide, resource: AlterConfigsResource, *, write: bool) -> None:
+async def _alter(context: ClientContext, resource: AlterConfigsResource, *, write: bool) -> None:
     """Validates the changes to one resource, and applies them if `write`. Raises RejectedError."""
     _check_operations(resource.configs)
     kind, name = await _entity(context, resource)
@@ -77,7 +77,7 @@ async def _alter(context: ClientSide, resource: AlterConfigsResource, *, write: 
         try:
             values = {} if znode is None else decode_config(znode.data, path)
         except CorruptZnodeError as error:
-            raise RefusedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
+            raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
         check({each.name: str(each.value) for each in resource.configs if each.config_operation == Operation.SET})
         for each in resource.configs:
             if each.config_operation == Operation.SET:
@@ -93,36 +93,38 @@ async def _alter(context: ClientSide, resource: AlterConfigsResource, *, write: 
     await change(store, path, changed)
     await notify(store, CONFIG_CHANGE_PREFIX, encode_config_change(kind, name))
     expected = {each.name: each.value if each.config_operation == Operation.SET else None for each in resource.configs}
-    context.answered("IncrementalAlterConfigs", path, **expected)
+    context.record_response("IncrementalAlterConfigs", path, **expected)
 
 
 def _check_operations(configs: Sequence[AlterableConfig]) -> None:
     names = [each.name for each in configs]
     if len(dict.fromkeys(names)) != len(names):
-        raise RefusedError(ErrorCode.INVALID_REQUEST, "Error due to duplicate config keys")
+        raise RejectedError(ErrorCode.INVALID_REQUEST, "Error due to duplicate config keys")
     for each in configs:
         if each.config_operation not in list(Operation):
-            raise RefusedError(
+            raise RejectedError(
                 ErrorCode.INVALID_REQUEST,
                 f"unsupported operation {each.config_operation} on {safe_repr(each.name, str)}: use 0 (set) or 1 (delete)",
             )
         if each.config_operation == Operation.SET and each.value is None:
-            raise RefusedError(ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}")
+            raise RejectedError(
+                ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}"
+            )
 
 
-async def _entity(context: ClientSide, resource: AlterConfigsResource) -> tuple[str, str]:
+async def _entity(context: ClientContext, resource: AlterConfigsResource) -> tuple[str, str]:
     """Returns the resource's entity type and name under /config. Raises RejectedError."""
     name = resource.resource_name
     if resource.resource_type == Resource.TOPIC:
         known = name in context.state.metadata.topics
         if not known or await context.session_store().exists(topic_path(name)) is None:
-            raise RefusedError(
+            raise RejectedError(
                 ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"The topic '{safe_repr(name, str)}' does not exist."
             )
         return TOPIC_CONFIGS, name
     if resource.resource_type != Resource.BROKER:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Unsupported resource type: {resource.resource_type}")
     if not name:
         return BROKER_CONFIGS, DEFAULT
-    check_own(context, name)
+    check_broker_id(context, name)
     return BROKER_CONFIGS, name

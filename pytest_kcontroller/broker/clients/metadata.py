@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from pytest_kcontroller.broker.clients.context import ClientSide
+from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.metadata import MetadataCache
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.topic_names import is_topic_name
@@ -30,7 +30,7 @@ FIRST_VERSION_WITH_NULL_NAME = 12
 """The first version whose response allows a null topic name."""
 
 
-async def handle(context: ClientSide, request: MetadataRequest) -> MetadataResponse:
+async def handle(context: ClientContext, request: MetadataRequest) -> MetadataResponse:
     cache = context.state.metadata
     if request.topics is None or (request.version == 0 and not request.topics):  # version 0 has no null
         topics = [_known(cache, name, request.version) for name in sorted(cache.topics)]

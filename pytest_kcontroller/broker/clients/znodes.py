@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from pytest_kcontroller.broker.clients.errors import RefusedError
+from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
@@ -66,4 +66,4 @@ async def _write(store: Store, op: WriteOp) -> None:
     try:
         await store.write_all([op])
     except RequestTooBigError:
-        raise RefusedError(ErrorCode.INVALID_REQUEST, f"the data is too large for the znode {op.path}") from None
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"the data is too large for the znode {op.path}") from None

@@ -42,7 +42,7 @@ def _without_log(state: BrokerState, request: LeaderAndIsrRequest) -> dict[Topic
         for topic in request.topic_states
         for entry in topic.partition_states
         if state.broker in entry.replicas
-        and state.replicas.unheard_of(tp := TopicPartition(topic.topic_name, entry.partition_index))
+        and state.replicas.is_unknown(tp := TopicPartition(topic.topic_name, entry.partition_index))
     }
 
 

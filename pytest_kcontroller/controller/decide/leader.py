@@ -90,12 +90,12 @@ class Elections:
         self._disabled: dict[str, str] = {}
         """Selector name -> the reason why it is disabled for all terms."""
 
-    def try_out(self, selectors: Selectors) -> None:
+    def run_preflight(self, selectors: Selectors) -> None:
         """Calls separate instances of the configured selectors on a dummy partition.
 
         A selector that hangs is disabled, because it would delay every recovery.
         """
-        self._disabled = preflight.without_answer(selectors, self._trusted, limit_s=self._limit_s)
+        self._disabled = preflight.find_hanging(selectors, self._trusted, limit_s=self._limit_s)
 
     def elect(
         self,
@@ -133,7 +133,9 @@ class Elections:
         timeout_reason = self._disabled.get(selector.name)
         if timeout_reason is None:
             try:
-                call_with_timeout(self._limit_s, partial(self._select_remaining, batch, IsolatedSelector(selector), selections))
+                call_with_timeout(
+                    self._limit_s, partial(self._select_remaining, batch, IsolatedSelector(selector), selections)
+                )
             except CallTimeoutError as timeout:
                 selections = selections[:]  # the abandoned call may still append to the original list
                 timeout_reason = f"{timeout}; the selector is disabled for this term"

@@ -14,7 +14,7 @@ TOPIC = "__trial"
 """The topic of the dummy partition."""
 
 
-def without_answer(
+def find_hanging(
     selectors: Mapping[ElectionReason, LeaderSelector], trusted: Iterable[type], *, limit_s: float
 ) -> dict[str, str]:
     """Returns name -> message for each selector that exceeds `limit_s` of real time. Ignores results and exceptions."""

@@ -62,7 +62,7 @@ def keeps_in_sync(context: Context, tp: TopicPartition, assignment: Assignment) 
     return any(replica in assignment.replicas for replica in live or state.isr)
 
 
-def strangers(context: Context, tp: TopicPartition) -> tuple[int, ...]:
+def stray_replicas(context: Context, tp: TopicPartition) -> tuple[int, ...]:
     """Returns the leader and ISR members, now or at failover, that are not assigned replicas.
 
     They exist when a controller died while removing replicas.

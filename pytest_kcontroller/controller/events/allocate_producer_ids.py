@@ -29,20 +29,20 @@ class AllocateProducerIds(RequestEvent):
     async def respond(self, term: Term) -> Any:
         known = term.context.brokers.get(self.request.broker_id)
         if known is None:
-            return self.refusal(ErrorCode.BROKER_ID_NOT_REGISTERED)
+            return self.error_response(ErrorCode.BROKER_ID_NOT_REGISTERED)
         if known.epoch != self.request.broker_epoch:
-            return self.refusal(ErrorCode.STALE_BROKER_EPOCH)
+            return self.error_response(ErrorCode.STALE_BROKER_EPOCH)
         try:
             start = await _next_block(term, known.id)
         except CorruptZnodeError as error:
             term.skipped.unreadable(error, None)
-            return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)
+            return self.error_response(ErrorCode.UNKNOWN_SERVER_ERROR)
         return AllocateProducerIdsResponse(
             throttle_time_ms=0, error_code=int(ErrorCode.NONE), producer_id_start=start, producer_id_len=BLOCK
         )
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
+    def error_response(error: ErrorCode) -> Any:
         return AllocateProducerIdsResponse(
             throttle_time_ms=0, error_code=int(error), producer_id_start=0, producer_id_len=0
         )

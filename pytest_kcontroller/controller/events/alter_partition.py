@@ -41,9 +41,9 @@ class AlterPartition(RequestEvent):
     async def respond(self, term: Term) -> Any:
         context, request = term.context, self.request
         if (error := check_broker(context, request.broker_id, request.broker_epoch)) != ErrorCode.NONE:
-            return self.refusal(error)
+            return self.error_response(error)
         if any(p.leader_recovery_state not in _RECOVERY_STATES for topic in request.topics for p in topic.partitions):
-            return self.refusal(ErrorCode.UNKNOWN_SERVER_ERROR)  # as in Kafka, which fails to parse the request
+            return self.error_response(ErrorCode.UNKNOWN_SERVER_ERROR)  # as in Kafka, which fails to parse the request
         results: dict[_Key, ErrorCode | LeaderAndIsr] = {}
         changes: dict[TopicPartition, LeaderAndIsr] = {}
         keys: dict[TopicPartition, _Key] = {}
@@ -80,7 +80,7 @@ class AlterPartition(RequestEvent):
             await complete(term, _accepted(term, response))
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
+    def error_response(error: ErrorCode) -> Any:
         return AlterPartitionResponse(throttle_time_ms=0, error_code=int(error), topics=[])
 
 

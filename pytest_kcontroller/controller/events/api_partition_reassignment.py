@@ -9,7 +9,7 @@ from typing import Any
 from pytest_kcontroller.controller.decide.reassignment import build, dead_additions
 from pytest_kcontroller.controller.events.event import RequestEvent
 from pytest_kcontroller.controller.reassignment import start
-from pytest_kcontroller.controller.reassignment_znode import take_out
+from pytest_kcontroller.controller.reassignment_znode import remove_entries
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 from pytest_kcontroller.model.history import ReassignmentRequested
@@ -20,7 +20,7 @@ ReassignmentRequest = Mapping[TopicPartition, tuple[int, ...] | None]
 
 
 @dataclass(frozen=True, slots=True)
-class ReassignmentAnswer:
+class ReassignmentResult:
     """The result for each partition, or an `error` for the whole request."""
 
     error: ErrorCode = ErrorCode.NONE
@@ -39,7 +39,7 @@ class ApiPartitionReassignment(RequestEvent):
     source = "an AlterPartitionReassignments request"
     metric = "PartitionReassignmentRateAndTimeMs"
 
-    async def respond(self, term: Term) -> ReassignmentAnswer:
+    async def respond(self, term: Term) -> ReassignmentResult:
         request: ReassignmentRequest = self.request
         results = {tp: _build_assignment(term, tp, target) for tp, target in request.items()}
         assignments = {tp: built for tp, built in results.items() if isinstance(built, Assignment)}
@@ -51,13 +51,13 @@ class ApiPartitionReassignment(RequestEvent):
             # Keep znode entries that have not been read yet. They are newer, and removing them would lose them in a
             # failover.
             already_read = dict(term.context.requested)
-            await take_out(term, lambda tp, target: tp in assignments and already_read.get(tp) == target)
+            await remove_entries(term, lambda tp, target: tp in assignments and already_read.get(tp) == target)
         started = await start(term, assignments)
-        return ReassignmentAnswer(partitions={tp: errors.get(tp) or started[tp] for tp in request})
+        return ReassignmentResult(partitions={tp: errors.get(tp) or started[tp] for tp in request})
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
-        return ReassignmentAnswer(error)
+    def error_response(error: ErrorCode) -> Any:
+        return ReassignmentResult(error)
 
 
 def _build_assignment(term: Term, tp: TopicPartition, target: tuple[int, ...] | None) -> Assignment | ApiError:

@@ -18,7 +18,7 @@ from pytest_kcontroller.model.kafka_config import (
 )
 from pytest_kcontroller.model.turns import Chunks
 
-FIRST_S = 5
+INITIAL_DELAY_S = 5
 """The delay between a failover and the first check."""
 
 
@@ -38,13 +38,13 @@ class AutoPreferredReplicaLeaderElection(TermEvent):
                 if candidates:
                     await elect(term, candidates, ElectionType.PREFERRED)
         finally:
-            term.put_later(LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(term.config), self)
+            term.schedule(LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(term.config), self)
 
 
 def schedule_first(term: Term) -> None:
     """Schedules the first check after a failover, if auto.leader.rebalance.enable is set."""
     if AUTO_LEADER_REBALANCE.of(term.config):
-        term.put_later(FIRST_S, AutoPreferredReplicaLeaderElection())
+        term.schedule(INITIAL_DELAY_S, AutoPreferredReplicaLeaderElection())
 
 
 def misplaced(
@@ -60,7 +60,7 @@ def misplaced(
     if len(elsewhere) * 100 <= max_percent * len(preferred):
         return []
     online = [tp for tp in elsewhere if context.online(tp, broker) and broker in leadership[tp].isr]
-    return context.not_deleted(online)
+    return context.excluding_deleted(online)
 
 
 async def _by_preferred(context: Context) -> Mapping[int, list[TopicPartition]]:

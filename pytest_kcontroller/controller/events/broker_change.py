@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from pytest_kcontroller.controller import topic_deletion
 from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.loading import registered_brokers
-from pytest_kcontroller.controller.offline import replicas_go_offline
-from pytest_kcontroller.controller.reassignment import resume_with
+from pytest_kcontroller.controller.offline import on_replicas_become_offline
+from pytest_kcontroller.controller.reassignment import resume_for_brokers
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import Broker
@@ -51,19 +51,19 @@ async def on_broker_startup(term: Term, brokers: Sequence[Broker]) -> None:
     for broker in brokers:
         context.register(broker)
     await requests.update_metadata(id_ for id_ in context.registered_ids() if id_ not in new)
-    await requests.update_metadata(new, context.not_deleted(list(context.leadership)))
+    await requests.update_metadata(new, context.excluding_deleted(list(context.leadership)))
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition(context.replicas_on(new), online)
     await term.partitions.trigger_online(CAUSE)
-    await resume_with(term, new)
-    await topic_deletion.resume_with(term, new)
+    await resume_for_brokers(term, new)
+    await topic_deletion.resume_for_brokers(term, new)
 
 
 async def on_broker_failure(term: Term, brokers: Sequence[int]) -> None:
     """Source: KafkaController.onBrokerFailure."""
     for broker in brokers:
         term.context.unregister(broker)
-    await replicas_go_offline(term, term.context.replicas_on(brokers), CAUSE)
+    await on_replicas_become_offline(term, term.context.replicas_on(brokers), CAUSE)
 
 
 @seam("controller.bounced-brokers")

@@ -37,9 +37,9 @@ class ControlledShutdown(RequestEvent):
         context, broker = term.context, int(self.request.broker_id)
         known = context.brokers.get(broker)
         if known is None:
-            return self.refusal(ErrorCode.BROKER_NOT_AVAILABLE)
+            return self.error_response(ErrorCode.BROKER_NOT_AVAILABLE)
         if UNKNOWN_EPOCH != self.request.broker_epoch < known.epoch:
-            return self.refusal(ErrorCode.STALE_BROKER_EPOCH)
+            return self.error_response(ErrorCode.STALE_BROKER_EPOCH)
         context.begin_shutdown(broker)
         partitions = await self._move_partitions(term, broker)
         remaining: list[TopicPartition] = []
@@ -71,7 +71,7 @@ class ControlledShutdown(RequestEvent):
         Returns the affected partitions: those that have other replicas and are not queued for deletion.
         """
         context, leadership = term.context, term.context.leadership
-        partitions = context.not_deleted(
+        partitions = context.excluding_deleted(
             [
                 tp
                 async for chunk in Chunks(context.hosted_by(broker))
@@ -96,7 +96,7 @@ class ControlledShutdown(RequestEvent):
         return partitions
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
+    def error_response(error: ErrorCode) -> Any:
         return _response(error)
 
 

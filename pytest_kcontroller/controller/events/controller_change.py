@@ -22,10 +22,10 @@ class ControllerChange(Event):
 
     async def handle(self, controller: Controller) -> None:
         if await controller.resign_if_moved() == "none":
-            await elect_when_gone(controller)
+            await elect_if_deleted(controller)
 
 
 @seam("controller.elect-when-gone")
-async def elect_when_gone(controller: Controller) -> None:
+async def elect_if_deleted(controller: Controller) -> None:
     """Runs for election if /controller was deleted before the watch was renewed; no other event reports that."""
     await controller.elect_again()

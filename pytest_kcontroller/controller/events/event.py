@@ -49,7 +49,7 @@ class TermEvent(Event):
 
 
 @dataclass(frozen=True, slots=True)
-class AnswerEvent(TermEvent):
+class ResponseEvent(TermEvent):
     """A broker's response to a controller request. Responses to requests from an earlier term are ignored."""
 
     broker: int
@@ -83,7 +83,7 @@ class RequestEvent(Event):
             self.preempt()
 
     def preempt(self) -> None:
-        self._resolve(self.refusal(ErrorCode.NOT_CONTROLLER))
+        self._resolve(self.error_response(ErrorCode.NOT_CONTROLLER))
 
     def _resolve(self, response: Any) -> None:
         if not self.future.done():
@@ -98,5 +98,5 @@ class RequestEvent(Event):
 
     @staticmethod
     @abstractmethod
-    def refusal(error: ErrorCode) -> Any:
+    def error_response(error: ErrorCode) -> Any:
         """Returns a response that carries only `error`."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from pytest_kcontroller.controller.events.event import AnswerEvent
-from pytest_kcontroller.controller.offline import replicas_go_offline
+from pytest_kcontroller.controller.events.event import ResponseEvent
+from pytest_kcontroller.controller.offline import on_replicas_become_offline
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -15,7 +15,7 @@ _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class LeaderAndIsrResponseReceived(AnswerEvent):
+class LeaderAndIsrResponseReceived(ResponseEvent):
     """Source: KafkaController.processLeaderAndIsrResponseReceived.
 
     KAFKA_STORAGE_ERROR takes a replica offline (KIP-112). A later response without an error brings it back online.
@@ -36,7 +36,7 @@ class LeaderAndIsrResponseReceived(AnswerEvent):
             context.set_on_failed_disk(self.broker, self._partitions_with(term, ErrorCode.NONE), failed=False)
         failed = self._partitions_with(term, ErrorCode.KAFKA_STORAGE_ERROR)
         if new := context.set_on_failed_disk(self.broker, failed, failed=True):
-            await replicas_go_offline(term, {self.broker: sorted(new)}, self.name)
+            await on_replicas_become_offline(term, {self.broker: sorted(new)}, self.name)
 
     def _partitions_with(self, term: Term, error: ErrorCode) -> list[TopicPartition]:
         """Returns the partitions that have this error code in the response and still exist."""

@@ -14,7 +14,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 
 
 @dataclass(frozen=True, slots=True)
-class ReassignmentsUnderWay:
+class OngoingReassignments:
     """The reassignments in progress, or an `error`."""
 
     error: ErrorCode = ErrorCode.NONE
@@ -29,15 +29,15 @@ class ListPartitionReassignments(RequestEvent):
     source = "a ListPartitionReassignments request"
     metric = "ListPartitionReassignmentRateAndTimeMs"
 
-    async def respond(self, term: Term) -> ReassignmentsUnderWay:
+    async def respond(self, term: Term) -> OngoingReassignments:
         requested: Sequence[TopicPartition] | None = self.request
         context = term.context
         found = {
             tp: context.assignments.get(tp, UNASSIGNED)
             for tp in (context.reassigning() if requested is None else requested)
         }
-        return ReassignmentsUnderWay(partitions={tp: found[tp] for tp in found if found[tp].reassigning})
+        return OngoingReassignments(partitions={tp: found[tp] for tp in found if found[tp].reassigning})
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
-        return ReassignmentsUnderWay(error)
+    def error_response(error: ErrorCode) -> Any:
+        return OngoingReassignments(error)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from pytest_kcontroller.controller.events.event import TermEvent
-from pytest_kcontroller.controller.events.topic_change import create_partitions
+from pytest_kcontroller.controller.events.topic_change import on_new_partition_creation
 from pytest_kcontroller.controller.fences import fence_of_topics
 from pytest_kcontroller.controller.loading import read_topics
 from pytest_kcontroller.controller.term import Term
@@ -45,7 +45,7 @@ class PartitionModifications(TermEvent):
                 term.skipped.report(topic_path(topic.name), why, version=topic.topic_id)
                 await restore_assignment(term, topic.name)
             else:
-                await create_partitions(term, context.assign(topic.name, added), self.name)
+                await on_new_partition_creation(term, context.assign(topic.name, added), self.name)
 
 
 def _report_ignored_changes(term: Term, topic: TopicState) -> None:

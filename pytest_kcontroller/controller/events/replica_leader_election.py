@@ -48,7 +48,7 @@ class ElectionResult:
 
 
 @dataclass(frozen=True, slots=True)
-class ElectLeadersAnswer:
+class ElectLeadersResult:
     """The result for each partition, or an `error` for the whole request."""
 
     error: ErrorCode
@@ -63,15 +63,15 @@ class ReplicaLeaderElection(RequestEvent):
     source = "an ElectLeaders request"
     metric = METRIC
 
-    async def respond(self, term: Term) -> ElectLeadersAnswer:
+    async def respond(self, term: Term) -> ElectLeadersResult:
         request: ElectLeaders = self.request
         partitions = tuple(term.context.partitions()) if request.partitions is None else request.partitions
         results = await elect(term, partitions, request.type, unclean=request.type is ElectionType.UNCLEAN)
-        return ElectLeadersAnswer(ErrorCode.NONE, results)
+        return ElectLeadersResult(ErrorCode.NONE, results)
 
     @staticmethod
-    def refusal(error: ErrorCode) -> Any:
-        return ElectLeadersAnswer(error)
+    def error_response(error: ErrorCode) -> Any:
+        return ElectLeadersResult(error)
 
 
 @dataclass(frozen=True, slots=True)

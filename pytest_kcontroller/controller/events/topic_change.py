@@ -36,10 +36,10 @@ class TopicChange(TermEvent):
         for topic in await read_topics(term, [name for name in names if not context.has_topic(name)]):
             context.add_topic(topic.name, topic.topic_id)
             new += context.assign(topic.name, topic.partitions)
-        await create_partitions(term, new, self.name)
+        await on_new_partition_creation(term, new, self.name)
 
 
-async def create_partitions(term: Term, new: Sequence[TopicPartition], cause: str) -> None:
+async def on_new_partition_creation(term: Term, new: Sequence[TopicPartition], cause: str) -> None:
     """Source: KafkaController.onNewPartitionCreation."""
     context = term.context
     replicas: dict[int, list[TopicPartition]] = {}

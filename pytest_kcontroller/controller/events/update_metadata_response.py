@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass
 
-from pytest_kcontroller.controller.events.event import AnswerEvent
+from pytest_kcontroller.controller.events.event import ResponseEvent
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -13,7 +13,7 @@ _log = logging.getLogger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
-class UpdateMetadataResponseReceived(AnswerEvent):
+class UpdateMetadataResponseReceived(ResponseEvent):
     """Only logs an error, since a newer controller will update the broker.
 
     Source: KafkaController.processUpdateMetadataResponseReceived.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pytest_kcontroller.controller.decide.reassignment import build
 from pytest_kcontroller.controller.events.event import TermEvent
 from pytest_kcontroller.controller.reassignment import start
-from pytest_kcontroller.controller.reassignment_znode import read_requested, take_out
+from pytest_kcontroller.controller.reassignment_znode import read_requested, remove_entries
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition
 from pytest_kcontroller.model.history import ReassignmentFailed
@@ -40,5 +40,5 @@ async def start_requested(term: Term) -> list[TopicPartition]:
     started = await start(term, assignments)
     failed |= {tp: result for tp, result in started.items() if result.error is not ErrorCode.NONE}
     if failed:
-        await take_out(term, lambda tp, _: tp in failed)
+        await remove_entries(term, lambda tp, _: tp in failed)
     return [tp for tp in started if tp not in failed]

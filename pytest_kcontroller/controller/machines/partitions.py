@@ -8,8 +8,8 @@ from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections, first_leader
-from pytest_kcontroller.controller.machines.rejections import Refusals
-from pytest_kcontroller.controller.machines.states import Refused, States, StateZnodes
+from pytest_kcontroller.controller.machines.rejections import StateChangeLog
+from pytest_kcontroller.controller.machines.states import Failures, States, StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import TopicPartition, why_unavailable
@@ -32,7 +32,7 @@ class PartitionMachine:
         elections: Elections,
         requests: Requests,
         configs: Configs,
-        state_change_log: Refusals,
+        state_change_log: StateChangeLog,
         record: Record,
         skipped: Skipped,
     ) -> None:
@@ -67,14 +67,14 @@ class PartitionMachine:
         Source: triggerOnlinePartitionStateChange, triggerOnlineStateChangeForPartitions.
         """
         context = self._context
-        waiting = context.not_deleted(context.partitions_in(PartitionState.NEW, PartitionState.OFFLINE))
+        waiting = context.excluding_deleted(context.partitions_in(PartitionState.NEW, PartitionState.OFFLINE))
         if topic is not None:
             waiting = [tp for tp in waiting if tp.topic == topic]
         online = PartitionTransition(target=PartitionState.ONLINE, cause=cause, election=ElectionReason.OFFLINE)
         failures = await self.transition(waiting, online)
         return len(failures) < len(waiting)
 
-    async def transition(self, tps: Iterable[TopicPartition], to: PartitionTransition) -> Refused:
+    async def transition(self, tps: Iterable[TopicPartition], to: PartitionTransition) -> Failures:
         """Moves partitions to the target state. Returns those that failed, with the reason. Raises FencedError."""
         legal, failures = await self._split_legal(tps, to.target)
         if to.target is PartitionState.ONLINE:
@@ -87,9 +87,9 @@ class PartitionMachine:
 
     async def _split_legal(
         self, tps: Iterable[TopicPartition], target: PartitionState
-    ) -> tuple[list[TopicPartition], Refused]:
+    ) -> tuple[list[TopicPartition], Failures]:
         legal: list[TopicPartition] = []
-        failures: Refused = {}
+        failures: Failures = {}
         origins, states = PARTITION_FROM[target], self._context.partition_states
         async for chunk in Chunks(tps):
             for tp in chunk:
@@ -99,7 +99,7 @@ class PartitionMachine:
                     failures[tp] = FailureReason.ILLEGAL
         return legal, failures
 
-    async def _online(self, tps: Sequence[TopicPartition], to: PartitionTransition) -> Refused:
+    async def _online(self, tps: Sequence[TopicPartition], to: PartitionTransition) -> Failures:
         new: list[TopicPartition] = []
         old: list[TopicPartition] = []
         states = self._context.partition_states
@@ -107,7 +107,7 @@ class PartitionMachine:
             for tp in chunk:
                 (new if states[tp] is PartitionState.NEW else old).append(tp)
         batch = self._requests.batch()
-        failures: Refused = {}
+        failures: Failures = {}
         if new:
             failures |= await self._initialise(new, batch)
         if old:
@@ -115,10 +115,10 @@ class PartitionMachine:
         await self._requests.send(batch)
         return failures
 
-    async def _initialise(self, tps: Sequence[TopicPartition], batch: Batch) -> Refused:
+    async def _initialise(self, tps: Sequence[TopicPartition], batch: Batch) -> Failures:
         """Creates the state of new partitions, without a selector. As in Kafka, one that already has a state stays New."""
         first: States = {}
-        unelected: Refused = {}
+        unelected: Failures = {}
         async for chunk in Chunks(tps):
             for tp in chunk:
                 if (state := first_leader(self._context, tp)) is None:
@@ -145,7 +145,7 @@ class PartitionMachine:
         version = self._context.topic_id(tp.topic)
         self._skipped.report(topic_path(tp.topic), f"partition {tp.partition} {problem}", version=version)
 
-    async def _elect(self, tps: Sequence[TopicPartition], to: PartitionTransition, batch: Batch) -> Refused:
+    async def _elect(self, tps: Sequence[TopicPartition], to: PartitionTransition, batch: Batch) -> Failures:
         """Runs the selectors and writes their choices, and repeats that for partitions with a version conflict.
 
         A partition that gets no leader is reread and retried if its state has changed: before Kafka 2.7, a leader
@@ -154,7 +154,7 @@ class PartitionMachine:
         """
         assert to.election is not None
         recipients: dict[TopicPartition, tuple[int, ...]] = {}
-        unelected: Refused = {}
+        unelected: Failures = {}
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
             unclean, unreadable = await self._unclean(states, to)

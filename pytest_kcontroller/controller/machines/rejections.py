@@ -10,13 +10,13 @@ from pytest_kcontroller.controller.transitions import FailureReason, PartitionSt
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import ControllerStateChangeFailed, Record
 
-RECORDED = 10
+MAX_RECORDED = 10
 """The maximum number of partitions or replicas named in one history event."""
 
 _log = logging.getLogger(__name__)
 
 
-class Refusals:
+class StateChangeLog:
     """Kafka's state-change log, for one term."""
 
     def __init__(self, context: Context, record: Record) -> None:
@@ -33,7 +33,7 @@ class Refusals:
         errors = {_name(key): why for key, why in failures.items() if why is not FailureReason.NO_LEADER}
         if not errors:
             return
-        named = {name: errors[name].value for name in sorted(errors)[:RECORDED]}
+        named = {name: errors[name].value for name in sorted(errors)[:MAX_RECORDED]}
         self._record(
             ControllerStateChangeFailed(
                 epoch=self._context.epoch,

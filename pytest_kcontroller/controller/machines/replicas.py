@@ -9,14 +9,14 @@ from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.context import Context, Replicas
 from pytest_kcontroller.controller.decide.broker_order import in_order
 from pytest_kcontroller.controller.decide.isr import recipients_of_removal, without
-from pytest_kcontroller.controller.machines.rejections import Refusals
+from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.states import StateZnodes
 from pytest_kcontroller.controller.transitions import REPLICA_FROM, FailureReason, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.turns import Chunks
 from pytest_kcontroller.seams import seam
 
-Refused = dict[tuple[TopicPartition, int], FailureReason]
+Failures = dict[tuple[TopicPartition, int], FailureReason]
 _NO_STATE_ZNODE = (FailureReason.VANISHED, FailureReason.NO_STATE)
 """The failures that mean that the partition has no usable state znode."""
 
@@ -24,7 +24,9 @@ _NO_STATE_ZNODE = (FailureReason.VANISHED, FailureReason.NO_STATE)
 class ReplicaMachine:
     """The replica state machine of one term."""
 
-    def __init__(self, context: Context, states: StateZnodes, requests: Requests, state_change_log: Refusals) -> None:
+    def __init__(
+        self, context: Context, states: StateZnodes, requests: Requests, state_change_log: StateChangeLog
+    ) -> None:
         self._context, self._states, self._requests, self._state_change_log = (
             context,
             states,
@@ -55,9 +57,9 @@ class ReplicaMachine:
         await self.transition(online, ReplicaTransition(target=ReplicaState.ONLINE, cause="Failover"))
         await offline_at_start(self, offline)
 
-    async def transition(self, replicas: Replicas, to: ReplicaTransition) -> Refused:
+    async def transition(self, replicas: Replicas, to: ReplicaTransition) -> Failures:
         """Moves replicas to the target state. Returns those that failed, with the reason. Raises FencedError."""
-        failures: Refused = {}
+        failures: Failures = {}
         batch = self._requests.batch()
         for broker in in_order(replicas):
             tps = replicas[broker]
@@ -149,7 +151,7 @@ class ReplicaMachine:
         """Notifies the other replicas, with the current controller epoch even if unwritten (doRemoveReplicasFromIsr)."""
         context, leadership = self._context, self._context.leadership
         context.set_leadership({tp: leadership[tp].by(context.epoch) for tp in done})
-        for tp in context.not_deleted(done):
+        for tp in context.excluding_deleted(done):
             state = leadership[tp]
             batch.leader_and_isr(
                 recipients_of_removal(context.assignments[tp].replicas, broker, state), tp, state, is_new=False

@@ -27,23 +27,23 @@ from pytest_kcontroller.zookeeper.znodes import (
     state_path,
 )
 
-PATHS_RECORDED = 10
-READ_AT_ONCE = 5_000
+MAX_PATHS_RECORDED = 10
+READ_BATCH_SIZE = 5_000
 """The number of state reads that are awaited together. The store splits them into smaller requests."""
 
 States = dict[TopicPartition, LeaderAndIsr]
-Refused = dict[TopicPartition, FailureReason]
+Failures = dict[TopicPartition, FailureReason]
 
 
 @dataclass(slots=True)
-class Changed:
+class WriteOutcome:
     """The outcome of writing partition states. Partitions that needed no write are not listed."""
 
     written: States = field(default_factory=dict)
     """The written states, with their new versions."""
     stale: list[TopicPartition] = field(default_factory=list)
     """The partitions with a version conflict. The context now has their current states."""
-    failed: Refused = field(default_factory=dict)
+    failed: Failures = field(default_factory=dict)
 
 
 class StateZnodes:
@@ -68,16 +68,16 @@ class StateZnodes:
         return changed
 
     async def _read(self, tps: Iterable[TopicPartition]) -> AsyncIterator[States]:
-        async for batch in Chunks(tps, READ_AT_ONCE):
+        async for batch in Chunks(tps, READ_BATCH_SIZE):
             nodes = await self._store.get_many([state_path(tp) for tp in batch])
             async for chunk in Chunks(zip(batch, nodes, strict=True)):
                 found = ((tp, self._decode(tp, node)) for tp, node in chunk if node is not None)
                 yield {tp: state for tp, state in found if isinstance(state, LeaderAndIsr)}
 
-    async def create(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> Changed:
+    async def create(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> WriteOutcome:
         """Creates the state znodes of new partitions, and their parents. Raises FencedError."""
         if not states:
-            return Changed()
+            return WriteOutcome()
         await self._holds.reach(BEFORE_STATE_WRITE)
         parents = {tp.topic: state_parents(tp)[0] async for chunk in Chunks(states) for tp in chunk}
         await self._write([Create(path) for topic, path in parents.items() if not self._context.has_leadership(topic)])
@@ -96,10 +96,10 @@ class StateZnodes:
     def known(self, tp: TopicPartition) -> LeaderAndIsr | None:
         return self._context.leadership.get(tp)
 
-    async def compare_and_set(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> Changed:
+    async def compare_and_set(self, states: Mapping[TopicPartition, LeaderAndIsr]) -> WriteOutcome:
         """Makes one conditional write, with each state's partition epoch as the version. Raises FencedError."""
         if not states:
-            return Changed()
+            return WriteOutcome()
         await self._holds.reach(BEFORE_STATE_WRITE)
         ops = [
             SetData(state_path(tp), encode_state(state), state.partition_epoch)
@@ -110,14 +110,14 @@ class StateZnodes:
 
     async def _collect_results(
         self, states: Mapping[TopicPartition, LeaderAndIsr], results: Sequence[WriteResult]
-    ) -> Changed:
-        changed = Changed()
+    ) -> WriteOutcome:
+        changed = WriteOutcome()
         async for chunk in Chunks(zip(states.items(), results, strict=True)):
             self._apply_results(chunk, changed)
         return changed
 
     def _apply_results(
-        self, results: Iterable[tuple[tuple[TopicPartition, LeaderAndIsr], WriteResult]], changed: Changed
+        self, results: Iterable[tuple[tuple[TopicPartition, LeaderAndIsr], WriteResult]], changed: WriteOutcome
     ) -> None:
         """Adds write results to `changed` and to the context."""
         current: States = {}
@@ -149,7 +149,7 @@ class StateZnodes:
         try:
             return await self._store.write_each(ops, fence=await fence_of_states(self._context, self._store))
         except FencedError:
-            paths = [op.path for op in ops[:PATHS_RECORDED]]
+            paths = [op.path for op in ops[:MAX_PATHS_RECORDED]]
             self._record(ControllerFenced(epoch=self._context.epoch, paths=paths, count=len(ops)))
             raise
 
@@ -162,7 +162,7 @@ class Rewrite:
     """
 
     def __init__(self, znodes: StateZnodes, tps: Iterable[TopicPartition]) -> None:
-        self.changed = Changed()
+        self.changed = WriteOutcome()
         """The accumulated outcome, complete when the loop ends."""
         self._znodes, self._pending = znodes, tps
 

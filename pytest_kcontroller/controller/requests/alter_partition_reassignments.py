@@ -10,7 +10,7 @@ from typing import Any
 
 from pytest_kcontroller.controller.events.api_partition_reassignment import (
     ApiPartitionReassignment,
-    ReassignmentAnswer,
+    ReassignmentResult,
 )
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.messages import (
@@ -29,7 +29,7 @@ async def handle(
         for topic in request.topics
         for partition in topic.partitions
     }
-    outcome: ReassignmentAnswer = await submit(ApiPartitionReassignment, targets)
+    outcome: ReassignmentResult = await submit(ApiPartitionReassignment, targets)
     topics: dict[str, list[ReassignablePartitionResponse]] = {}
     for tp, result in outcome.partitions.items():
         topics.setdefault(tp.topic, []).append(

@@ -12,7 +12,7 @@ from typing import Any
 from pytest_kcontroller.controller.events.replica_leader_election import (
     ElectionResult,
     ElectLeaders,
-    ElectLeadersAnswer,
+    ElectLeadersResult,
     ReplicaLeaderElection,
 )
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -31,12 +31,12 @@ async def handle(submit: Callable[..., Awaitable[Any]], request: ElectLeadersReq
     if request.topic_partitions is not None:
         requested = tuple(TopicPartition(each.topic, n) for each in request.topic_partitions for n in each.partitions)
     if request.election_type not in list(ElectionType):
-        return _response(ElectLeadersAnswer(ErrorCode.INVALID_REQUEST), requested)
+        return _response(ElectLeadersResult(ErrorCode.INVALID_REQUEST), requested)
     election = ElectLeaders(type=ElectionType(request.election_type), partitions=requested)
     return _response(await submit(ReplicaLeaderElection, election), requested)
 
 
-def _response(outcome: ElectLeadersAnswer, requested: tuple[TopicPartition, ...] | None) -> ElectLeadersResponse:
+def _response(outcome: ElectLeadersResult, requested: tuple[TopicPartition, ...] | None) -> ElectLeadersResponse:
     """Builds the response. As in Kafka, a request for all partitions omits those that needed no election.
 
     A top-level error is repeated for each partition, because version 0 has no field for it.

@@ -10,7 +10,7 @@ from typing import Any
 
 from pytest_kcontroller.controller.events.list_partition_reassignments import (
     ListPartitionReassignments,
-    ReassignmentsUnderWay,
+    OngoingReassignments,
 )
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.messages import (
@@ -29,7 +29,7 @@ async def handle(
         requested = [
             TopicPartition(topic.name, number) for topic in request.topics for number in topic.partition_indexes
         ]
-    ongoing: ReassignmentsUnderWay = await submit(ListPartitionReassignments, requested)
+    ongoing: OngoingReassignments = await submit(ListPartitionReassignments, requested)
     topics: dict[str, list[OngoingPartitionReassignment]] = {}
     for tp, assignment in ongoing.partitions.items():
         topics.setdefault(tp.topic, []).append(

@@ -1,6 +1,6 @@
-"""A broker over real sockets: what it answers to a controller, and how it asks for its followers.
+"""A broker on real sockets: its responses to controller requests, and its AlterPartition requests.
 
-The controllers here are scripts that speak the real protocol; what they answer is what the test is about.
+The controllers are scripts that speak the real protocol.
 """
 
 from __future__ import annotations
@@ -45,15 +45,15 @@ from pytest_kcontroller.wire.topic_ids import topic_uuid
 LIMIT_S = 10 * float(os.environ.get("KC_TIMEOUT_SCALE", "1"))
 TOPIC_ID = "q8zHkq3VTyOqmVbGcUNWjA"
 ANY = Address("127.0.0.1", 0)
-Answer = Callable[[Any], Coroutine[Any, Any, Any]]
+Responder = Callable[[Any], Coroutine[Any, Any, Any]]
 
 
 class Controller:
-    """Answers AlterPartition as `answers` say, the last of them for ever, and keeps what was asked."""
+    """Records AlterPartition requests and responds with `responders` in turn, repeating the last one."""
 
-    def __init__(self, *answers: Answer) -> None:
-        self._answers = list(answers)
-        self.asked: asyncio.Queue[Any] = asyncio.Queue()
+    def __init__(self, *responders: Responder) -> None:
+        self._responders = list(responders)
+        self.requests: asyncio.Queue[Any] = asyncio.Queue()
         self._listening: Listening | None = None
 
     @property
@@ -62,9 +62,9 @@ class Controller:
         return self._listening.address
 
     async def _alter(self, request: Any) -> Any:
-        answer = self._answers[0] if len(self._answers) == 1 else self._answers.pop(0)
-        self.asked.put_nowait(request)
-        return await answer(request)
+        respond = self._responders[0] if len(self._responders) == 1 else self._responders.pop(0)
+        self.requests.put_nowait(request)
+        return await respond(request)
 
     async def _serve(self, stream: Stream) -> None:
         await serve(stream, Service(handlers={ApiKey.ALTER_PARTITION: self._alter}))
@@ -103,20 +103,20 @@ async def accept(request: Any) -> Any:
     )
 
 
-def refuse(code: ErrorCode) -> Answer:
-    async def answer(request: Any) -> Any:
+def reject(code: ErrorCode) -> Responder:
+    async def respond(request: Any) -> Any:
         response = await accept(request)
         response.topics[0].partitions[0].error_code = int(code)
         return response
 
-    return answer
+    return respond
 
 
-def refuse_all(code: ErrorCode) -> Answer:
-    async def answer(request: Any) -> Any:
+def reject_all(code: ErrorCode) -> Responder:
+    async def respond(request: Any) -> Any:
         return AlterPartitionResponse(throttle_time_ms=0, error_code=int(code), topics=[])
 
-    return answer
+    return respond
 
 
 async def never(request: Any) -> Any:
@@ -124,7 +124,7 @@ async def never(request: Any) -> Any:
 
 
 class Rig:
-    """Broker 0, which serves on a real socket, and a client that orders it about."""
+    """Broker 0 on a real socket, and a client that sends it controller requests."""
 
     def __init__(self, controllers: dict[int, Controller]) -> None:
         self.records: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
@@ -135,7 +135,7 @@ class Rig:
             record=self._record,
             address_of=lambda broker: controllers[broker].address if broker in controllers else None,
         )
-        self.broker.registered(100)
+        self.broker.on_registered(100)
         self.client: RequestClient | None = None
 
     @asynccontextmanager
@@ -153,7 +153,7 @@ class Rig:
             self.client.close()
             await listening.close()
 
-    async def order(self, message: Any) -> Any:
+    async def send(self, message: Any) -> Any:
         assert self.client is not None
         return await self.client.request(message, timeout_us=int(LIMIT_S * 1e6))
 
@@ -171,7 +171,7 @@ class Rig:
             is_new=False,
             leader_recovery_state=0,
         )
-        return await self.order(
+        return await self.send(
             LeaderAndIsrRequest(
                 controller_id=7,
                 is_kraft_controller=False,
@@ -185,7 +185,7 @@ class Rig:
             )
         )
 
-    async def tell(self, *live: int, controller: int = 7, epoch: int = 1) -> Any:
+    async def update_metadata(self, *live: int, controller: int = 7, epoch: int = 1) -> Any:
         brokers = [
             UpdateMetadataBroker(
                 id=broker,
@@ -196,7 +196,7 @@ class Rig:
             )
             for broker in live
         ]
-        return await self.order(
+        return await self.send(
             UpdateMetadataRequest(
                 controller_id=controller,
                 is_kraft_controller=False,
@@ -209,7 +209,7 @@ class Rig:
         )
 
     def _record(self, event: HistoryEvent, /) -> None:
-        """Partition by partition, as it would be read."""
+        """Queues the event as one row per partition, as a history reader sees it."""
         for row in rows(json.loads(json.dumps({"kind": event.kind, **event.fields()}))):
             self.records.put_nowait(dict(row))
 
@@ -219,12 +219,12 @@ class Rig:
         return record
 
 
-def played(controllers: dict[int, Controller], script: Callable[[Rig], Coroutine[Any, Any, None]]) -> None:
-    async def play() -> None:
+def run_script(controllers: dict[int, Controller], script: Callable[[Rig], Coroutine[Any, Any, None]]) -> None:
+    async def main() -> None:
         async with within(LIMIT_S), contextmanagers(controllers), Rig(controllers).running() as rig:
             await script(rig)
 
-    asyncio.run(play())
+    asyncio.run(main())
 
 
 @asynccontextmanager
@@ -241,15 +241,15 @@ def _isr(request: Any) -> list[int]:
     return [b.broker_id for b in request.topics[0].partitions[0].new_isr_with_epochs]
 
 
-def test_a_leader_takes_a_follower_back_when_it_is_live() -> None:
+def test_leader_adds_live_follower_to_isr() -> None:
     controller = Controller(accept)
 
     async def script(rig: Rig) -> None:
         await rig.lead()
-        await rig.tell(0)
-        assert controller.asked.empty()
-        await rig.tell(0, 1)
-        request = await controller.asked.get()
+        await rig.update_metadata(0)
+        assert controller.requests.empty()
+        await rig.update_metadata(0, 1)
+        request = await controller.requests.get()
         assert (request.broker_id, request.broker_epoch, _isr(request)) == (0, 100, [0, 1])
         assert await rig.wait_for("broker.isr-changed") == {
             "kind": "broker.isr-changed",
@@ -259,61 +259,61 @@ def test_a_leader_takes_a_follower_back_when_it_is_live() -> None:
             "partition_epoch": 1,
         }
 
-    played({7: controller}, script)
+    run_script({7: controller}, script)
 
 
 @pytest.mark.parametrize(
-    "refused",
+    "rejection",
     [
-        refuse(ErrorCode.INELIGIBLE_REPLICA),
-        refuse(ErrorCode.NOT_CONTROLLER),
-        refuse_all(ErrorCode.NOT_CONTROLLER),
-        refuse_all(ErrorCode.STALE_BROKER_EPOCH),
+        reject(ErrorCode.INELIGIBLE_REPLICA),
+        reject(ErrorCode.NOT_CONTROLLER),
+        reject_all(ErrorCode.NOT_CONTROLLER),
+        reject_all(ErrorCode.STALE_BROKER_EPOCH),
     ],
 )
-def test_it_asks_again_until_it_is_answered(refused: Answer) -> None:
-    controller = Controller(refused, refused, accept)
+def test_retries_alter_partition_until_accepted(rejection: Responder) -> None:
+    controller = Controller(rejection, rejection, accept)
 
     async def script(rig: Rig) -> None:
         await rig.lead()
-        await rig.tell(0, 1)
+        await rig.update_metadata(0, 1)
         assert (await rig.wait_for("broker.isr-changed"))["isr"] == [0, 1]
-        assert controller.asked.qsize() == 3
+        assert controller.requests.qsize() == 3
 
-    played({7: controller}, script)
+    run_script({7: controller}, script)
 
 
-def test_a_fenced_leader_waits_for_its_next_order() -> None:
-    controller = Controller(refuse(ErrorCode.FENCED_LEADER_EPOCH), accept)
+def test_fenced_leader_waits_for_next_leader_and_isr() -> None:
+    controller = Controller(reject(ErrorCode.FENCED_LEADER_EPOCH), accept)
 
     async def script(rig: Rig) -> None:
         await rig.lead()
-        await rig.tell(0, 1)
-        await controller.asked.get()
-        await rig.tell(0, 1)
+        await rig.update_metadata(0, 1)
+        await controller.requests.get()
+        await rig.update_metadata(0, 1)
         await rig.lead(leader_epoch=1)
-        request = await controller.asked.get()
+        request = await controller.requests.get()
         assert request.topics[0].partitions[0].leader_epoch == 1
         await rig.wait_for("broker.isr-changed")
 
-    played({7: controller}, script)
+    run_script({7: controller}, script)
 
 
-def test_a_silent_controller_is_left_for_its_successor() -> None:
+def test_switches_from_unresponsive_controller_to_successor() -> None:
     silent, successor = Controller(never), Controller(accept)
 
     async def script(rig: Rig) -> None:
         await rig.lead()
-        await rig.tell(0, 1)
-        await silent.asked.get()
-        await rig.tell(0, 1, controller=8, epoch=2)
-        assert _isr(await successor.asked.get()) == [0, 1]
+        await rig.update_metadata(0, 1)
+        await silent.requests.get()
+        await rig.update_metadata(0, 1, controller=8, epoch=2)
+        assert _isr(await successor.requests.get()) == [0, 1]
         await rig.wait_for("broker.isr-changed")
 
-    played({7: silent, 8: successor}, script)
+    run_script({7: silent, 8: successor}, script)
 
 
-def test_orders_are_answered_as_kafka_does() -> None:
+def test_responds_to_controller_requests_like_kafka() -> None:
     async def script(rig: Rig) -> None:
         assert (await rig.lead(broker_epoch=99)).error_code == ErrorCode.STALE_BROKER_EPOCH
         response = await rig.lead(epoch=2)
@@ -323,8 +323,8 @@ def test_orders_are_answered_as_kafka_does() -> None:
         again = await rig.lead(epoch=2)
         assert again.topics[0].partition_errors[0].error_code == ErrorCode.STALE_CONTROLLER_EPOCH
         assert (await rig.lead(epoch=1, leader_epoch=1)).error_code == ErrorCode.STALE_CONTROLLER_EPOCH
-        assert (await rig.tell(0, epoch=1)).error_code == ErrorCode.STALE_CONTROLLER_EPOCH
-        stopped = await rig.order(
+        assert (await rig.update_metadata(0, epoch=1)).error_code == ErrorCode.STALE_CONTROLLER_EPOCH
+        stopped = await rig.send(
             StopReplicaRequest(
                 controller_id=7,
                 is_kraft_controller=False,
@@ -342,6 +342,6 @@ def test_orders_are_answered_as_kafka_does() -> None:
         )
         assert [e.error_code for e in stopped.partition_errors] == [ErrorCode.NONE]
         assert rig.broker.state.replicas.hosted == ()
-        assert (await rig.tell(0, epoch=2)).error_code == ErrorCode.STALE_CONTROLLER_EPOCH
+        assert (await rig.update_metadata(0, epoch=2)).error_code == ErrorCode.STALE_CONTROLLER_EPOCH
 
-    played({}, script)
+    run_script({}, script)

@@ -1,6 +1,6 @@
-"""What a controller answers to a broker that asks for a controlled shutdown, and what it does.
+"""How the controller handles ControlledShutdown.
 
-The questions come from the test, so that the brokers go on living: only so can it be seen what stays forbidden meanwhile.
+The test sends the requests itself, so the brokers keep running and their exclusion from elections can be observed.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ def in_world(directory: Path, script: Callable[[SimCluster], Awaitable[None]]) -
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
 
-        async def live() -> None:
+        async def main() -> None:
             settings = ClusterSettings(nodes=3, session_timeout_ms=1000)
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
             await cluster.create_topic("t", assignment={0: (0, 1, 2)})
@@ -43,18 +43,18 @@ def in_world(directory: Path, script: Callable[[SimCluster], Awaitable[None]]) -
             await script(cluster)
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(main(), name="test"))
         txns = [txn_event(txn, seq, t_us) for seq, (t_us, txn) in enumerate(world.zookeeper.txns)]
     return History((*world.events, *txns))
 
 
-async def ask(cluster: SimCluster, broker: int, *, epoch: int | None = None, of: int | None = None) -> Any:
-    """The answer of the controller (or of node `of`) to `broker`, whose registration is the current one."""
+async def request_shutdown(cluster: SimCluster, broker: int, *, epoch: int | None = None, to: int | None = None) -> Any:
+    """Sends ControlledShutdown for `broker` to the controller, or to node `to`. Uses its current epoch by default."""
     if epoch is None:
         status = await cluster.status(broker)
         assert status is not None
         epoch = int(status.raw["broker_epoch"])
-    controller = await cluster.controller() if of is None else of
+    controller = await cluster.controller() if to is None else to
     client = RequestClient(*cluster.route("0" if controller else "1", str(controller)))
     try:
         return await client.request(
@@ -71,20 +71,20 @@ async def state(cluster: SimCluster) -> tuple[int, list[int]]:
     return now.leader, sorted(now.isr)
 
 
-def remaining(answer: Any) -> list[str]:
-    assert answer.error_code == ErrorCode.NONE
-    return [f"{tp.topic_name}-{tp.partition_index}" for tp in answer.remaining_partitions]
+def remaining(response: Any) -> list[str]:
+    assert response.error_code == ErrorCode.NONE
+    return [f"{tp.topic_name}-{tp.partition_index}" for tp in response.remaining_partitions]
 
 
 def test_followers_leave_the_isr_and_the_last_leader_remains(
     tmp_path: Path,
 ) -> None:  # ControllerIntegrationTest, testControlledShutdown
     async def script(cluster: SimCluster) -> None:
-        assert remaining(await ask(cluster, 2)) == []
+        assert remaining(await request_shutdown(cluster, 2)) == []
         assert await state(cluster) == (0, [0, 1])
-        assert remaining(await ask(cluster, 1)) == []  # what has one replica only does not count
+        assert remaining(await request_shutdown(cluster, 1)) == []  # single-replica partitions do not count
         assert await state(cluster) == (0, [0])
-        assert remaining(await ask(cluster, 0)) == ["t-0"]
+        assert remaining(await request_shutdown(cluster, 0)) == ["t-0"]
         assert await state(cluster) == (0, [0])
 
     history = in_world(tmp_path, script)
@@ -92,21 +92,21 @@ def test_followers_leave_the_isr_and_the_last_leader_remains(
     assert named("relieved-stay-out-of-isr").check(history).verdict == "held"
 
 
-def test_a_leader_is_relieved_by_the_first_that_is_in_sync(tmp_path: Path) -> None:
+def test_first_in_sync_replica_takes_over(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        assert remaining(await ask(cluster, 0)) == []
+        assert remaining(await request_shutdown(cluster, 0)) == []
         assert await state(cluster) == (1, [1, 2])
-        assert remaining(await ask(cluster, 0)) == []  # asked again, it is the same
+        assert remaining(await request_shutdown(cluster, 0)) == []  # idempotent
         assert await state(cluster) == (1, [1, 2])
 
     elected = in_world(tmp_path, script).rows("leader.elected")
     assert [(e["leader"], e["leader_epoch"]) for e in elected if e["reason"] == "controlled_shutdown"] == [(1, 1)]
 
 
-def test_it_stays_out_of_elections_and_isrs_until_it_registers_again(tmp_path: Path) -> None:
+def test_broker_stays_out_of_elections_and_isrs_until_it_registers_again(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        await ask(cluster, 2)
-        await asyncio.sleep(3)  # its leader asks for it all the time, since it still looks alive (KAFKA-14140)
+        await request_shutdown(cluster, 2)
+        await asyncio.sleep(3)  # the leader keeps trying to add it, because it is still live (KAFKA-14140)
         assert await state(cluster) == (0, [0, 1])
         await cluster.create_topic("new", assignment={0: (2, 1)})
 
@@ -123,31 +123,31 @@ def test_it_stays_out_of_elections_and_isrs_until_it_registers_again(tmp_path: P
     assert named("relieved-stay-out-of-isr").check(in_world(tmp_path, script)).verdict == "held"
 
 
-def test_what_a_controller_refuses(
+def test_rejects_invalid_requests(
     tmp_path: Path,
 ) -> None:  # ..., testControllerRejectControlledShutdownRequestWithStaleBrokerEpoch
     async def script(cluster: SimCluster) -> None:
         before: Tree = await cluster.tree()
         controller = await cluster.controller()
         other = next(node for node in cluster.nodes if node != controller)
-        for answer, error in (
-            (await ask(cluster, 2, epoch=1), ErrorCode.STALE_BROKER_EPOCH),
-            (await ask(cluster, 9, epoch=1), ErrorCode.BROKER_NOT_AVAILABLE),
-            (await ask(cluster, 2, of=other), ErrorCode.NOT_CONTROLLER),
+        for response, error in (
+            (await request_shutdown(cluster, 2, epoch=1), ErrorCode.STALE_BROKER_EPOCH),
+            (await request_shutdown(cluster, 9, epoch=1), ErrorCode.BROKER_NOT_AVAILABLE),
+            (await request_shutdown(cluster, 2, to=other), ErrorCode.NOT_CONTROLLER),
         ):
-            assert (answer.error_code, answer.remaining_partitions) == (error, [])
+            assert (response.error_code, response.remaining_partitions) == (error, [])
         assert (await cluster.tree()).partitions == before.partitions
-        assert remaining(await ask(cluster, 2, epoch=-1)) == []  # from before KIP-380
+        assert remaining(await request_shutdown(cluster, 2, epoch=-1)) == []  # from before KIP-380
 
     in_world(tmp_path, script)
 
 
-def test_a_new_controller_knows_of_no_shutdown(tmp_path: Path) -> None:
+def test_new_controller_forgets_the_shutdown(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         old = await cluster.controller()
         assert old is not None
         leaving = next(node for node in cluster.nodes if node != old)
-        await ask(cluster, leaving)
+        await request_shutdown(cluster, leaving)
         assert leaving not in (await state(cluster))[1]
         await cluster.expire_session_server(old)
         await cluster.wait_until_converged(timeout_s=10)
@@ -156,9 +156,9 @@ def test_a_new_controller_knows_of_no_shutdown(tmp_path: Path) -> None:
     in_world(tmp_path, script)
 
 
-@pytest.mark.parametrize("how", ["asked to end at once", "the session ended"])
-def test_it_is_cut_short(tmp_path: Path, how: str) -> None:
-    """By a second signal, and by the end of the session, which has nothing left that could be relieved."""
+@pytest.mark.parametrize("how", ["an immediate stop was requested", "the session ended"])
+def test_controlled_shutdown_is_aborted(tmp_path: Path, how: str) -> None:
+    """A second signal aborts it, and so does the end of the session."""
 
     async def script(cluster: SimCluster) -> None:
         controller = await cluster.controller()
@@ -174,5 +174,5 @@ def test_it_is_cut_short(tmp_path: Path, how: str) -> None:
         await asyncio.sleep(0.2)
         assert node not in cluster.running
 
-    (said,) = in_world(tmp_path, script).of("broker.controlled-shutdown")
-    assert (said["done"], said["why"]) == (False, how)
+    (event,) = in_world(tmp_path, script).of("broker.controlled-shutdown")
+    assert (event["done"], event["why"]) == (False, how)

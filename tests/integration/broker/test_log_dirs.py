@@ -1,4 +1,4 @@
-"""Brokers with several log directories: one fails, and the broker lives; what was there is led by others meanwhile."""
+"""Brokers with several log directories: when one fails, the broker keeps running and those leaders move."""
 
 from __future__ import annotations
 
@@ -35,13 +35,15 @@ def in_world(
     every_ms: int = 200,
     exits: Callable[[tuple[int, int]], None] = lambda _: None,
 ) -> History:
-    """Runs `script` on three simulated nodes with two directories each: of `t`, which node 1 leads, partition 0 is in the
-    first one there, and partition 1 in the second. `every_ms` they write down what they have; `exits` is told of each
-    process that ends: its node, and its status."""
+    """Runs `script` on three simulated nodes with two log directories each.
+
+    Node 1 leads topic `t`, with partition 0 in its first directory and partition 1 in its second. `every_ms` is the
+    checkpoint interval. `exits` receives (node, status) for each process that exits.
+    """
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
 
-        async def live() -> None:
+        async def main() -> None:
             config = {"replica.high.watermark.checkpoint.interval.ms": every_ms}
             settings = ClusterSettings(nodes=3, log_dirs=2, session_timeout_ms=1000, config=config)
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *end: exits(end), loop=loop)
@@ -55,7 +57,7 @@ def in_world(
             await script(cluster)
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(main(), name="test"))
         txns = [txn_event(txn, seq, t_us) for seq, (t_us, txn) in enumerate(world.zookeeper.txns)]
     return History(tuple(json.loads(json.dumps((*world.events, *txns)))))  # as it is read from files
 
@@ -68,22 +70,22 @@ async def wait_led(cluster: SimCluster, tp: TopicPartition, leader: int, isr: se
     await cluster.wait_until(f"{tp} is led by {leader}", check, timeout_s=10)
 
 
-async def stay(cluster: SimCluster, tp: TopicPartition, leader: int, isr: set[int]) -> None:
-    """It is so, and nobody asks for anything else for a second."""
+async def assert_stable(cluster: SimCluster, tp: TopicPartition, leader: int, isr: set[int]) -> None:
+    """Waits for this leader and ISR, and checks that they stay unchanged for a second."""
     await wait_led(cluster, tp, leader, isr)
     before = (await cluster.tree()).partitions[tp].state
     await asyncio.sleep(1.0)
     assert (await cluster.tree()).partitions[tp].state == before
 
 
-async def wait_ended(cluster: SimCluster, node: int) -> None:
+async def wait_for_exit(cluster: SimCluster, node: int) -> None:
     async def check() -> str | None:
         return "it runs" if node in cluster.running else None
 
     await cluster.wait_until(f"node {node} halts", check, timeout_s=5)
 
 
-def told(history: History) -> list[Any]:
+def notifications(history: History) -> list[Any]:
     return [
         op["data"]
         for txn in history.txns
@@ -96,12 +98,12 @@ def violated(history: History) -> dict[str, Any]:
     return {entry["name"]: entry["seen"] for entry in check_all(history) if entry["verdict"] == "violated"}
 
 
-def test_a_leader_moves_although_its_broker_lives(tmp_path: Path) -> None:
+def test_leader_moves_off_failed_directory_of_live_broker(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         session = cluster.session(1)
         cluster.fail_log_dir(1, FIRST)
-        await stay(cluster, T0, 0, {0, 2})
-        await stay(cluster, T1, 1, {0, 1, 2})
+        await assert_stable(cluster, T0, 0, {0, 2})
+        await assert_stable(cluster, T1, 1, {0, 1, 2})
         metadata = await cluster.metadata(2)
         assert metadata is not None
         assert [metadata["partitions"][f"t-{n}"]["offline_replicas"] for n in (0, 1)] == [[1], []]
@@ -111,7 +113,7 @@ def test_a_leader_moves_although_its_broker_lives(tmp_path: Path) -> None:
         assert cluster.session(1) == session
 
     history = in_world(tmp_path, script)
-    assert told(history) == ['{"version":1,"broker":1,"event":1}']
+    assert notifications(history) == ['{"version":1,"broker":1,"event":1}']
     assert violated(history) == {}
 
 
@@ -119,18 +121,18 @@ def test_a_follower_in_a_failed_directory_leaves_the_isr_and_stays_out(tmp_path:
     async def script(cluster: SimCluster) -> None:
         (name,) = [name for name, kept in cluster.log_dirs_of(2).items() if "t-0" in kept]
         cluster.fail_log_dir(2, name)
-        await stay(cluster, T0, 1, {1, 0})
+        await assert_stable(cluster, T0, 1, {1, 0})
 
     assert violated(in_world(tmp_path, script)) == {}
 
 
-def test_who_starts_with_a_failed_directory_has_the_others_and_with_a_mended_one_all(tmp_path: Path) -> None:
+def test_restart_keeps_healthy_directories_and_repair_restores_all(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         cluster.fail_log_dir(1, FIRST)
         await wait_led(cluster, T0, 0, {0, 2})
         await cluster.stop_node(1)
         await cluster.restart(1)
-        await stay(cluster, T0, 0, {0, 2})
+        await assert_stable(cluster, T0, 0, {0, 2})
         await wait_led(cluster, T1, 2, {0, 1, 2})
         cluster.repair_log_dir(1, FIRST)
         await cluster.stop_node(1)
@@ -141,8 +143,8 @@ def test_who_starts_with_a_failed_directory_has_the_others_and_with_a_mended_one
     assert violated(in_world(tmp_path, script)) == {}
 
 
-def test_a_replica_that_was_moved_away_may_come_back_although_its_directory_has_failed(tmp_path: Path) -> None:
-    """Nobody tells a broker that was down: its log is there still, and the replica that comes back is a new one."""
+def test_replica_can_be_reassigned_back_after_its_old_directory_failed(tmp_path: Path) -> None:
+    """A broker that was down misses the StopReplica and keeps the log, but the returning replica is new."""
 
     async def script(cluster: SimCluster) -> None:
         await cluster.stop_node(1)
@@ -162,7 +164,7 @@ def test_a_replica_that_was_moved_away_may_come_back_although_its_directory_has_
     assert violated(history) == {}
 
 
-def test_a_new_controller_hears_of_it_too(tmp_path: Path) -> None:
+def test_new_controller_learns_of_failed_directory(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         cluster.fail_log_dir(1, FIRST)
         await wait_led(cluster, T0, 0, {0, 2})
@@ -178,7 +180,7 @@ def test_a_new_controller_hears_of_it_too(tmp_path: Path) -> None:
     assert violated(in_world(tmp_path, script)) == {}
 
 
-def test_with_the_last_directory_and_on_a_full_disk_it_halts(tmp_path: Path) -> None:
+def test_halts_when_last_directory_fails_or_disk_is_full(tmp_path: Path) -> None:
     exits: list[tuple[int, int]] = []
 
     async def script(cluster: SimCluster) -> None:
@@ -186,7 +188,7 @@ def test_with_the_last_directory_and_on_a_full_disk_it_halts(tmp_path: Path) -> 
             cluster.fail_log_dir(1, name)
         await cluster.fill_disk(2)
         for node in (1, 2):
-            await wait_ended(cluster, node)
+            await wait_for_exit(cluster, node)
         assert sorted(exits) == [(1, 1), (2, 1)]
         cluster.wipe(1)
         assert cluster.files(1) == {}
@@ -197,17 +199,17 @@ def test_with_the_last_directory_and_on_a_full_disk_it_halts(tmp_path: Path) -> 
 
     history = in_world(tmp_path, script, exits=exits.append)
     for kind, name in ((BrokerLogDirOffline, FIRST), (BrokerLogDirFailed, SECOND)):
-        said = sorted((event["writer"], event["file"], event["code"]) for event in history.of(kind))
-        assert said == [
+        failures = sorted((event["writer"], event["file"], event["code"]) for event in history.of(kind))
+        assert failures == [
             ("node-1", f"{name}/{CHECKPOINT}", "EIO"),
             ("node-2", f"{name}/{CHECKPOINT}", "ENOSPC"),
         ]
-    assert told(history) == []  # it halts before it could
+    assert notifications(history) == []  # it halts before it can notify the controller
     assert violated(history) == {}
 
 
-def test_who_cannot_tell_of_the_first_halts_with_the_last(tmp_path: Path) -> None:
-    """Found by a request of the controller's, which ZooKeeper is not needed for."""
+def test_halts_on_last_failure_while_first_notification_is_blocked(tmp_path: Path) -> None:
+    """Controller requests reveal the failures, so ZooKeeper is not needed."""
     exits: list[tuple[int, int]] = []
 
     async def script(cluster: SimCluster) -> None:
@@ -222,7 +224,7 @@ def test_who_cannot_tell_of_the_first_halts_with_the_last(tmp_path: Path) -> Non
         await cluster.wait_until("the first one is found to have failed", found, timeout_s=5)
         cluster.fail_log_dir(1, SECOND)
         await cluster.create_topic("nowhere", assignment={0: (0, 1, 2)})
-        await wait_ended(cluster, 1)
+        await wait_for_exit(cluster, 1)
         assert exits == [(1, 1)]
         for name in (FIRST, SECOND):
             cluster.repair_log_dir(1, name)

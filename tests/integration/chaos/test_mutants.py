@@ -1,6 +1,4 @@
-"""Every mutant is found by a campaign with placed faults, in simulated time, by the invariant that it breaks; without it the
-same campaign holds.
-"""
+"""Each mutant's campaign violates the expected invariants in simulation, and passes without the mutant."""
 
 from __future__ import annotations
 
@@ -26,14 +24,14 @@ from pytest_kcontroller.infra.timing import scaled
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 MUTANTS = {mutant.name: mutant for mutant in kcontroller_mutants()}
 WITHOUT_CAMPAIGN = ("KAFKA-9539",)
-"""No fault brings a request back that is done: test_late_order.py in tests/integration/fixtures does."""
+"""No fault redelivers a completed request; a dedicated test in tests/integration/fixtures does."""
 FILES = {name: CAMPAIGNS / "mutants" / f"{name}.toml" for name in MUTANTS if name not in WITHOUT_CAMPAIGN}
 FILES |= dict.fromkeys(("KAFKA-1096", "KAFKA-6082", "KAFKA-6082-states"), CAMPAIGNS / "zombie.toml")
 SEEDS = (1, 2, 3)
 
 
-def play(out: Path, file: Path, seed: int, mutant: str | None) -> dict[str, Any]:
-    """The verdicts, and under `counts` how often each seam of the mutant ran."""
+def run_campaign(out: Path, file: Path, seed: int, mutant: str | None) -> dict[str, Any]:
+    """Runs a campaign. Returns its verdicts, with the mutant's seam counts under `counts`."""
     result = asyncio.run(
         run_once(load_campaign(file), seed, Options(out=out, mutant=mutant, backend=backends.simulated().name))
     )
@@ -47,9 +45,9 @@ def violated(verdicts: dict[str, Any]) -> set[str]:
 
 
 def assert_found(out: Path, name: str, seed: int) -> None:
-    """Held without the mutant; with it its invariant is violated, and what it has changed ran."""
-    assert play(out, FILES[name], seed, None)["overall"] == Outcome.HELD
-    found = play(out, FILES[name], seed, name)
+    """Checks that the campaign passes without the mutant, and that with it a seam runs and the invariants fail."""
+    assert run_campaign(out, FILES[name], seed, None)["overall"] == Outcome.HELD
+    found = run_campaign(out, FILES[name], seed, name)
     assert found["overall"] == Outcome.VIOLATED, found["parts"]
     assert set(MUTANTS[name].breaks) <= violated(found)
     assert sum(found["counts"].values()) >= 1
@@ -64,8 +62,8 @@ check(load_campaign(Path({file!r})), Options(mutant={mutant!r}))
 
 
 @pytest.mark.slow
-def test_a_mutant_applies_where_a_node_is_another_process() -> None:
-    """Nothing of a node has been imported then."""
+def test_mutant_seams_are_found_when_nodes_are_separate_processes() -> None:
+    """The engine has not imported any node code in that case."""
     for mutant in ("KAFKA-14845", "KAFKA-6082"):
         program = APPLIES.format(file=str(CAMPAIGNS / "smoke.toml"), mutant=mutant)
         subprocess.run([sys.executable, "-c", program], check=True, timeout=scaled(60))
@@ -79,8 +77,8 @@ def test_a_mutant_is_found(tmp_path: Path, name: str, seed: int) -> None:
 
 
 @pytest.mark.parametrize("name", sorted(name for name in FILES if MUTANTS[name].kafkas))
-def test_what_kafka_does_is_a_setting_of_the_cluster(tmp_path: Path, name: str) -> None:
-    """Here two at once. Nothing of it counts as a mutant's."""
+def test_kafka_compat_enables_kafkas_own_bugs(tmp_path: Path, name: str) -> None:
+    """Enables two at once. Neither is counted as a mutant."""
     campaign = load_campaign(FILES[name])
     another = "KAFKA-9478" if name == "KAFKA-13407" else "KAFKA-13407"
     cluster = replace(campaign.cluster, kafka_compat=[another, name])
@@ -113,7 +111,7 @@ def plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
     return "mutants_of_a_test"
 
 
-def test_a_plugin_brings_a_mutant(tmp_path: Path, plugin: str) -> None:
+def test_plugin_provides_mutant(tmp_path: Path, plugin: str) -> None:
     options = Options(out=tmp_path, mutant="TELL-NOBODY", plugins=(plugin,), backend=backends.simulated().name)
     result = asyncio.run(run_once(load_campaign(FILES["KAFKA-1188"]), 1, options))
     assert "replicas-hosted-after-healing" in violated(dict(result.details))
@@ -127,7 +125,7 @@ def test_a_mutant_that_does_not_apply_fails_before_anything_starts(tmp_path: Pat
     assert not (tmp_path / "runs").exists()
 
 
-def test_what_kafka_does_is_on_its_page() -> None:
+def test_kafkas_own_bugs_are_documented() -> None:
     page = (CAMPAIGNS.parents[1] / "docs" / "mutants.md").read_text()
     section = page.partition("## Kafka's own bugs")[2].partition("```")[0]
     for mutant in MUTANTS.values():

@@ -1,4 +1,4 @@
-"""kafka-python's admin client and kcat on a running cluster, all of them on one."""
+"""kafka-python's admin client and kcat against one shared running cluster."""
 
 from __future__ import annotations
 
@@ -40,14 +40,14 @@ def in_zookeeper(kcluster: KCluster, path: str) -> dict[str, object]:
 
 
 @pytest.mark.slow
-def test_a_client_is_told_the_addresses_of_its_own_links(kcluster_module: KCluster, admin: AdminClient) -> None:
-    told = admin.describe_cluster()
-    brokers = sorted(told["brokers"], key=lambda broker: broker["broker_id"])
+def test_client_gets_client_proxy_addresses(kcluster_module: KCluster, admin: AdminClient) -> None:
+    described = admin.describe_cluster()
+    brokers = sorted(described["brokers"], key=lambda broker: broker["broker_id"])
     addresses = [f"{broker['host']}:{broker['port']}" for broker in brokers]
     assert ",".join(addresses) == kcluster_module.bootstrap_servers
     assert [address.rpartition(":")[0] for address in addresses] == ["127.4.251.1", "127.4.251.2", "127.4.251.3"]
-    assert told["controller_id"] == kcluster_module.controller
-    assert told["cluster_id"] == in_zookeeper(kcluster_module, "/cluster/id")["id"]
+    assert described["controller_id"] == kcluster_module.controller
+    assert described["cluster_id"] == in_zookeeper(kcluster_module, "/cluster/id")["id"]
 
 
 @pytest.mark.slow
@@ -56,8 +56,8 @@ def test_a_topic_is_created_described_enlarged_and_deleted(kcluster_module: KClu
     admin.create_topics([NewTopic("orders", num_partitions=2, replication_factor=3)])
     kcluster_module.wait_until_converged()  # the client asks any broker
     assert "orders" in admin.list_topics()
-    (told,) = admin.describe_topics(["orders"])
-    for partition in told["partitions"]:
+    (described,) = admin.describe_topics(["orders"])
+    for partition in described["partitions"]:
         state = in_zookeeper(kcluster_module, f"{path}/partitions/{partition['partition_index']}/state")
         assert (partition["leader_id"], sorted(partition["isr_nodes"])) == (state["leader"], [0, 1, 2])
     admin.create_partitions({"orders": NewPartitions(4)})
@@ -103,18 +103,18 @@ def test_replicas_are_reassigned_and_leaders_elected(kcluster_module: KCluster, 
 def test_kcat_lists_topics_and_leaders(kcluster_module: KCluster) -> None:
     kcluster_module.create_topic("listed", partitions=2, replication_factor=3)
     kcluster_module.wait_until_converged()
-    said = kcat(kcluster_module, "-L")
-    assert "3 brokers:" in said
-    assert 'topic "listed" with 2 partitions:' in said
+    output = kcat(kcluster_module, "-L")
+    assert "3 brokers:" in output
+    assert 'topic "listed" with 2 partitions:' in output
     for partition in (0, 1):
         state = in_zookeeper(kcluster_module, f"/brokers/topics/listed/partitions/{partition}/state")
-        assert f"partition {partition}, leader {state['leader']}, replicas:" in said
-    told = json.loads(kcat(kcluster_module, "-L", "-J"))
-    assert told["controllerid"] == kcluster_module.controller
+        assert f"partition {partition}, leader {state['leader']}, replicas:" in output
+    described = json.loads(kcat(kcluster_module, "-L", "-J"))
+    assert described["controllerid"] == kcluster_module.controller
 
 
 @pytest.mark.slow
-def test_only_clients_notice_that_their_link_is_cut(kcluster_module: KCluster) -> None:
+def test_cutting_client_link_affects_only_clients(kcluster_module: KCluster) -> None:
     controller, epoch = kcluster_module.controller, kcluster_module.controller_epoch
     kcluster_module.net.cut("client", controller)
     ran = run_kcat(kcluster_module.bootstrap_servers.split(",")[controller], "-L", "-m", "1")
@@ -127,11 +127,11 @@ def test_only_clients_notice_that_their_link_is_cut(kcluster_module: KCluster) -
 
 
 @pytest.mark.slow
-def test_the_answers_are_in_the_history_and_true(kcluster_module: KCluster, admin: AdminClient) -> None:
+def test_responses_are_recorded_and_verified(kcluster_module: KCluster, admin: AdminClient) -> None:
     admin.create_topics([NewTopic("told", num_partitions=3, replication_factor=2)])
     kcluster_module.wait_until_converged()
-    told = [event for event in kcluster_module.history if event["kind"] == "broker.answered-client"]
-    (created,) = [event for event in told if event["znode"] == "/brokers/topics/told"]
+    described = [event for event in kcluster_module.history if event["kind"] == "broker.answered-client"]
+    (created,) = [event for event in described if event["znode"] == "/brokers/topics/told"]
     assert (created["api"], created["holds"]["partitions"]) == ("CreateTopics", 3)
     kcluster_module.check()
 

@@ -1,4 +1,4 @@
-"""Kafka's own tools on a running cluster: 3.9.1's, which ask the controller, and 2.8.2's, which write znodes."""
+"""Kafka's own tools against a running cluster: those of 3.9.1 send requests, and those of 2.8.2 write znodes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.kcontroller(nodes=3, backends=["process"])
 
 
 def reassignment(directory: Path, topic: str, *replicas: int) -> str:
-    """The file that kafka-reassign-partitions reads."""
+    """Writes an input file for kafka-reassign-partitions and returns its path."""
     path = directory / f"{topic}.json"
     partition = {"topic": topic, "partition": 0, "replicas": list(replicas)}
     path.write_text(json.dumps({"version": 1, "partitions": [partition]}), encoding="utf-8")
@@ -28,19 +28,19 @@ def replicas_of(kcluster: KCluster, topic: str) -> dict[str, list[int]]:
     return found
 
 
-def test_tools_of_3_9_1_ask_the_controller(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
+def test_tools_of_3_9_1_send_requests(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     kafka, servers = kafka_release("3.9.1"), ("--bootstrap-server", kcluster_module.bootstrap_servers)
     kcluster_module.wait_until_converged()
-    said = kafka.tool("kafka-topics", *servers, "--create", "--topic", "new", "--replica-assignment", "0:1,1:2")
-    assert "Created topic new." in said
-    said = kafka.tool("kafka-topics", *servers, "--describe", "--topic", "new")
-    assert "Partition: 1\tLeader: 1\tReplicas: 1,2\tIsr: 1,2" in said
+    output = kafka.tool("kafka-topics", *servers, "--create", "--topic", "new", "--replica-assignment", "0:1,1:2")
+    assert "Created topic new." in output
+    output = kafka.tool("kafka-topics", *servers, "--describe", "--topic", "new")
+    assert "Partition: 1\tLeader: 1\tReplicas: 1,2\tIsr: 1,2" in output
     moved = reassignment(tmp_path, "new", 2, 1)
-    said = kafka.tool("kafka-reassign-partitions", *servers, "--execute", "--reassignment-json-file", moved)
-    assert "Successfully started partition reassignment for new-0" in said
+    output = kafka.tool("kafka-reassign-partitions", *servers, "--execute", "--reassignment-json-file", moved)
+    assert "Successfully started partition reassignment for new-0" in output
     kcluster_module.wait_until_converged()
-    said = kafka.tool("kafka-reassign-partitions", *servers, "--verify", "--reassignment-json-file", moved)
-    assert "Reassignment of partition new-0 is completed." in said
+    output = kafka.tool("kafka-reassign-partitions", *servers, "--verify", "--reassignment-json-file", moved)
+    assert "Reassignment of partition new-0 is completed." in output
     assert replicas_of(kcluster_module, "new") == {"0": [2, 1], "1": [1, 2]}
     preferred = ("--election-type", "preferred", "--topic", "new", "--partition", "0")
     assert "Valid replica already elected" in kafka.tool("kafka-leader-election", *servers, *preferred)
@@ -48,8 +48,8 @@ def test_tools_of_3_9_1_ask_the_controller(kcluster_module: KCluster, kafka_rele
 
 def test_tools_of_2_8_2_write_znodes(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     kafka, zookeeper = kafka_release("2.8.2"), ("--zookeeper", kcluster_module.zookeeper)
-    said = kafka.tool("kafka-topics", *zookeeper, "--create", "--topic", "old", "--replica-assignment", "0:1")
-    assert "Created topic old." in said
+    output = kafka.tool("kafka-topics", *zookeeper, "--create", "--topic", "old", "--replica-assignment", "0:1")
+    assert "Created topic old." in output
     kcluster_module.wait_until_converged()
     moved = reassignment(tmp_path, "old", 1, 2)
     kafka.tool("kafka-reassign-partitions", *zookeeper, "--execute", "--reassignment-json-file", moved)

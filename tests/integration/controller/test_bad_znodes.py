@@ -1,7 +1,7 @@
-"""Znodes that nobody can understand, anywhere: each costs only itself, and everything else goes on.
+"""A corrupt znode anywhere affects only itself.
 
-Whatever is written, the controller may change, or lead what it can; what must not be is that a node ends, that nobody is the
-controller, or that a topic which has nothing to do with it is left without a leader or cannot be made.
+No content may crash a node, leave the cluster without a controller, or keep an unrelated topic from being created or
+led.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ BROKER = {
 NAMED: dict[str, Any] = {"version": 1, "partitions": [{"topic": VICTIM, "partition": 0}]}
 CONFIG = {"version": 1, "config": {"unclean.leader.election.enable": "true"}}
 
-PLACES: dict[str, dict[str, Any]] = {
+VALID_ZNODES: dict[str, dict[str, Any]] = {
     f"/brokers/topics/{VICTIM}": TOPIC,
     f"/brokers/topics/{VICTIM}/partitions/0/state": STATE,
     "/brokers/topics/foreign": TOPIC,
@@ -58,7 +58,7 @@ PLACES: dict[str, dict[str, Any]] = {
     "/config/changes/config_change_0000000777": {"version": 2, "entity_path": f"topics/{VICTIM}"},
     "/config/changes/config_change_x": {"version": 1, "entity_type": "topics", "entity_name": VICTIM},
 }
-"""Path -> what Kafka would write there."""
+"""Path -> valid content, as Kafka would write it."""
 
 VALUES: tuple[Any, ...] = (
     *(None, True, -1, -2, 0, 77, 2**31 - 1, 2**31, -(2**31), 2**63, 1.5),
@@ -73,7 +73,7 @@ RAW = (
 
 
 def _places_in(value: Any) -> list[tuple[Any, Any]]:
-    """Every container of a document with every key of its."""
+    """Returns every (container, key) pair in a JSON document."""
     found: list[tuple[Any, Any]] = []
     children = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
     for key, child in list(children):
@@ -83,10 +83,10 @@ def _places_in(value: Any) -> list[tuple[Any, Any]]:
 
 @st.composite
 def bad_znodes(draw: st.DrawFn) -> tuple[str, bytes]:
-    path = draw(st.sampled_from(sorted(PLACES)))
+    path = draw(st.sampled_from(sorted(VALID_ZNODES)))
     if draw(st.booleans()):
         return path, draw(st.sampled_from(RAW))
-    document = deepcopy(PLACES[path])
+    document = deepcopy(VALID_ZNODES[path])
     for _ in range(draw(st.integers(1, 2))):
         if not (places := _places_in(document)):
             break
@@ -99,7 +99,7 @@ def bad_znodes(draw: st.DrawFn) -> tuple[str, bytes]:
 
 
 async def put(session: ZkSession, path: str, data: bytes) -> None:
-    """Whether it is there or not, with what is missing above it."""
+    """Creates or overwrites a znode, and creates its missing parents."""
     for end in (at for at, char in enumerate(path) if char == "/" and at):
         try:
             await session.submit(Create(path[:end], b""))
@@ -111,7 +111,7 @@ async def put(session: ZkSession, path: str, data: bytes) -> None:
         try:
             await session.submit(SetData(path, data))
         except NoNodeError:
-            return  # somebody was quicker; what is gone is not corrupt
+            return  # deleted meanwhile, so there is nothing to corrupt
 
 
 async def led(cluster: SimCluster, topic: str) -> str | None:
@@ -121,7 +121,7 @@ async def led(cluster: SimCluster, topic: str) -> str | None:
     return None
 
 
-async def everything_else_goes_on(cluster: SimCluster, znodes: list[tuple[str, bytes]]) -> None:
+async def assert_cluster_survives(cluster: SimCluster, znodes: list[tuple[str, bytes]]) -> None:
     write = partial(put, cluster.admin)
     for path, data in znodes:
         await write(path, data)
@@ -141,12 +141,12 @@ async def everything_else_goes_on(cluster: SimCluster, znodes: list[tuple[str, b
 
 
 def in_world(script: Callable[[SimCluster], Any]) -> list[int]:
-    """Runs `script` on three simulated nodes with two topics; the statuses of nodes that ended by themselves."""
+    """Runs `script` on three simulated nodes with two topics. Returns the statuses of the nodes that exited."""
     with tempfile.TemporaryDirectory() as directory, Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
         ended: list[int] = []
 
-        async def live() -> None:
+        async def main() -> None:
             wanted = ClusterSettings(nodes=3, session_timeout_ms=1000)
             cluster = await SimCluster.start(
                 world, wanted, Path(directory), on_exit=lambda _, status: ended.append(status), loop=loop
@@ -157,7 +157,7 @@ def in_world(script: Callable[[SimCluster], Any]) -> list[int]:
             await script(cluster)
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(main(), name="test"))
     return ended
 
 
@@ -174,11 +174,11 @@ REAL = (
     ("/config/topics/healthy", b"7" * 5000),
     ("/config/changes/config_change_0000000777", b'{"version": 2, "entity_path": 7}'),
 )
-"""One of each place, all at once."""
+"""One corrupt znode of each kind, all written at once."""
 
 
 @pytest.mark.kcontroller(session_timeout_ms=1000)
-def test_everything_else_goes_on_in_a_real_cluster(kcluster: KCluster) -> None:
+def test_real_cluster_survives_corrupt_znodes(kcluster: KCluster) -> None:
     for topic in (VICTIM, HEALTHY):
         kcluster.create_topic(topic, partitions=2, replication_factor=3)
     kcluster.wait_until_converged()
@@ -194,13 +194,19 @@ def test_everything_else_goes_on_in_a_real_cluster(kcluster: KCluster) -> None:
     kcluster.create_topic(AFTER, partitions=2, replication_factor=2)
     kcluster.wait_until_online(HEALTHY)
     kcluster.wait_until_online(AFTER)
-    said = {event["error"].split(": ")[0] for event in kcluster.history if event["kind"] == "controller.event-failed"}
-    assert {"znode /brokers/ids/77", "znode /brokers/topics/no good name", f"znode /brokers/topics/{VICTIM}"} <= said
+    reported = {
+        event["error"].split(": ")[0] for event in kcluster.history if event["kind"] == "controller.event-failed"
+    }
+    assert {
+        "znode /brokers/ids/77",
+        "znode /brokers/topics/no good name",
+        f"znode /brokers/topics/{VICTIM}",
+    } <= reported
     kcluster.restart(old)
 
 
 @settings(max_examples=40, deadline=None, suppress_health_check=list(HealthCheck), derandomize=True)
 @given(st.lists(bad_znodes(), min_size=1, max_size=4))
-def test_everything_else_goes_on(znodes: list[tuple[str, bytes]]) -> None:
-    ended = in_world(partial(everything_else_goes_on, znodes=znodes))
+def test_cluster_survives_corrupt_znodes(znodes: list[tuple[str, bytes]]) -> None:
+    ended = in_world(partial(assert_cluster_survives, znodes=znodes))
     assert set(ended) <= {-9, 0}

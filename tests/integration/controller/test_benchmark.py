@@ -1,4 +1,4 @@
-"""What measures the controller runs it: a benchmark that nobody runs stops working unseen."""
+"""Runs the controller benchmarks, so that they do not break unnoticed."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_the_benchmark_of_the_controller_measures_every_row() -> None:
 
 
 @pytest.mark.slow
-def test_without_maven_the_one_beside_kafka_says_what_it_needs(tmp_path: Path) -> None:
+def test_kafka_comparison_reports_missing_maven(tmp_path: Path) -> None:
     command = [sys.executable, ROOT / "benchmarks" / "against_kafka.py"]
     without = {**os.environ, "PATH": str(tmp_path), "KCONTROLLER_KAFKA_CACHE": str(tmp_path)}
     without.pop("KCONTROLLER_KAFKA_JARS", None)
@@ -37,8 +37,8 @@ def test_without_maven_the_one_beside_kafka_says_what_it_needs(tmp_path: Path) -
     assert re.fullmatch(r"Maven is not on the path, .*\n  -> install Maven, or .*\n", done.stderr)
 
 
-def test_one_that_fails_does_not_keep_make_from_the_others(tmp_path: Path) -> None:
-    """Make's part alone: the Python of this environment notes what it shall run, and fails once."""
+def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
+    """Tests only the Makefile, with a fake Python that fails for one benchmark."""
     (tmp_path / "bin").mkdir()
     python = tmp_path / "bin/python"
     python.write_text('#!/bin/sh\ncase "$1" in */mutants.py) exit 6;; esac\n')

@@ -1,4 +1,4 @@
-"""Each of Kafka's settings that nodes know has an effect: the same script, once without it and once with it."""
+"""Every supported Kafka setting has an effect: the same script runs with and without it."""
 
 from __future__ import annotations
 
@@ -24,23 +24,25 @@ from pytest_kcontroller.wire.messages import CreatableTopic, CreateTopicsRequest
 
 TP = TopicPartition("t", 0)
 SESSION_MS = 4000
-Seen = TypeVar("Seen")
+Result = TypeVar("Seen")
 
 
-def in_world(directory: Path, config: dict[str, Any], script: Callable[[SimCluster, World], Awaitable[Seen]]) -> Seen:
-    """What `script` answers, on three simulated nodes."""
+def in_world(
+    directory: Path, config: dict[str, Any], script: Callable[[SimCluster, World], Awaitable[Result]]
+) -> Result:
+    """Runs `script` on three simulated nodes and returns its result."""
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
 
-        async def played() -> Seen:
+        async def main() -> Result:
             settings = ClusterSettings(nodes=3, session_timeout_ms=SESSION_MS, config=config)
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
             await cluster.wait_until_converged(timeout_s=10)
-            seen = await script(cluster, world)
+            result = await script(cluster, world)
             await cluster.stop()
-            return seen
+            return result
 
-        return scheduler.run_until_complete(loop.create_task(played(), name="test"))
+        return scheduler.run_until_complete(loop.create_task(main(), name="test"))
 
 
 async def two_followers(cluster: SimCluster) -> tuple[int, int]:
@@ -59,7 +61,7 @@ async def wait_for_state(cluster: SimCluster, what: str, holds: Callable[[Leader
 
 
 async def leads_out_of_sync(cluster: SimCluster, world: World) -> bool:
-    """Whether a replica leads that was dead when the leader became the only one in sync."""
+    """Whether a replica that died before the ISR shrank to the leader gets elected."""
     first, second = await two_followers(cluster)
     await cluster.create_topic("t", assignment={0: (first, second)})
     await cluster.wait_until_converged(timeout_s=10)
@@ -68,13 +70,13 @@ async def leads_out_of_sync(cluster: SimCluster, world: World) -> bool:
     await cluster.kill(first)
     await wait_for_state(cluster, "nobody leads", lambda state: state.leader == NO_LEADER)
     await cluster.restart(second)
-    await world.clock.sleep_us(SESSION_MS * 1000)  # of virtual time: the controller has seen the node long before
+    await world.clock.sleep_us(SESSION_MS * 1000)  # simulated time; the controller sees the node much sooner
     state = (await cluster.tree()).partitions[TP].state
     return state is not None and state.leader == second
 
 
 async def leads_again(cluster: SimCluster, world: World) -> bool:
-    """Whether the first replica leads again, ten seconds after it has come back; the controller is elected long before."""
+    """Whether the preferred replica leads again ten seconds after its restart, long after the last failover."""
     first, second = await two_followers(cluster)
     await cluster.create_topic("t", assignment={0: (first, second)})
     await world.clock.sleep_us(6_000_000)
@@ -87,8 +89,8 @@ async def leads_again(cluster: SimCluster, world: World) -> bool:
     return state is not None and state.leader == first
 
 
-async def shutdown_of_a_last_replica(cluster: SimCluster, world: World) -> dict[str, Any] | None:
-    """What a node that nobody can take over from records of its orderly end, with the time that it took (us)."""
+async def shutdown_without_controller(cluster: SimCluster, world: World) -> dict[str, Any] | None:
+    """Stops a node that cannot reach the controller. Returns its controlled shutdown event, with the duration."""
     _, node = await two_followers(cluster)
     await cluster.cut(str(node), str(await cluster.controller()), "control")
     began_us = world.clock.now_us()
@@ -98,8 +100,9 @@ async def shutdown_of_a_last_replica(cluster: SimCluster, world: World) -> dict[
 
 
 async def knows_a_topic_over_a_slow_link(cluster: SimCluster, world: World) -> bool:
-    """Whether a node whose answers take 1.2 s has heard of a topic after five: UpdateMetadata is sent when the request
-    before it has been answered."""
+    """Whether a node with a 1.2 s round trip knows a new topic after 5 s. UpdateMetadata waits for the earlier
+    response.
+    """
     first, second = await two_followers(cluster)
     await cluster.slow(str(await cluster.controller()), str(second), "control", delay_ms=600)
     await cluster.create_topic("t", assignment={0: (first, second)})
@@ -107,17 +110,17 @@ async def knows_a_topic_over_a_slow_link(cluster: SimCluster, world: World) -> b
     return '"t-0"' in json.dumps(await cluster.metadata(second))
 
 
-async def seconds_until_a_start_is_given_up(cluster: SimCluster, world: World) -> float:
+async def seconds_until_start_fails(cluster: SimCluster, world: World) -> float:
     first, _ = await two_followers(cluster)
     await cluster.kill(first)
     await cluster.cut(str(first), "zookeeper", "zk")
-    with pytest.raises(StartError, match="it ended with status") as given_up:
+    with pytest.raises(StartError, match="it ended with status") as raised:
         await cluster.restart(first)
-    return given_up.value.seconds
+    return raised.value.seconds
 
 
 async def seconds_until_a_full_disk_is_noticed(cluster: SimCluster, world: World) -> float:
-    """From the registration of a node that has started on it, which needs no room, to its end."""
+    """Returns the time from a node's registration on a full disk, which needs no space, until it halts."""
     first, _ = await two_followers(cluster)
     await cluster.kill(first)
     await cluster.fill_disk(first)
@@ -128,22 +131,22 @@ async def seconds_until_a_full_disk_is_noticed(cluster: SimCluster, world: World
         return "it runs" if first in cluster.running else None
 
     await cluster.wait_until("it halts", check, timeout_s=10)
-    (said,) = (event for event in world.events if event["kind"] == "broker.log-dir-failed")
-    assert (said["writer"], said["code"]) == (f"node-{first}.2", "ENOSPC")
-    return (int(said["t_us"]) - began_us) / 1e6
+    (failure,) = (event for event in world.events if event["kind"] == "broker.log-dir-failed")
+    assert (failure["writer"], failure["code"]) == (f"node-{first}.2", "ENOSPC")
+    return (int(failure["t_us"]) - began_us) / 1e6
 
 
 async def shape_of_a_new_topic(cluster: SimCluster, world: World) -> tuple[int, int]:
-    """Partitions and replicas of a topic that a client creates without saying how many."""
+    """Returns the partition count and replication factor of a topic created with defaults."""
     controller = await cluster.controller()
     client = RequestClient(*cluster.route("0" if controller else "1", str(controller)))
     topic = CreatableTopic(name="t", num_partitions=-1, replication_factor=-1, assignments=[], configs=[])
-    answer = await client.request(CreateTopicsRequest(topics=[topic]), timeout_us=10_000_000)
+    response = await client.request(CreateTopicsRequest(topics=[topic]), timeout_us=10_000_000)
     client.close()
-    return answer.topics[0].num_partitions, answer.topics[0].replication_factor
+    return response.topics[0].num_partitions, response.topics[0].replication_factor
 
 
-async def is_gone_after_a_deletion(cluster: SimCluster, world: World) -> bool:
+async def topic_gets_deleted(cluster: SimCluster, world: World) -> bool:
     await cluster.create_topic("t", assignment={0: (0, 1)})
     await cluster.write("the topic was marked for deletion", partial(mark_deleted, name="t"))
     await cluster.wait_until_converged(timeout_s=10)
@@ -155,7 +158,7 @@ def test_unclean_election(tmp_path: Path) -> None:
     assert in_world(tmp_path, {"unclean.leader.election.enable": True}, leads_out_of_sync)
 
 
-def test_leaders_go_back_by_themselves(tmp_path: Path) -> None:
+def test_auto_leader_rebalance(tmp_path: Path) -> None:
     config: dict[str, Any] = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 8}
     assert in_world(tmp_path, config, leads_again)
     assert not in_world(tmp_path, config | {"auto.leader.rebalance.enable": False}, leads_again)
@@ -164,49 +167,49 @@ def test_leaders_go_back_by_themselves(tmp_path: Path) -> None:
 
 
 def test_controlled_shutdown_can_be_switched_off(tmp_path: Path) -> None:
-    assert in_world(tmp_path, {}, shutdown_of_a_last_replica) is not None
-    assert in_world(tmp_path, {"controlled.shutdown.enable": False}, shutdown_of_a_last_replica) is None
+    assert in_world(tmp_path, {}, shutdown_without_controller) is not None
+    assert in_world(tmp_path, {"controlled.shutdown.enable": False}, shutdown_without_controller) is None
 
 
-def test_the_tries_of_a_controlled_shutdown(tmp_path: Path) -> None:
+def test_controlled_shutdown_max_retries(tmp_path: Path) -> None:
     for config, tries in (({}, 3), ({"controlled.shutdown.max.retries": 5}, 5)):
-        seen = in_world(tmp_path, config, shutdown_of_a_last_replica)
-        assert seen is not None
-        assert (seen["done"], seen["tries"]) == (False, tries)
+        result = in_world(tmp_path, config, shutdown_without_controller)
+        assert result is not None
+        assert (result["done"], result["tries"]) == (False, tries)
 
 
-def test_the_pause_between_two_tries_of_a_controlled_shutdown(tmp_path: Path) -> None:
-    stock, longer = (
-        in_world(tmp_path, config, shutdown_of_a_last_replica)
+def test_controlled_shutdown_backoff(tmp_path: Path) -> None:
+    default, longer = (
+        in_world(tmp_path, config, shutdown_without_controller)
         for config in ({}, {"controlled.shutdown.retry.backoff.ms": 1300})
     )
-    assert stock is not None and longer is not None
-    assert longer["took_us"] - stock["took_us"] == pytest.approx(2 * 1_000_000, abs=100_000)
+    assert default is not None and longer is not None
+    assert longer["took_us"] - default["took_us"] == pytest.approx(2 * 1_000_000, abs=100_000)
 
 
-def test_the_time_limit_of_a_request(tmp_path: Path) -> None:
+def test_controller_socket_timeout(tmp_path: Path) -> None:
     assert in_world(tmp_path, {}, knows_a_topic_over_a_slow_link)
     assert not in_world(tmp_path, {"controller.socket.timeout.ms": 300}, knows_a_topic_over_a_slow_link)
 
 
-def test_the_wait_for_a_first_session(tmp_path: Path) -> None:
+def test_zookeeper_connection_timeout(tmp_path: Path) -> None:
     config = {"zookeeper.connection.timeout.ms": 700}
-    assert in_world(tmp_path, config, seconds_until_a_start_is_given_up) == pytest.approx(0.7, abs=0.1)
-    assert in_world(tmp_path, {}, seconds_until_a_start_is_given_up) == pytest.approx(18, abs=0.1)
+    assert in_world(tmp_path, config, seconds_until_start_fails) == pytest.approx(0.7, abs=0.1)
+    assert in_world(tmp_path, {}, seconds_until_start_fails) == pytest.approx(18, abs=0.1)
 
 
-def test_the_interval_of_checkpoints(tmp_path: Path) -> None:
+def test_checkpoint_interval(tmp_path: Path) -> None:
     config = {"replica.high.watermark.checkpoint.interval.ms": 700}
     assert in_world(tmp_path, config, seconds_until_a_full_disk_is_noticed) == pytest.approx(0.7, abs=0.1)
     assert in_world(tmp_path, {}, seconds_until_a_full_disk_is_noticed) == pytest.approx(5, abs=0.1)
 
 
 def test_deletion_can_be_switched_off(tmp_path: Path) -> None:
-    assert in_world(tmp_path, {}, is_gone_after_a_deletion)
-    assert not in_world(tmp_path, {"delete.topic.enable": False}, is_gone_after_a_deletion)
+    assert in_world(tmp_path, {}, topic_gets_deleted)
+    assert not in_world(tmp_path, {"delete.topic.enable": False}, topic_gets_deleted)
 
 
-def test_the_shape_of_a_new_topic(tmp_path: Path) -> None:
+def test_default_partitions_and_replication_factor(tmp_path: Path) -> None:
     assert in_world(tmp_path, {}, shape_of_a_new_topic) == (1, 1)
     config = {"num.partitions": 3, "default.replication.factor": 2}
     assert in_world(tmp_path, config, shape_of_a_new_topic) == (3, 2)

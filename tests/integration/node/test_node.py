@@ -1,4 +1,4 @@
-"""Real node processes on a real ZooKeeper, one link each way, no proxies."""
+"""Real node processes on a real ZooKeeper, without proxies."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ LIMIT_S = 20
 
 
 class World:
-    """A ZooKeeper, a session of the test's own in it, and the nodes that a test starts."""
+    """A ZooKeeper server, an admin session, and the nodes that a test starts."""
 
     def __init__(self, zookeeper: EmbeddedZooKeeper, admin: AdminSession, directory: Path) -> None:
         self.zookeeper, self.admin, self._directory = zookeeper, admin, directory
@@ -65,7 +65,7 @@ class World:
         return found
 
     async def until(self, what: str, check: Callable[[Tree], Awaitable[bool] | bool]) -> Tree:
-        """The first tree that passes; fails with the last one."""
+        """Polls ZooKeeper and returns the first tree that passes `check`. Fails with the last tree on timeout."""
         tree: Tree | None = None
         try:
             async with within(scaled(LIMIT_S)):
@@ -88,23 +88,23 @@ async def world(directory: Path) -> AsyncIterator[World]:
     zookeeper = await EmbeddedZooKeeper.start(directory / "zookeeper", log=directory / "zookeeper.log")
     try:
         admin = await AdminSession.open(str(zookeeper.address))
-        made = World(zookeeper, admin, directory)
+        env = World(zookeeper, admin, directory)
         try:
-            yield made
+            yield env
         finally:
-            for node in made.nodes.values():
+            for node in env.nodes.values():
                 await node.end(scaled(5))
             await admin.close()
     finally:
         await zookeeper.stop()
 
 
-def played(directory: Path, script: Callable[[World], Coroutine[Any, Any, None]]) -> None:
-    async def play() -> None:
-        async with world(directory) as made:
-            await script(made)
+def run_script(directory: Path, script: Callable[[World], Coroutine[Any, Any, None]]) -> None:
+    async def main() -> None:
+        async with world(directory) as env:
+            await script(env)
 
-    asyncio.run(play())
+    asyncio.run(main())
 
 
 def _led_by(tree: Tree, tp: TopicPartition, *nodes: int) -> bool:
@@ -151,7 +151,7 @@ def test_one_node_from_start_to_end(tmp_path: Path) -> None:
         assert "controller.elected" in kinds
         assert "node.stopping" in kinds
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 async def _leads(w: World, node: int, count: int) -> bool:
@@ -160,7 +160,7 @@ async def _leads(w: World, node: int, count: int) -> bool:
 
 
 @pytest.mark.slow
-def test_a_session_closed_by_somebody_else_is_followed_by_a_new_one(tmp_path: Path) -> None:
+def test_node_reconnects_after_its_session_is_closed_externally(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         await w.start(0)
         first = await w.until("it elects itself", lambda tree: tree.controller == 0)
@@ -181,11 +181,11 @@ def test_a_session_closed_by_somebody_else_is_followed_by_a_new_one(tmp_path: Pa
         assert ("expired", status["session"]) in states
         assert states[-1] == ("connected", again["session"])
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 @pytest.mark.slow
-def test_three_nodes_lose_a_leader_and_take_it_back(tmp_path: Path) -> None:
+def test_killed_leader_is_replaced_and_rejoins_isr(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 
     async def script(w: World) -> None:
@@ -201,10 +201,10 @@ def test_three_nodes_lose_a_leader_and_take_it_back(tmp_path: Path) -> None:
         await w.nodes[2].wait_ready(w._registered)
         tree = await w.until("2 is back in the ISR", lambda tree: _isr(tree, tp) == [0, 1, 2])
         assert _led_by(tree, tp, 1)
-        told = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
-        await w.until("all are told the same", lambda _: _same_metadata(w, told))
+        caches = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
+        await w.until("all have the same metadata", lambda _: _same_metadata(w, caches))
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 def _isr(tree: Tree, tp: TopicPartition) -> list[int]:
@@ -212,13 +212,13 @@ def _isr(tree: Tree, tp: TopicPartition) -> list[int]:
     return [] if state is None else sorted(state.isr)
 
 
-async def _same_metadata(w: World, told: list[Any]) -> bool:
-    told[:] = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
-    return all(answer is not None and answer == told[0] for answer in told)
+async def _same_metadata(w: World, caches: list[Any]) -> bool:
+    caches[:] = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
+    return all(cache is not None and cache == caches[0] for cache in caches)
 
 
 @pytest.mark.slow
-def test_a_controller_that_dies_is_followed_by_another(tmp_path: Path) -> None:
+def test_controller_fails_over_when_killed(tmp_path: Path) -> None:
     tp = TopicPartition("orders", 0)
 
     async def script(w: World) -> None:
@@ -232,15 +232,15 @@ def test_a_controller_that_dies_is_followed_by_another(tmp_path: Path) -> None:
         )
         await w.until("it leads", lambda tree: _led_by(tree, tp, first.controller or 0))
         await w.nodes[first.controller].kill(scaled(10))
-        # Both in one look: the tree is read in several requests, and the controller first.
+        # Check both together, because the tree is read in several requests, starting with the controller.
         over = await w.until("others do", lambda tree: _led_by(tree, tp, *others) and tree.controller in others)
         assert over.epoch > first.epoch
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 @pytest.mark.slow
-def test_hold_and_release_are_seen_from_outside(tmp_path: Path) -> None:
+def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
     point = "controller.before-state-write"
 
     async def script(w: World) -> None:
@@ -259,51 +259,51 @@ def test_hold_and_release_are_seen_from_outside(tmp_path: Path) -> None:
         await node.ask("release", point=point, timeout_s=scaled(2))
         await w.until("it goes on", lambda tree: _led_by(tree, TopicPartition("orders", 0), 0))
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 @pytest.mark.slow
-def test_the_end_of_a_whole_cluster_is_no_controlled_shutdown(tmp_path: Path) -> None:
+def test_stopping_whole_cluster_skips_controlled_shutdown(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         for node in (0, 1):
             await w.start(node)
         for process in w.nodes.values():
             await process.end(scaled(10))
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
     histories = [file.read_text() for file in (tmp_path / "history").glob("node-*.jsonl")]
     assert len(histories) == 2
     assert all('"node.stopping"' in text and "controlled-shutdown" not in text for text in histories)
 
 
 @pytest.mark.slow
-def test_a_bad_start_is_one_sentence(tmp_path: Path) -> None:
+def test_start_failure_prints_one_line(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         node = await w.start(0)
         status = await w.status(0)
         assert status is not None
         address = str(w.zookeeper.address)
-        taken = await _ended(tmp_path, node_id=1, zookeeper=address, listen=status["address"])
+        taken = await _run_until_exit(tmp_path, node_id=1, zookeeper=address, listen=status["address"])
         assert taken[0] == 6
         assert taken[1].startswith(f"node: setting `listen`: cannot listen on {status['address']}: ")
-        foreign = await _ended(tmp_path, node_id=1, zookeeper=address, directory=str(node.data))
+        foreign = await _run_until_exit(tmp_path, node_id=1, zookeeper=address, directory=str(node.data))
         assert foreign[0] == 2
         assert "belongs to the broker 0, not to 1" in foreign[1]
-        twin = await _ended(tmp_path, node_id=0, zookeeper=address, session_timeout_ms=500)
+        twin = await _run_until_exit(tmp_path, node_id=0, zookeeper=address, session_timeout_ms=500)
         assert twin[0] == 6
         assert "another broker with the id 0 is registered" in twin[1]
         assert await node.terminate(scaled(10)) == 0
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
 
 
 @pytest.mark.slow
-def test_no_zookeeper_is_one_sentence(tmp_path: Path) -> None:
+def test_missing_zookeeper_prints_one_line(tmp_path: Path) -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         address = "{}:{}".format(*unused.getsockname())
         config = {"zookeeper.connection.timeout.ms": 300}
-        ended = asyncio.run(_ended(tmp_path, node_id=0, zookeeper=address, config=config))
+        ended = asyncio.run(_run_until_exit(tmp_path, node_id=0, zookeeper=address, config=config))
     assert ended == (6, f"node: {address}: no ZooKeeper session within 0.3 s")
 
 
@@ -314,14 +314,14 @@ def test_no_zookeeper_is_one_sentence(tmp_path: Path) -> None:
         ("controlled.shutdown.max.retry", 2, "unknown Kafka setting 'controlled.shutdown.max.retry'"),
     ],
 )
-def test_a_bad_setting_of_kafkas_names_it(tmp_path: Path, key: str, value: object, wrong: str) -> None:
+def test_error_names_invalid_kafka_setting(tmp_path: Path, key: str, value: object, wrong: str) -> None:
     file = tmp_path / "node.json"
     file.write_text(json.dumps({"node_id": 0, "zookeeper": "localhost:1", "config": {key: value}}))
-    ended = asyncio.run(_status_and_sentence(file))
+    ended = asyncio.run(_status_and_first_line(file))
     assert ended == (2, f"node: {file}: setting `config`, {key}: {wrong}")
 
 
-def test_bad_settings_are_one_sentence(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_settings_file_prints_no_traceback(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "bad.json").write_text("{")
     assert command([str(tmp_path / "bad.json")]) == 2
     assert command([]) == 2
@@ -331,20 +331,20 @@ def test_bad_settings_are_one_sentence(tmp_path: Path, capsys: pytest.CaptureFix
     assert "Traceback" not in printed
 
 
-async def _ended(directory: Path, /, **settings: Any) -> tuple[int, str]:
-    """Starts a node that ends by itself: its status and the first part of what it said."""
+async def _run_until_exit(directory: Path, /, **settings: Any) -> tuple[int, str]:
+    """Runs a node that is expected to exit. Returns its status and the first line of stderr."""
     file = directory / "ending.json"
     NodeSettings(**{"directory": str(directory / "ending"), **settings}).save(file)
-    return await _status_and_sentence(file)
+    return await _status_and_first_line(file)
 
 
-async def _status_and_sentence(file: Path) -> tuple[int, str]:
+async def _status_and_first_line(file: Path) -> tuple[int, str]:
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "pytest_kcontroller.node", str(file), stderr=asyncio.subprocess.PIPE
     )
     async with within(scaled(LIMIT_S)):
-        _, said = await process.communicate()
-    text = said.decode()
+        _, stderr = await process.communicate()
+    text = stderr.decode()
     assert "Traceback" not in text
     lines = text.splitlines()
     assert lines and lines[0].startswith("node: "), text
@@ -353,23 +353,23 @@ async def _status_and_sentence(file: Path) -> tuple[int, str]:
 
 
 @pytest.mark.slow
-def test_nodes_by_hand_have_a_directory_each_and_leave_nothing(tmp_path: Path) -> None:
-    """`kcontroller node` twice in one folder, as its help shows it; a node of a named directory knows its cluster again."""
+def test_cli_nodes_use_separate_directories_and_clean_up(tmp_path: Path) -> None:
+    """Several `kcontroller node` commands share one folder. Only an explicit --directory is kept."""
     folder = tmp_path / "here"
     folder.mkdir()
     program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
-    async def script(made: World) -> None:
+    async def script(env: World) -> None:
         async def start(node: int, *more: str) -> asyncio.subprocess.Process:
-            words = ("node", "--id", str(node), "--zookeeper", str(made.zookeeper.address), "--port", "0", *more)
+            words = ("node", "--id", str(node), "--zookeeper", str(env.zookeeper.address), "--port", "0", *more)
             return await asyncio.create_subprocess_exec(sys.executable, "-c", program, *words, cwd=folder)
 
         nodes = [await start(0), await start(1), await start(2, "--directory", "two")]
-        await made.until("three nodes are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
+        await env.until("three nodes are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
         for process in nodes:
             process.terminate()
         assert [await process.wait() for process in nodes] == [0, 0, 0]
 
-    played(tmp_path, script)
+    run_script(tmp_path, script)
     assert [path.name for path in folder.iterdir()] == ["two"]
     assert "broker.id=2" in (folder / "two" / "meta.properties").read_text()

@@ -1,4 +1,4 @@
-"""What a broker makes of a controller's requests (semantics: ReplicaManager and Partition of Kafka 3.9)."""
+"""How a broker applies controller requests, following ReplicaManager and Partition of Kafka 3.9."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from pytest_kcontroller.wire.messages import (
 
 TP = TopicPartition("orders", 0)
 TOPIC_ID = "q8zHkq3VTyOqmVbGcUNWjA"
-US = 1
+BROKER = 1
 
 
 def lead(
@@ -37,10 +37,10 @@ def lead(
     live: tuple[int, ...] = (1, 2, 3),
     **changed: Any,
 ) -> tuple[ErrorCode, Replica | None]:
-    """One partition of a LeaderAndIsr; `live` by the broker's metadata."""
+    """Applies one partition of a LeaderAndIsr. `live` are the brokers in the metadata cache."""
     values: dict[str, Any] = {
         "partition_index": tp.partition,
-        "leader": US,
+        "leader": BROKER,
         "leader_epoch": 4,
         "isr": (1,),
         "partition_epoch": 7,
@@ -61,7 +61,7 @@ def altered(partition_epoch: int, isr: tuple[int, ...], leader_epoch: int = 4) -
     return AlteredPartition(
         partition_index=0,
         error_code=0,
-        leader_id=US,
+        leader_id=BROKER,
         leader_epoch=leader_epoch,
         isr=isr,
         partition_epoch=partition_epoch,
@@ -69,19 +69,19 @@ def altered(partition_epoch: int, isr: tuple[int, ...], leader_epoch: int = 4) -
 
 
 def leading(**changed: Any) -> Replicas:
-    replicas = Replicas(US)
+    replicas = Replicas(BROKER)
     assert lead(replicas, **changed)[0] == ErrorCode.NONE
     return replicas
 
 
-def ask(replicas: Replicas, *live: int) -> PendingIsr | None:
+def pending_change(replicas: Replicas, *live: int) -> PendingIsr | None:
     pending = replicas.pending(lambda broker: broker in live)
     assert len(pending) <= 1
     return pending[0] if pending else None
 
 
 @pytest.mark.parametrize(
-    ("theirs", "ours", "expected"),
+    ("requested", "own", "expected"),
     [
         (9, 10, ErrorCode.STALE_BROKER_EPOCH),
         (10, 10, ErrorCode.NONE),
@@ -90,14 +90,14 @@ def ask(replicas: Replicas, *live: int) -> PendingIsr | None:
         (5, -1, ErrorCode.NONE),
     ],
 )
-def test_a_request_for_an_earlier_life_is_refused(theirs: int, ours: int, expected: ErrorCode) -> None:
-    replicas = Replicas(US)
-    assert replicas.admit(controller_epoch=1, broker_epoch=theirs, own_broker_epoch=ours) == expected
+def test_rejects_stale_broker_epoch(requested: int, own: int, expected: ErrorCode) -> None:
+    replicas = Replicas(BROKER)
+    assert replicas.admit(controller_epoch=1, broker_epoch=requested, own_broker_epoch=own) == expected
     assert replicas.controller_epoch == (1 if expected == ErrorCode.NONE else 0)
 
 
-def test_the_newest_controller_is_remembered_over_all_requests() -> None:
-    replicas = Replicas(US)
+def test_rejects_controller_epoch_below_the_highest_seen() -> None:
+    replicas = Replicas(BROKER)
     admit = [replicas.admit(controller_epoch=e, broker_epoch=-1, own_broker_epoch=5) for e in (1, 3, 2, 3)]
     assert admit == [ErrorCode.NONE, ErrorCode.NONE, ErrorCode.STALE_CONTROLLER_EPOCH, ErrorCode.NONE]
 
@@ -113,22 +113,22 @@ def test_the_newest_controller_is_remembered_over_all_requests() -> None:
         ({"leader_epoch": 5, "topic_id": None}, ErrorCode.NONE),
     ],
 )
-def test_only_a_greater_leader_epoch_is_taken(changed: dict[str, Any], error: ErrorCode) -> None:
+def test_accepts_only_a_higher_leader_epoch(changed: dict[str, Any], error: ErrorCode) -> None:
     replicas = leading()
     got, replica = lead(replicas, leader=2, **changed)
     assert got == error
     assert (replica is not None) == (error == ErrorCode.NONE)
     known = replicas.get(TP)
     assert known is not None
-    assert known.leader == (2 if error == ErrorCode.NONE else US)
+    assert known.leader == (2 if error == ErrorCode.NONE else BROKER)
     assert known.topic_id == TOPIC_ID
 
 
 def test_a_topic_id_is_learnt_without_a_new_leader_epoch() -> None:
     replicas = leading(topic_id=None)
-    assert ask(replicas, 1, 2) is None  # AlterPartition could not name the topic
+    assert pending_change(replicas, 1, 2) is None  # AlterPartition could not name the topic
     assert lead(replicas) == (ErrorCode.NONE, None)
-    assert ask(replicas, 1, 2) is not None
+    assert pending_change(replicas, 1, 2) is not None
 
 
 @pytest.mark.parametrize(
@@ -147,97 +147,97 @@ def test_stopping_needs_a_leader_epoch_that_is_not_smaller(epoch: int, error: Er
     assert (replicas.get(TP) is None) == (error == ErrorCode.NONE)
 
 
-def test_a_stopped_replica_keeps_its_epoch_and_asks_nothing() -> None:
+def test_stopped_replica_keeps_its_epoch_and_requests_no_isr_change() -> None:
     replicas = leading()
     assert stop(replicas, 4, delete=False) == ErrorCode.NONE
-    assert ask(replicas, 1, 2, 3) is None
+    assert pending_change(replicas, 1, 2, 3) is None
     assert replicas.led == 0
     assert lead(replicas, leader_epoch=4)[0] == ErrorCode.STALE_CONTROLLER_EPOCH
     assert lead(replicas, leader_epoch=5)[0] == ErrorCode.NONE
     assert replicas.led == 1
 
 
-def test_stopping_what_is_not_here_is_done_already() -> None:
-    assert stop(Replicas(US), 0, delete=True) == ErrorCode.NONE
+def test_stopping_unknown_replica_succeeds() -> None:
+    assert stop(Replicas(BROKER), 0, delete=True) == ErrorCode.NONE
 
 
-def test_a_leader_takes_in_live_assigned_followers_only() -> None:
-    question = ask(leading(), 1, 3, 9)
-    assert question is not None
-    assert question.isr == (1, 3)
-    assert (question.leader_epoch, question.partition_epoch, question.topic_id) == (4, 7, TOPIC_ID)
+def test_leader_adds_only_live_assigned_followers() -> None:
+    change = pending_change(leading(), 1, 3, 9)
+    assert change is not None
+    assert change.isr == (1, 3)
+    assert (change.leader_epoch, change.partition_epoch, change.topic_id) == (4, 7, TOPIC_ID)
 
 
-def test_a_leader_removes_nobody_and_a_follower_asks_nothing() -> None:
-    assert ask(leading(isr=(1, 2)), 1) is None
-    assert ask(leading(leader=2), 1, 2, 3) is None
+def test_no_isr_change_for_dead_members_or_from_followers() -> None:
+    assert pending_change(leading(isr=(1, 2)), 1) is None
+    assert pending_change(leading(leader=2), 1, 2, 3) is None
 
 
-def test_an_isr_member_outside_the_assignment_is_never_asked_for() -> None:
-    question = ask(leading(isr=(1, 9)), 1, 2, 9)
-    assert question is not None
-    assert question.isr == (1, 2)
+def test_isr_change_drops_unassigned_members() -> None:
+    change = pending_change(leading(isr=(1, 9)), 1, 2, 9)
+    assert change is not None
+    assert change.isr == (1, 2)
 
 
-def test_the_same_question_until_it_is_answered() -> None:
+def test_retries_identical_isr_change_until_it_succeeds() -> None:
     replicas = leading()
-    first = ask(replicas, 1, 2)
+    first = pending_change(replicas, 1, 2)
     assert first is not None
-    assert ask(replicas, 1, 3) == first
+    assert pending_change(replicas, 1, 3) == first
     replicas.fail(first, ErrorCode.NOT_CONTROLLER)
-    assert ask(replicas, 1, 3) == first
+    assert pending_change(replicas, 1, 3) == first
     replica = replicas.complete(first, altered(8, (1, 2)))
     assert replica is not None
     assert (replica.isr, replica.partition_epoch) == ((1, 2), 8)
-    second = ask(replicas, 1, 3)
+    second = pending_change(replicas, 1, 3)
     assert second is not None
     assert (second.isr, second.partition_epoch) == ((1, 2, 3), 8)
 
 
-def test_an_answer_without_a_change_ends_the_question() -> None:
+def test_unchanged_result_clears_pending_change() -> None:
     replicas = leading()
-    question = ask(replicas, 1, 2)
-    assert question is not None
-    assert replicas.complete(question, altered(7, (1,))) is None
-    assert ask(replicas, 1) is None
+    change = pending_change(replicas, 1, 2)
+    assert change is not None
+    assert replicas.complete(change, altered(7, (1,))) is None
+    assert pending_change(replicas, 1) is None
 
 
 @pytest.mark.parametrize("error", [ErrorCode.FENCED_LEADER_EPOCH, ErrorCode.INVALID_UPDATE_VERSION])
-def test_who_knows_less_than_the_controller_waits_for_its_request(error: ErrorCode) -> None:
+def test_outdated_leader_waits_for_leader_and_isr(error: ErrorCode) -> None:
     replicas = leading()
-    question = ask(replicas, 1, 2)
-    assert question is not None
-    replicas.fail(question, error)
-    assert ask(replicas, 1, 2, 3) is None
+    change = pending_change(replicas, 1, 2)
+    assert change is not None
+    replicas.fail(change, error)
+    assert pending_change(replicas, 1, 2, 3) is None
     lead(replicas, leader_epoch=5, partition_epoch=9)
-    again = ask(replicas, 1, 2)
+    again = pending_change(replicas, 1, 2)
     assert again is not None
     assert again.partition_epoch == 9
 
 
-def test_an_ineligible_replica_is_asked_for_again_while_it_lives() -> None:
+def test_retries_ineligible_replica_while_it_is_live() -> None:
     replicas = leading()
-    question = ask(replicas, 1, 2, 3)
-    assert question is not None
-    replicas.fail(question, ErrorCode.INELIGIBLE_REPLICA)
-    again = ask(replicas, 1, 3)
+    change = pending_change(replicas, 1, 2, 3)
+    assert change is not None
+    replicas.fail(change, ErrorCode.INELIGIBLE_REPLICA)
+    again = pending_change(replicas, 1, 3)
     assert again is not None
     assert again.isr == (1, 3)
 
 
-def test_an_answer_to_an_older_question_changes_nothing() -> None:
+def test_ignores_result_of_superseded_change() -> None:
     replicas = leading()
-    old = ask(replicas, 1, 2)
+    old = pending_change(replicas, 1, 2)
     assert old is not None
     lead(replicas, leader_epoch=5, partition_epoch=9)
     assert replicas.complete(old, altered(8, (1, 2))) is None
     replicas.fail(old, ErrorCode.FENCED_LEADER_EPOCH)
-    assert ask(replicas, 1, 2) is not None
+    assert pending_change(replicas, 1, 2) is not None
 
 
-def test_the_indices_are_true_after_any_requests() -> None:
-    """What is led, and what may have to be asked, against a look through everything that is hosted."""
-    draw, replicas = NamedRng(5).stream("replicas"), Replicas(US)
+def test_indices_stay_consistent_under_random_requests() -> None:
+    """Compares the led and under-replicated indices with a scan of all hosted replicas."""
+    draw, replicas = NamedRng(5).stream("replicas"), Replicas(BROKER)
     tps = [TopicPartition(topic, number) for topic in ("a", "b") for number in (0, 1)]
     for epoch in range(3000):
         tp = draw.choice(tps)
@@ -252,13 +252,15 @@ def test_the_indices_are_true_after_any_requests() -> None:
                 replicas.complete(pending, altered(epoch, pending.isr, pending.leader_epoch))
             elif draw.random() < 0.5:
                 replicas.fail(pending, draw.choice((ErrorCode.INELIGIBLE_REPLICA, ErrorCode.FENCED_LEADER_EPOCH)))
-        led = [replica for replica in replicas.hosted if replica.leader == US and not replica.stopped]
+        led = [replica for replica in replicas.hosted if replica.leader == BROKER and not replica.stopped]
         assert replicas.led == len(led)
-        asking = [r.pending for r in led if r.pending is not None]
-        assert [p for p in replicas.pending(lambda _: False) if p.isr] == asking
-        everybody = {r.tp for r in led if r.topic_id and not r.outdated and (r.pending or set(r.replicas) - set(r.isr))}
-        assert {pending.tp for pending in replicas.pending(lambda _: True)} == everybody
-        assert replicas.any_short == bool(everybody)
+        in_flight = [r.pending for r in led if r.pending is not None]
+        assert [p for p in replicas.pending(lambda _: False) if p.isr] == in_flight
+        expandable = {
+            r.tp for r in led if r.topic_id and not r.outdated and (r.pending or set(r.replicas) - set(r.isr))
+        }
+        assert {pending.tp for pending in replicas.pending(lambda _: True)} == expandable
+        assert replicas.any_under_replicated == bool(expandable)
 
 
 def update(
@@ -302,7 +304,7 @@ def update(
     )
 
 
-def test_the_last_metadata_wins() -> None:
+def test_latest_metadata_wins() -> None:
     cache, other = MetadataCache(), TopicPartition("orders", 1)
     cache.update(update(1, (1, 2), {TP: 1, other: 1}))
     cache.update(update(2, (1,), {TP: -2}))
@@ -313,25 +315,25 @@ def test_the_last_metadata_wins() -> None:
 
 
 @pytest.mark.parametrize("now", [{"epoch": 2}, {"broker_epoch": 9}, {"epoch": 2, "broker_epoch": 9}])
-def test_what_a_new_controller_or_registration_begins_with_is_all_that_there_is(now: dict[str, int]) -> None:
-    """Who was out of reach when a topic was deleted has not heard of it."""
-    cache, gone = MetadataCache(), TopicPartition("gone", 0)
-    cache.update(update(1, (1, 2), {TP: 1, gone: 2}, broker_epoch=5))
+def test_first_update_in_new_epoch_replaces_the_cache(now: dict[str, int]) -> None:
+    """A broker that was unreachable during a topic deletion must still drop the topic."""
+    cache, deleted = MetadataCache(), TopicPartition("gone", 0)
+    cache.update(update(1, (1, 2), {TP: 1, deleted: 2}, broker_epoch=5))
     cache.update(update(1, (1, 2), {}, **now))
-    assert cache.leader(gone) == 2, "it says only who is live"
+    assert cache.leader(deleted) == 2, "that update lists only the live brokers"
     cache.update(update(1, (1, 2), {TP: 1}, **now))
     cache.update(update(1, (1, 2), {TopicPartition("new", 0): 1}, **now))
     assert sorted(cache.topics) == ["new", "orders"]
 
 
-def test_of_many_partitions_none_is_missing_while_a_new_controller_tells_them() -> None:
-    """Full requests, and one that is not: only then it is known what has gone."""
+def test_keeps_old_topics_until_a_split_full_update_ends() -> None:
+    """Only a request that is not full marks the end, and so reveals which topics were deleted."""
     first, rest = (
         {TopicPartition("first", p): 1 for p in range(MAX_REQUEST_PARTITIONS)},
         {TopicPartition("rest", p): 1 for p in range(3)},
     )
-    cache, gone = MetadataCache(), TopicPartition("gone", 0)
-    cache.update(update(1, (1, 2), {**first, **rest, gone: 2}))
+    cache, deleted = MetadataCache(), TopicPartition("gone", 0)
+    cache.update(update(1, (1, 2), {**first, **rest, deleted: 2}))
     cache.update(update(2, (1, 2), dict.fromkeys(first, 2), epoch=2))
     assert {topic: cache.leader(TopicPartition(topic, 0)) for topic in cache.topics} == {
         "first": 2,
@@ -345,19 +347,19 @@ def test_of_many_partitions_none_is_missing_while_a_new_controller_tells_them() 
     }
 
 
-def test_nobody_is_followed_who_is_not_known_to_live() -> None:
-    """KAFKA-4443: where the leader is, the metadata say. The same request is taken once they do."""
-    hosted = Replicas(US)
+def test_does_not_follow_an_unknown_leader() -> None:
+    """KAFKA-4443: the leader's address comes from the metadata. The same request is accepted once it is there."""
+    hosted = Replicas(BROKER)
     assert lead(hosted, leader=2, live=(1, 3)) == (ErrorCode.NONE, None)
     replica = hosted.get(TP)
-    assert replica is not None  # its log is there
+    assert replica is not None  # its log exists
     assert (replica.leader, replica.leader_epoch, hosted.led) == (-1, -1, 0)
     _, replica = lead(hosted, leader=2)
     assert replica is not None and (replica.leader, replica.leader_epoch) == (2, 4)
 
 
 def test_a_role_is_kept_until_the_next_leader_is_known() -> None:
-    hosted = Replicas(US)
+    hosted = Replicas(BROKER)
     lead(hosted, leader=2)
     for unknown in (3, -1):
         assert lead(hosted, leader=unknown, leader_epoch=5, live=(1, 2)) == (ErrorCode.NONE, None)
@@ -365,42 +367,42 @@ def test_a_role_is_kept_until_the_next_leader_is_known() -> None:
     assert replica is not None and (replica.leader, replica.leader_epoch) == (2, 4)
 
 
-def test_who_leads_itself_needs_to_know_nobody() -> None:
-    hosted = Replicas(US)
+def test_becoming_leader_needs_no_metadata() -> None:
+    hosted = Replicas(BROKER)
     _, replica = lead(hosted, live=())
-    assert replica is not None and replica.leader == US
+    assert replica is not None and replica.leader == BROKER
 
 
-def test_what_is_in_a_failed_log_directory_is_refused_and_does_nothing() -> None:
+def test_offline_replica_rejects_requests() -> None:
     replicas = leading()
     replicas.go_offline([TP])
-    assert (replicas.get(TP), replicas.led, replicas.any_short) == (None, 0, False)
-    for answered in (lead(replicas, leader_epoch=5)[0], lead(replicas, leader=2, is_new=True)[0]):
-        assert answered == ErrorCode.KAFKA_STORAGE_ERROR
+    assert (replicas.get(TP), replicas.led, replicas.any_under_replicated) == (None, 0, False)
+    for code in (lead(replicas, leader_epoch=5)[0], lead(replicas, leader=2, is_new=True)[0]):
+        assert code == ErrorCode.KAFKA_STORAGE_ERROR
     for delete in (False, True):
         assert stop(replicas, 5, delete=delete) == ErrorCode.KAFKA_STORAGE_ERROR
     assert lead(replicas, tp=TopicPartition("orders", 1))[0] == ErrorCode.NONE
 
 
-def test_with_several_log_directories_who_is_in_sync_is_who_lives_and_is_said_to_have_it() -> None:
-    replicas, said = leading(isr=(1, 2)), dict[int, bool]()
+def test_with_several_log_dirs_isr_follows_reported_replica_state() -> None:
+    replicas, reported = leading(isr=(1, 2)), dict[int, bool]()
 
-    def asked(*live: int) -> list[tuple[int, ...]]:
-        return [item.isr for item in replicas.pending(live.__contains__, lambda _, broker: said.get(broker), [TP])]
+    def changes(*live: int) -> list[tuple[int, ...]]:
+        return [item.isr for item in replicas.pending(live.__contains__, lambda _, broker: reported.get(broker), [TP])]
 
-    assert asked(1, 2, 3) == []  # nobody has said anything since the leader was elected
-    said.update({1: False, 3: False})
-    assert asked(1, 2, 3) == []  # a leader does not judge itself
-    said[2] = False
-    assert asked(1, 3) == []  # who is dead is the controller's business
-    (left,) = asked(1, 2, 3)
-    assert left == (1,)
+    assert changes(1, 2, 3) == []  # no metadata since the leader was elected
+    reported.update({1: False, 3: False})
+    assert changes(1, 2, 3) == []  # a leader never removes itself
+    reported[2] = False
+    assert changes(1, 3) == []  # the controller removes dead brokers
+    (shrunk,) = changes(1, 2, 3)
+    assert shrunk == (1,)
     replicas.complete(replicas.pending((1, 2, 3).__contains__)[0], altered(8, (1,)))
-    said[3] = True
-    assert asked(1, 2, 3) == [(1, 3)]
+    reported[3] = True
+    assert changes(1, 2, 3) == [(1, 3)]
 
 
-def test_metadata_says_of_a_replica_whether_it_is_online_since_a_leader_epoch() -> None:
+def test_metadata_reports_replica_online_state_per_leader_epoch() -> None:
     cache = MetadataCache()
     assert cache.online(TP, 0, 1) is None
     cache.update(update(1, (1, 2), {TP: 1}, offline=(2,)))
@@ -408,14 +410,14 @@ def test_metadata_says_of_a_replica_whether_it_is_online_since_a_leader_epoch() 
     assert cache.online(TP, 2, 1) is None
 
 
-def test_of_several_log_directories_too_only_what_may_have_changed_is_looked_at() -> None:
-    """Against a look at all that is led, after any requests and with any metadata."""
-    draw, replicas, cache = NamedRng(7).stream("replicas"), Replicas(US), MetadataCache()
+def test_with_several_log_dirs_only_candidate_partitions_are_checked() -> None:
+    """Compares with a check of all led partitions, under random requests and metadata."""
+    draw, replicas, cache = NamedRng(7).stream("replicas"), Replicas(BROKER), MetadataCache()
     tps = [TopicPartition(topic, number) for topic in ("a", "b") for number in (0, 1)]
-    left, looked = 0, dict[TopicPartition, None]()
+    shrunk, checked = 0, dict[TopicPartition, None]()
 
     def online(replica: Replica, broker: int) -> bool | None:
-        looked[replica.tp] = None
+        checked[replica.tp] = None
         return cache.online(replica.tp, replica.leader_epoch, broker)
 
     for epoch in range(3000):
@@ -423,21 +425,21 @@ def test_of_several_log_directories_too_only_what_may_have_changed_is_looked_at(
         if draw.random() < 0.3:
             lead(replicas, tp=draw.choice(tps), leader_epoch=epoch, isr=isr, leader=draw.choice((1, 1, 2)))
         else:
-            told = {tp: draw.choice((1, 1, 1, -2)) for tp in tps if draw.random() < 0.5}
+            leaders = {tp: draw.choice((1, 1, 1, -2)) for tp in tps if draw.random() < 0.5}
             offline = draw.choice(((), (), (2,), (2, 3)))
             live = draw.choice(((1, 2), (1, 2, 3)))
-            cache.update(update(1, live, told, epoch=epoch // 100, leader_epoch=epoch, offline=offline))
-        said = [
+            cache.update(update(1, live, leaders, epoch=epoch // 100, leader_epoch=epoch, offline=offline))
+        reported = [
             TopicPartition(t, n) for t, parts in cache.topics.items() for n, p in parts.items() if p.offline_replicas
         ]
-        assert sorted(cache.with_offline) == sorted(said)
+        assert sorted(cache.with_offline) == sorted(reported)
         expected = copy.deepcopy(replicas).pending(cache.live, online, tps)
-        looked.clear()
-        asked = replicas.pending(cache.live, online, cache.with_offline)
-        assert asked == expected
+        checked.clear()
+        changes = replicas.pending(cache.live, online, cache.with_offline)
+        assert changes == expected
         short = {replica.tp for replica in replicas.hosted if len(replica.isr) < 3}
-        assert looked.keys() <= short | {*said}
-        for pending in asked:
-            left += pending.tp not in short
+        assert checked.keys() <= short | {*reported}
+        for pending in changes:
+            shrunk += pending.tp not in short
             replicas.complete(pending, altered(epoch, pending.isr, pending.leader_epoch))
-    assert left > 100
+    assert shrunk > 100

@@ -1,4 +1,4 @@
-"""What a broker keeps, in Kafka's format, and what becomes of it when a directory cannot be read or written."""
+"""A broker's checkpoint files, in Kafka's format, and the handling of log directory failures."""
 
 from __future__ import annotations
 
@@ -41,47 +41,47 @@ def new(*partitions: int, is_new: bool = True) -> dict[TopicPartition, bool]:
     return dict.fromkeys(of_t(*partitions), is_new)
 
 
-class Several:
-    """A broker with that many directories, that hosts what is in `hosted`; a restart keeps the disk."""
+class BrokerDirs:
+    """A broker's log directories on a simulated disk, which survives `start`. `hosted` lists the hosted replicas."""
 
     def __init__(self, count: int) -> None:
         self.disk, self._count = SimDisk(NamedRng(1), "node-1"), count
-        self.said: list[HistoryEvent] = []
+        self.events: list[HistoryEvent] = []
         self.start()
 
     def start(self) -> LogDirs:
         self.hosted: list[TopicPartition] = []
-        self.dirs = LogDirs(self.disk, self.said.append, self._count)
-        self.dirs.gone_offline = lambda tps: [tp for tp in tps if tp in self.hosted]
+        self.dirs = LogDirs(self.disk, self.events.append, self._count)
+        self.dirs.on_offline = lambda tps: [tp for tp in tps if tp in self.hosted]
         self.dirs.load()
         return self.dirs
 
     @property
     def offline(self) -> list[list[str]]:
-        """What each directory that has failed took with it."""
-        return [event.partitions for event in self.said if isinstance(event, BrokerLogDirOffline)]
+        """The partitions that went offline with each failed directory."""
+        return [event.partitions for event in self.events if isinstance(event, BrokerLogDirOffline)]
 
     @property
     def where(self) -> dict[str, list[int]]:
-        """Directory -> numbers of the partitions that its checkpoint names."""
+        """Directory name -> the partition numbers in its checkpoint."""
         kept = {each.name: self.disk.read_durable(f"{each.name}/{CHECKPOINT}") for each in self.dirs.live}
         return {name: [tp.partition for tp in parse_checkpoint(data or b"")] for name, data in kept.items()}
 
 
-def test_what_is_hosted_is_written_down_until_the_directory_is_gone(tmp_path: Path) -> None:
-    directory, said = tmp_path / "data", list[HistoryEvent]()
-    log_dirs = LogDirs(DirectoryDisk(directory), said.append)
+def test_writes_checkpoints_until_the_directory_fails(tmp_path: Path) -> None:
+    directory, events = tmp_path / "data", list[HistoryEvent]()
+    log_dirs = LogDirs(DirectoryDisk(directory), events.append)
     seen: list[str] = []
 
     async def keep(runtime: SimRuntime) -> None:
         assert log_dirs.create(new(2, 0)) == []
         with pytest.raises(LogDirFailedError, match="Not a directory") as failed:
-            await log_dirs.keep(runtime.clock, SECOND_US)
+            await log_dirs.checkpoint_periodically(runtime.clock, SECOND_US)
         assert failed.value.exit_status == 1
         assert str(directory) in failed.value.where
         seen.append(f"gone {runtime.clock.now_us()}")
 
-    async def look(runtime: SimRuntime) -> None:
+    async def inspect(runtime: SimRuntime) -> None:
         await runtime.clock.sleep_us(SECOND_US // 2)
         assert not directory.exists()
         await runtime.clock.sleep_us(SECOND_US)
@@ -92,65 +92,66 @@ def test_what_is_hosted_is_written_down_until_the_directory_is_gone(tmp_path: Pa
     with Scheduler() as world:
         loop = world.process("node-1")
         runtime = SimRuntime(loop, 1, [])
-        tasks = [loop.create_task(work(runtime)) for work in (keep, look)]
+        tasks = [loop.create_task(work(runtime)) for work in (keep, inspect)]
         world.run()
         for task in tasks:
             task.result()
     assert seen == ["0\n2\nt 2 0\nt 0 0\n", f"gone {2 * SECOND_US}"]
-    (event,) = said
+    (event,) = events
     assert isinstance(event, BrokerLogDirFailed)
     assert (event.file, event.code) == (CHECKPOINT, "ENOTDIR")
 
 
-def test_the_only_directory_is_never_read_and_what_is_asked_for_is_made_in_it() -> None:
-    one = Several(1)
+def test_single_directory_is_never_read_and_accepts_any_replica() -> None:
+    one = BrokerDirs(1)
     one.disk.write(CHECKPOINT, b"0\n1\nt 5 0\n")
     assert one.start().create(new(0, is_new=False)) == []
     assert one.disk.read_durable(CHECKPOINT) == b"0\n1\nt 5 0\n"  # until the next checkpoint
 
 
-def test_a_new_replica_goes_where_the_fewest_are_and_is_written_down_at_once() -> None:
-    several = Several(3)
-    several.dirs.create(new(0, 1, 2, 3))
-    assert several.where == {FIRST: [0, 3], SECOND: [1], THIRD: [2]}
-    several.dirs.delete(of_t(1, 2, 7))
-    several.dirs.create(new(4))
-    assert several.where == {FIRST: [0, 3], SECOND: [4], THIRD: []}
+def test_new_replica_goes_to_least_loaded_directory_and_is_checkpointed() -> None:
+    broker = BrokerDirs(3)
+    broker.dirs.create(new(0, 1, 2, 3))
+    assert broker.where == {FIRST: [0, 3], SECOND: [1], THIRD: [2]}
+    broker.dirs.delete(of_t(1, 2, 7))
+    broker.dirs.create(new(4))
+    assert broker.where == {FIRST: [0, 3], SECOND: [4], THIRD: []}
 
 
-def test_what_was_in_a_failed_directory_is_offline_and_only_what_is_new_is_made_elsewhere() -> None:
-    several = Several(2)
-    several.dirs.create(new(0, 1, 2))
-    several.hosted = of_t(0, 1)
-    several.disk.fail_directory(FIRST)
-    assert several.dirs.live[0].read("meta.properties") is None
-    (event,) = several.said
+def test_only_new_replicas_of_a_failed_directory_are_recreated() -> None:
+    broker = BrokerDirs(2)
+    broker.dirs.create(new(0, 1, 2))
+    broker.hosted = of_t(0, 1)
+    broker.disk.fail_directory(FIRST)
+    assert broker.dirs.live[0].read("meta.properties") is None
+    (event,) = broker.events
     assert isinstance(event, BrokerLogDirOffline)
     assert (event.directory, event.partitions) == (FIRST, ["t-0"])
     assert (event.file, event.code) == (f"{FIRST}/meta.properties", "EIO")
-    assert several.dirs.create({**new(0, is_new=False), **new(1, is_new=False), **new(3)}) == of_t(0)
-    assert several.where == {SECOND: [1, 3]}
+    assert broker.dirs.create({**new(0, is_new=False), **new(1, is_new=False), **new(3)}) == of_t(0)
+    assert broker.where == {SECOND: [1, 3]}
 
 
-def test_a_directory_that_fails_when_a_replica_is_made_is_not_used_for_it() -> None:
-    several = Several(2)
-    several.dirs.create(new(5))
-    several.hosted = of_t(5)
-    several.disk.fail_directory(FIRST)
-    assert several.dirs.create({**new(0, 2), **new(1, is_new=False)}) == []  # all were well when it was asked
-    assert several.where == {SECOND: [0, 1, 2]}
-    assert several.offline == [["t-5"]]
+def test_directory_that_fails_during_creation_is_skipped() -> None:
+    broker = BrokerDirs(2)
+    broker.dirs.create(new(5))
+    broker.hosted = of_t(5)
+    broker.disk.fail_directory(FIRST)
+    # no directory had failed when it was requested
+    assert broker.dirs.create({**new(0, 2), **new(1, is_new=False)}) == []
+    assert broker.where == {SECOND: [0, 1, 2]}
+    assert broker.offline == [["t-5"]]
 
 
-def test_who_is_started_with_a_failed_directory_has_what_is_in_the_others() -> None:
-    several = Several(2)
-    several.dirs.create(new(0, 1))
-    several.disk.fail_directory(SECOND)
-    assert several.start().create(new(0, 1, is_new=False)) == of_t(1)
-    assert several.offline == [[]]  # nobody had asked for it in this life
-    several.disk.repair()
-    assert several.start().create(new(0, 1, is_new=False)) == []
-    assert several.where == {FIRST: [0], SECOND: [1]}
+def test_restart_with_failed_directory_keeps_the_others() -> None:
+    broker = BrokerDirs(2)
+    broker.dirs.create(new(0, 1))
+    broker.disk.fail_directory(SECOND)
+    assert broker.start().create(new(0, 1, is_new=False)) == of_t(1)
+    assert broker.offline == [[]]  # not hosted since the restart
+    broker.disk.repair()
+    assert broker.start().create(new(0, 1, is_new=False)) == []
+    assert broker.where == {FIRST: [0], SECOND: [1]}
 
 
 def in_loop(main: Callable[[], Coroutine[Any, Any, None]]) -> None:
@@ -160,64 +161,64 @@ def in_loop(main: Callable[[], Coroutine[Any, Any, None]]) -> None:
         task.result()
 
 
-async def some_turns() -> None:
+async def yield_to_loop() -> None:
     for _ in range(3):
         await asyncio.sleep(0)
 
 
-def test_what_cannot_be_told_waits_for_the_next_session() -> None:
-    several, told = Several(2), list[str]()
-    several.dirs.create(new(0, 1))
+def test_failed_notification_is_retried_in_next_session() -> None:
+    broker, calls = BrokerDirs(2), list[str]()
+    broker.dirs.create(new(0, 1))
 
-    async def tell() -> bool:
-        told.append(f"told of {len(several.said)}")
-        return len(told) > 1
+    async def notify() -> bool:
+        calls.append(f"notified of {len(broker.events)}")
+        return len(calls) > 1
 
     async def main() -> None:
-        announcing = asyncio.ensure_future(several.dirs.announce(tell))
-        several.disk.fail_directory(FIRST)
-        several.dirs.delete(of_t(0))
-        await some_turns()
-        assert told == ["told of 1"]
+        notifying = asyncio.ensure_future(broker.dirs.notify_failures(notify))
+        broker.disk.fail_directory(FIRST)
+        broker.dirs.delete(of_t(0))
+        await yield_to_loop()
+        assert calls == ["notified of 1"]
         for _ in range(2):
-            several.dirs.remind()
-            await some_turns()
-            assert told == ["told of 1"] * 2
-        announcing.cancel()
+            broker.dirs.retry_notification()
+            await yield_to_loop()
+            assert calls == ["notified of 1"] * 2
+        notifying.cancel()
 
     in_loop(main)
 
 
 @pytest.mark.parametrize("count", [1, 2])
-def test_with_the_last_directory_the_broker_halts_whoever_is_out_of_reach(count: int) -> None:
-    several = Several(count)
-    several.dirs.create(new(0, 1))
+def test_halts_on_last_directory_even_if_notification_hangs(count: int) -> None:
+    broker = BrokerDirs(count)
+    broker.dirs.create(new(0, 1))
 
-    async def tell() -> bool:
+    async def notify() -> bool:
         await asyncio.get_running_loop().create_future()
         return True
 
     async def main() -> None:
-        announcing = asyncio.ensure_future(several.dirs.announce(tell))
-        halting = asyncio.ensure_future(several.dirs.until_all_failed())
-        several.disk.fail_directory("")
-        for each in several.dirs.live[:-1]:
+        notifying = asyncio.ensure_future(broker.dirs.notify_failures(notify))
+        halting = asyncio.ensure_future(broker.dirs.until_all_failed())
+        broker.disk.fail_directory("")
+        for each in broker.dirs.live[:-1]:
             each.save()
-        await some_turns()
+        await yield_to_loop()
         assert not halting.done()
         with pytest.raises(LogDirFailedError):
-            several.dirs.live[0].save()
-        with pytest.raises(LogDirFailedError, match="there is no other one: Input/output error"):
+            broker.dirs.live[0].save()
+        with pytest.raises(LogDirFailedError, match="last log directory has failed: Input/output error"):
             await halting
-        for asked in (new(0), new(1, is_new=False), new(2), {}):
+        for requested in (new(0), new(1, is_new=False), new(2), {}):
             with pytest.raises(LogDirFailedError):
-                several.dirs.create(asked)
+                broker.dirs.create(requested)
         with pytest.raises(LogDirFailedError):
-            several.dirs.delete(of_t(0))
-        announcing.cancel()
+            broker.dirs.delete(of_t(0))
+        notifying.cancel()
 
     in_loop(main)
-    assert [type(event) for event in several.said] == [BrokerLogDirOffline] * (count - 1) + [BrokerLogDirFailed]
+    assert [type(event) for event in broker.events] == [BrokerLogDirOffline] * (count - 1) + [BrokerLogDirFailed]
 
 
 @pytest.mark.parametrize(
@@ -230,15 +231,15 @@ def test_with_the_last_directory_the_broker_halts_whoever_is_out_of_reach(count:
         (b"0\n1\nt x 0\nt \xc2\xb2 0\n", []),
     ],
 )
-def test_of_a_torn_checkpoint_what_is_whole_is_there(data: bytes, numbers: list[int]) -> None:
+def test_torn_checkpoint_keeps_complete_lines(data: bytes, numbers: list[int]) -> None:
     assert parse_checkpoint(data) == of_t(*numbers)
 
 
 HEAD: dict[str, Any] = {"controller_id": 0, "controller_epoch": 1, "broker_epoch": -1}
 
 
-async def ask_to_lead(state: BrokerState, wanted: dict[TopicPartition, bool]) -> list[int]:
-    """The answers to a LeaderAndIsr; `wanted` says of which replicas that they are new."""
+async def send_leader_and_isr(state: BrokerState, wanted: dict[TopicPartition, bool]) -> list[int]:
+    """Sends a LeaderAndIsr and returns its error codes. `wanted` maps partitions to their isNew flags."""
     entry = partial(LeaderAndIsrPartitionState, leader=1, isr=(1,), partition_epoch=0, replicas=(1,), leader_epoch=0)
     entries = [entry(partition_index=tp.partition, controller_epoch=1, is_new=is_new) for tp, is_new in wanted.items()]
     topic = LeaderAndIsrTopicState(topic_name="t", topic_id=bytes(16), partition_states=entries)
@@ -246,37 +247,40 @@ async def ask_to_lead(state: BrokerState, wanted: dict[TopicPartition, bool]) ->
     return [each.error_code for topic in response.topics for each in topic.partition_errors]
 
 
-def test_a_replica_that_is_offline_is_not_made_anew_and_one_that_is_deleted_has_no_log() -> None:
-    several = Several(2)
-    state = BrokerState(1, several.said.append, lambda _: None, several.dirs)
+def test_offline_replica_is_not_recreated_and_deleted_one_loses_its_log() -> None:
+    broker = BrokerDirs(2)
+    state = BrokerState(1, broker.events.append, lambda _: None, broker.dirs)
 
     async def main() -> None:
-        assert await ask_to_lead(state, new(0, 1)) == [0, 0]
-        several.disk.fail_directory(FIRST)
-        several.dirs.live[0].save()
-        assert await ask_to_lead(state, new(0, 2)) == [ErrorCode.KAFKA_STORAGE_ERROR, 0]
+        assert await send_leader_and_isr(state, new(0, 1)) == [0, 0]
+        broker.disk.fail_directory(FIRST)
+        broker.dirs.live[0].save()
+        assert await send_leader_and_isr(state, new(0, 2)) == [ErrorCode.KAFKA_STORAGE_ERROR, 0]
         stopped = StopReplicaPartitionState(partition_index=2, leader_epoch=0, delete_partition=True)
         topics = [StopReplicaTopicState(topic_name="t", partition_states=[stopped])]
         await stop_replica.handle(state, StopReplicaRequest(**HEAD, topic_states=topics))
 
     in_loop(main)
-    assert several.offline == [["t-0"]]
-    assert several.where == {SECOND: [1]}
+    assert broker.offline == [["t-0"]]
+    assert broker.where == {SECOND: [1]}
     assert [replica.tp for replica in state.replicas.hosted] == of_t(1)
 
 
-def test_of_what_only_the_checkpoint_names_nothing_is_offline_until_somebody_asks_for_it() -> None:
-    several = Several(2)
-    several.dirs.create(new(0, 1, 2, 3, 4))
-    state = BrokerState(1, several.said.append, lambda _: None, several.start())
+def test_checkpointed_replica_goes_offline_only_when_requested() -> None:
+    broker = BrokerDirs(2)
+    broker.dirs.create(new(0, 1, 2, 3, 4))
+    state = BrokerState(1, broker.events.append, lambda _: None, broker.start())
 
     async def main() -> None:
-        assert await ask_to_lead(state, new(4, is_new=False)) == [0]
-        several.disk.fail_directory(FIRST)
-        several.dirs.live[0].save()
-        assert await ask_to_lead(state, {**new(0), **new(2, is_new=False)}) == [0, ErrorCode.KAFKA_STORAGE_ERROR]
+        assert await send_leader_and_isr(state, new(4, is_new=False)) == [0]
+        broker.disk.fail_directory(FIRST)
+        broker.dirs.live[0].save()
+        assert await send_leader_and_isr(state, {**new(0), **new(2, is_new=False)}) == [
+            0,
+            ErrorCode.KAFKA_STORAGE_ERROR,
+        ]
 
     in_loop(main)
-    assert several.offline == [["t-4"]]
-    assert several.where == {SECOND: [1, 3, 0]}
+    assert broker.offline == [["t-4"]]
+    assert broker.where == {SECOND: [1, 3, 0]}
     assert [replica.tp for replica in state.replicas.hosted] == of_t(0)

@@ -1,4 +1,4 @@
-"""The controller in a box, for the tests of its events and machines."""
+"""The `box` fixture for tests of controller events and state machines."""
 
 from __future__ import annotations
 
@@ -11,6 +11,6 @@ from tests.tools.controller_box import ControllerBox
 
 @pytest.fixture
 def box() -> Iterator[ControllerBox]:
-    """Brokers 1, 2 and 3 are registered; `start` it when ZooKeeper has what the test is about."""
+    """A ControllerBox with brokers 1, 2 and 3. Call `start` after preparing ZooKeeper."""
     with ControllerBox(brokers=(1, 2, 3)) as box:
         yield box

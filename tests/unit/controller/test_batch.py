@@ -1,4 +1,4 @@
-"""Batches of requests, where Kafka's own tests (tests/fidelity) do not look."""
+"""Request batches, in cases that Kafka's own tests (tests/fidelity) do not cover."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ TP = TopicPartition("t", 0)
 STATE = LeaderAndIsr(leader=1, leader_epoch=5, isr=(1, 2), controller_epoch=8)
 
 
-def test_each_broker_is_told_its_own_epoch_and_ours() -> None:
+def test_requests_carry_broker_epoch_and_controller_epoch() -> None:
     context = Context(9, 9)
     for number in (1, 2, 4):
         context.register(Broker(id=number, address=Address("127.0.0.1", 9000 + number), epoch=100 + number))

@@ -1,4 +1,4 @@
-"""In which order brokers are gone through: what is recorded of Kafka (scenario 1032), and that nobody is forgotten."""
+"""The order in which the replica state machine visits brokers, as recorded from Kafka (scenario 1032)."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ def test_105_comes_before_103_and_104() -> None:
 
 
 @given(st.lists(st.integers(min_value=0, max_value=2**31 - 1)))
-def test_each_broker_comes_once_however_they_are_given(brokers: list[int]) -> None:
+def test_each_broker_appears_once_regardless_of_input_order(brokers: list[int]) -> None:
     ordered = in_order(brokers)
     assert sorted(ordered) == sorted(set(brokers))
     assert ordered == in_order(reversed(brokers))

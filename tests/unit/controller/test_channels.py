@@ -1,4 +1,4 @@
-"""How a term's requests reach its brokers, over a simulated network."""
+"""The controller's channels to brokers, on a simulated network."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OLD, NEW = Broker(id=2, address=Address("old", 9092)), Broker(id=2, address=Addr
 
 
 class Listener:
-    """A broker at one address. Until it is `awake` it answers nothing."""
+    """A broker at one address, which does not respond until `awake` is set."""
 
     def __init__(self) -> None:
         self.received: asyncio.Queue[int] = asyncio.Queue()
@@ -41,14 +41,14 @@ def request(epoch: int) -> UpdateMetadataRequest:
     return UpdateMetadataRequest(controller_id=1, controller_epoch=epoch, broker_epoch=0, live_brokers=[])
 
 
-def test_what_waits_for_a_broker_that_moves_is_sent_to_its_new_address_in_order() -> None:
-    """The first is on its way: nobody knows whether it will ever be answered."""
+def test_queued_requests_follow_broker_to_new_address_in_order() -> None:
+    """The first request is in flight and may never get a response, so it is resent."""
 
     async def move(runtime: SimRuntime) -> None:
-        answered: asyncio.Queue[tuple[int, int]] = asyncio.Queue()
+        responses: asyncio.Queue[tuple[int, int]] = asyncio.Queue()
 
-        def take(broker: int, sent: Any, response: Any) -> None:
-            answered.put_nowait((broker, sent.controller_epoch))
+        def on_response(broker: int, sent: Any, response: Any) -> None:
+            responses.put_nowait((broker, sent.controller_epoch))
 
         old, new = Listener(), Listener()
         await old.listen(runtime, OLD.address)
@@ -59,7 +59,7 @@ def test_what_waits_for_a_broker_that_moves_is_sent_to_its_new_address_in_order(
                 runtime.transport,
                 runtime.clock,
                 lambda broker: broker.address,
-                take,
+                on_response,
                 timeout_us=60_000_000,
                 holds=runtime.holds,
             )
@@ -70,11 +70,11 @@ def test_what_waits_for_a_broker_that_moves_is_sent_to_its_new_address_in_order(
             new.awake.set()
             channels.move(NEW)
             assert channels.unanswered == 3
-            assert [await answered.get() for _ in range(3)] == [(2, 1), (2, 2), (2, 3)]
+            assert [await responses.get() for _ in range(3)] == [(2, 1), (2, 2), (2, 3)]
             assert [await new.received.get() for _ in range(3)] == [1, 2, 3]
             old.awake.set()
             channels.send(2, request(4))
-            assert await answered.get() == (2, 4)
+            assert await responses.get() == (2, 4)
             assert (old.received.qsize(), new.received.qsize(), channels.unanswered) == (0, 1, 0)
             channels.close()
 

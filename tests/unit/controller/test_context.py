@@ -19,7 +19,7 @@ partitions = st.dictionaries(st.integers(0, 12), assignments, min_size=1, max_si
 
 
 class AnyContext(RuleBasedStateMachine):
-    """The plain facts are kept beside the context in dictionaries; an index that was forgotten differs from them."""
+    """Mirrors the context in plain dictionaries, from which a stale index would differ."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -142,10 +142,10 @@ class AnyContext(RuleBasedStateMachine):
         for tp, state in sorted(self.leaders.items()):
             led.setdefault(state.leader, []).append(tp)
         assert context.leadership == self.leaders
-        assert {number: context.led_by(number) for number in (NO_LEADER, *BROKERS) if context.led_by(number)} == led
+        assert {number: sorted(tps) for number, tps in context._led.items() if tps} == led
         assert context.leader_counts() == {number: len(tps) for number, tps in led.items()}
-        nobody = sorted(tp for tp, state in self.leaders.items() if not context.live(state.leader))
-        assert context.led_by_nobody_live() == nobody
+        leaderless = sorted(tp for tp, state in self.leaders.items() if not context.live(state.leader))
+        assert context.without_live_leader() == leaderless
 
     @invariant()
     def states_agree(self) -> None:
@@ -155,9 +155,8 @@ class AnyContext(RuleBasedStateMachine):
         known = [state for state in PartitionState if state is not PartitionState.NON_EXISTENT]
         for state in known:
             assert context.partitions_in(state) == sorted(tp for tp, now in self.states.items() if now is state)
-            assert context.count_in(state) == len(context.partitions_in(state))
         assert context.partitions_in(*known) == sorted(tp for tp, now in self.states.items() if now in known)
-        assert context.offline_partition_count == context.count_in(PartitionState.OFFLINE)
+        assert context.offline_partition_count == len(context.partitions_in(PartitionState.OFFLINE))
 
 
 TestAnyContext = AnyContext.TestCase

@@ -1,4 +1,4 @@
-"""What an exception does to an event, a term and the node (controller.failures)."""
+"""How an exception affects an event, the term and the node (controller.failures)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, CorruptZnodeEr
 from tests.tools.controller_box import ControllerBox, partition
 
 
-def test_the_first_row_that_fits_counts() -> None:
+def test_first_matching_row_applies() -> None:
     assert not consequence(SessionExpiredError("gone")).recorded
     assert consequence(FencedError("past")).recheck and not consequence(FencedError("past")).recorded
     assert consequence(ConnectionLossError("lost")).recorded and not consequence(ConnectionLossError("lost")).traceback
@@ -25,8 +25,8 @@ def test_the_first_row_that_fits_counts() -> None:
     assert consequence(KeyError("x")).traceback and consequence(KeyError("x")).ends_failover
 
 
-def test_a_bug_ends_its_event_and_nothing_else(caplog: pytest.LogCaptureFixture) -> None:
-    """The log has the traceback, the history the event, and the next event has its turn."""
+def test_unexpected_exception_fails_only_its_event(caplog: pytest.LogCaptureFixture) -> None:
+    """The traceback is logged, the failure is recorded, and the next event runs."""
     no_selectors: dict[ElectionReason, LeaderSelector] = {}
     with ControllerBox(brokers=(1, 2, 3), selectors=no_selectors) as box:
         box.start()
@@ -53,7 +53,7 @@ def test_a_corrupt_znode_is_recorded_and_logged_without_a_traceback(caplog: pyte
         assert not box.controller.active
 
 
-def test_a_closed_fence_ends_the_term_once_controller_is_not_ours() -> None:
+def test_fenced_write_ends_term_once_controller_znode_has_moved() -> None:
     with ControllerBox() as box:
         box.start()
         box.create_topic("t", [[2, 1]])
@@ -68,7 +68,7 @@ def test_a_closed_fence_ends_the_term_once_controller_is_not_ours() -> None:
 
 
 def fails_the_second_time(replicas: tuple[int, ...], broker: int, state: object) -> list[int]:
-    """Takes the place of `controller.told-of-removal`; one partition's requests are prepared by then."""
+    """Replaces `controller.told-of-removal` and raises after one partition's requests are in the batch."""
     if counts()["controller.told-of-removal"] == 2:
         raise KeyError("a bug")
     recipients: list[int] = original("controller.told-of-removal")(replicas, broker, state)
@@ -78,8 +78,8 @@ def fails_the_second_time(replicas: tuple[int, ...], broker: int, state: object)
 BUG = Mutant("BUG", "...", "our own", (("controller.told-of-removal", fails_the_second_time),))
 
 
-def test_a_term_ends_by_force_when_what_it_has_written_cannot_be_told(caplog: pytest.LogCaptureFixture) -> None:
-    """KAFKA-2300: the ISR is written without 2, and nobody would ever be told. The next term tells."""
+def test_term_ends_when_written_state_cannot_be_sent(caplog: pytest.LogCaptureFixture) -> None:
+    """KAFKA-2300: the smaller ISR is in ZooKeeper, and only a new term sends it to the brokers."""
     with installed(BUG), ControllerBox(brokers=(1, 2, 3)) as box:
         box.create_topic("t", [[1, 2, 3]] * 3)
         box.start()
@@ -92,13 +92,13 @@ def test_a_term_ends_by_force_when_what_it_has_written_cannot_be_told(caplog: py
         assert box.entry("UpdateMetadata", "t-0", to=3).isr == box.state("t-0").isr == (1, 3)
 
 
-def test_what_was_left_is_not_sent_with_something_else() -> None:
+def test_unsent_batch_blocks_the_next_one() -> None:
     with ControllerBox() as box:
         box.create_topic("t", [[1, 2]])
         box.start()
         term = box.controller.term
         assert term is not None
-        term.requests.batch()  # nothing is in it
+        term.requests.batch()  # an empty batch does not block
         batch = term.requests.batch()
         batch.stop_replicas(1, [partition("t-0")], delete=False)
         with pytest.raises(UnsentRequestsError):

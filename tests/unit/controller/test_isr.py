@@ -1,6 +1,6 @@
-"""Which ISR a leader may have, where Kafka's own tests (tests/fidelity) do not look.
+"""AlterPartition validation, in cases that Kafka's own tests (tests/fidelity) do not cover.
 
-Broker 1 leads t-0, ISR [1, 2], leader epoch 5, partition epoch 7; broker 3 is assigned and dead.
+Broker 1 leads t-0 with ISR [1, 2], leader epoch 5 and partition epoch 7. Broker 3 is assigned and dead.
 """
 
 from __future__ import annotations
@@ -43,18 +43,18 @@ def item(**changes: Any) -> AlterPartitionItem:
     return AlterPartitionItem(**{"leader_epoch": 5, "partition_epoch": 7, "isr": (1, 2, 4), **changes})
 
 
-def test_who_is_shutting_down_does_not_join_the_isr() -> None:
+def test_shutting_down_broker_cannot_join_isr() -> None:
     context = term()
     context.begin_shutdown(4)
     assert check(context, TP, item()) == ErrorCode.INELIGIBLE_REPLICA
 
 
-def test_what_is_accepted_keeps_the_leader_epoch_and_carries_our_controller_epoch() -> None:
+def test_accepted_state_keeps_leader_epoch_and_gets_current_controller_epoch() -> None:
     state = check(term(), TP, item())
     assert state == LeaderAndIsr(leader=1, leader_epoch=5, isr=(1, 2, 4), controller_epoch=9, partition_epoch=7)
 
 
-def test_recovery_ends_when_the_leader_says_so() -> None:
+def test_leader_ends_recovery() -> None:
     state = check(term(recovering=True), TP, item(isr=(1,)))
     assert isinstance(state, LeaderAndIsr) and not state.recovering
 

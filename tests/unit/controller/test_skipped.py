@@ -1,4 +1,4 @@
-"""Whatever the controller skips in ZooKeeper, it reports once."""
+"""The controller reports each znode that it skips, once."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def reports(box: ControllerBox) -> list[str]:
 
 
 @pytest.mark.parametrize(("path", "content", "reason"), SKIPPED)
-def test_it_is_reported_once(box: ControllerBox, path: str, content: object, reason: str) -> None:
+def test_skipped_content_is_reported_once(box: ControllerBox, path: str, content: object, reason: str) -> None:
     box.create_topic("t", [[1]])
     box.start()
     data = json.dumps(content).encode()

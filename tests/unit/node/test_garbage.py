@@ -1,4 +1,4 @@
-"""A node looks for rubbish between two turns of its loop, and not among what it keeps."""
+"""A node collects garbage between event loop iterations, and freezes long-lived objects."""
 
 from __future__ import annotations
 
@@ -12,48 +12,48 @@ import pytest
 from pytest_kcontroller.node import process
 
 
-class Knot:
-    """Refers to itself: only the garbage collector frees it."""
+class Cycle:
+    """A reference cycle, which only the garbage collector frees."""
 
     def __init__(self) -> None:
         self.self = self
 
 
 @pytest.fixture(autouse=True)
-def _as_before(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    monkeypatch.setattr(process, "GARBAGE_EVERY_S", 0.0)
+def _fast_gc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
+    monkeypatch.setattr(process, "GC_INTERVAL_S", 0.0)
     yield
     gc.unfreeze()
 
 
 def collect_until(done: Callable[[], bool], make: Callable[[], object]) -> object:
-    """Runs the collector; what `make` makes in it is returned once `done` is true."""
+    """Runs the collector, calls `make`, and returns its result once `done` is true."""
 
     async def main() -> object:
         collecting = asyncio.create_task(process.collect_garbage())
         await asyncio.sleep(0)
         assert not gc.isenabled()
-        made = make()
-        while not done():  # noqa: ASYNC110 - what the collector has done is no event
+        result = make()
+        while not done():  # noqa: ASYNC110  # the collector has no event to wait for
             await asyncio.sleep(0)
         collecting.cancel()
         await asyncio.gather(collecting, return_exceptions=True)
-        return made
+        return result
 
     return asyncio.run(main())
 
 
-def test_rubbish_is_found() -> None:
-    knots = list[weakref.ref[Knot]]()
-    collect_until(lambda: bool(knots) and knots[0]() is None, lambda: knots.append(weakref.ref(Knot())))
+def test_collects_cycles() -> None:
+    cycles = list[weakref.ref[Cycle]]()
+    collect_until(lambda: bool(cycles) and cycles[0]() is None, lambda: cycles.append(weakref.ref(Cycle())))
     assert gc.isenabled()
 
 
-def test_what_is_much_is_set_aside() -> None:
+def test_freezes_after_many_allocations() -> None:
     gc.collect()
     before = gc.get_freeze_count()
     kept = collect_until(
-        lambda: gc.get_freeze_count() > before + process.MANY_OBJECTS,
-        lambda: [[number] for number in range(2 * process.MANY_OBJECTS)],
+        lambda: gc.get_freeze_count() > before + process.GC_FREEZE_OBJECTS,
+        lambda: [[number] for number in range(2 * process.GC_FREEZE_OBJECTS)],
     )
     assert kept

@@ -1,4 +1,4 @@
-"""A node's settings: what is wrong is found before anything starts, and named."""
+"""Node settings are validated before anything starts, and errors name the key."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.node.settings import NodeSettings
 
 
-def test_what_is_saved_is_loaded(tmp_path: Path) -> None:
+def test_settings_round_trip(tmp_path: Path) -> None:
     settings = NodeSettings(
         node_id=1,
         zookeeper="127.0.0.1:2181/kafka",
@@ -30,12 +30,12 @@ def test_what_is_saved_is_loaded(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("changed", "message"),
     [
-        ({"node_id": -1}, r"setting `node_id`: -1 is not a whole number, 0 or more"),
+        ({"node_id": -1}, r"setting `node_id`: -1 is not a non-negative integer"),
         ({"node_id": "0"}, r"setting `node_id`: '0' is not"),
         ({"session_timeout_ms": 0}, r"setting `session_timeout_ms`: 0 is not"),
-        ({"session_timeout_ms": 2**31}, r"setting `session_timeout_ms`: 2147483648 is not a whole number of millisec"),
+        ({"session_timeout_ms": 2**31}, r"setting `session_timeout_ms`: 2147483648 is not an integer number of millis"),
         ({"close_grace_s": 0}, r"setting `close_grace_s`: 0 is not a number of seconds above 0"),
-        ({"log_dirs": 0}, r"setting `log_dirs`: 0 is not a whole number, 1 to 16"),
+        ({"log_dirs": 0}, r"setting `log_dirs`: 0 is not an integer from 1 to 16"),
         ({"log_dirs": 17}, r"setting `log_dirs`: 17 is not"),
         ({"zookeeper": "localhost"}, r"setting `zookeeper`: 'localhost' is not HOST:PORT"),
         ({"listen": "127.0.0.1:99999"}, r"setting `listen`: '127.0.0.1:99999' is not HOST:PORT"),
@@ -50,10 +50,10 @@ def test_what_is_saved_is_loaded(tmp_path: Path) -> None:
             {"config": {"controller.socket.timeout.ms": 0}},
             r"= 0 is not a positive integer \(milliseconds\)\n  -> timeout of requests",
         ),
-        ({"colour": "red"}, r"node\.json: no node settings: .*colour"),
+        ({"colour": "red"}, r"node\.json: invalid node settings: .*colour"),
     ],
 )
-def test_a_bad_setting_is_named(tmp_path: Path, changed: dict[str, Any], message: str) -> None:
+def test_error_names_invalid_setting(tmp_path: Path, changed: dict[str, Any], message: str) -> None:
     path = tmp_path / "node.json"
     path.write_text(json.dumps({"node_id": 0, "zookeeper": "127.0.0.1:2181"} | changed))
     with pytest.raises(UsageError, match=message) as raised:
@@ -62,13 +62,13 @@ def test_a_bad_setting_is_named(tmp_path: Path, changed: dict[str, Any], message
 
 
 @pytest.mark.parametrize("text", ["", "{", "[1]", '"x"'])
-def test_a_file_that_is_no_object_is_named(tmp_path: Path, text: str) -> None:
+def test_error_names_file_that_is_not_a_json_object(tmp_path: Path, text: str) -> None:
     path = tmp_path / "node.json"
     path.write_text(text)
-    with pytest.raises(UsageError, match=r"node\.json(:1: is not valid JSON|: no node settings)"):
+    with pytest.raises(UsageError, match=r"node\.json(:1: is not valid JSON|: invalid node settings)"):
         NodeSettings.load(path)
 
 
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
+def test_error_names_missing_file(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match=r"absent\.json: cannot be read"):
         NodeSettings.load(tmp_path / "absent.json")

@@ -1,4 +1,4 @@
-"""The stock assignment strategies, where Kafka's own assignments (tests/fidelity) do not look."""
+"""The built-in assignment strategies, in cases that Kafka's own tests (tests/fidelity) do not cover."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def test_brokers_without_any_rack_are_striped() -> None:
     assert RackAwareStrategy().assign(request, lambda n: 0) == StripedStrategy().assign(request, lambda n: 0)
 
 
-def test_some_racks_are_an_error_with_kafkas_name() -> None:
+def test_partial_racks_raise_kafkas_error() -> None:
     request = AssignmentRequest(
         brokers=(AssignableBroker(0, "r1"), AssignableBroker(1)), partitions=1, replication_factor=1
     )

@@ -1,4 +1,4 @@
-"""The stock selectors, where Kafka's own elections (tests/fidelity) do not look."""
+"""The built-in selectors, in cases that Kafka's own tests (tests/fidelity) do not cover."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pytest_kcontroller.model.election import (
 from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.controller_box import ControllerBox
 
-STOCK = load_plugins(installed=False).selectors_for({})
+DEFAULTS = load_plugins(installed=False).selectors_for({})
 
 
 def test_a_reassigned_partition_is_led_by_a_target_only() -> None:
@@ -32,12 +32,12 @@ def test_a_reassigned_partition_is_led_by_a_target_only() -> None:
         unclean_allowed=False,
         brokers=BrokerTable({broker: BrokerView(id=broker) for broker in (1, 2, 3)}),
     )
-    choice = STOCK[ElectionReason.REASSIGNED].select(view, ElectionReason.REASSIGNED)
+    choice = DEFAULTS[ElectionReason.REASSIGNED].select(view, ElectionReason.REASSIGNED)
     assert choice == LeaderChoice(3, (1, 2, 3), (3,))
 
 
 def elected(name: str, reason: ElectionReason, config: dict[str, bool]) -> tuple[LeaderAndIsr, list[str]]:
-    """What a controller makes of a partition on 1, 2 and 3 whose leader dies; and why the selector was not heeded."""
+    """Kills the leader of a partition on brokers 1, 2 and 3. Returns its new state and any rejection reasons."""
     selectors = load_plugins(installed=False).selectors_for({reason.value: name})
     with ControllerBox(brokers=(1, 2, 3), selectors=selectors, config=config) as box:
         state = LeaderAndIsr(leader=1, leader_epoch=5, isr=(1, 3, 2) if config else (1,), controller_epoch=0)
@@ -47,11 +47,11 @@ def elected(name: str, reason: ElectionReason, config: dict[str, bool]) -> tuple
         return box.state("t-0"), [bad["why"] for bad in box.events("selector.bad-answer")]
 
 
-def test_an_older_rule_decides_in_a_running_controller_where_it_is_safe() -> None:
+def test_older_rule_is_used_only_where_it_is_safe() -> None:
     state, bad = elected("offline@0.8.0", ElectionReason.OFFLINE, {"unclean.leader.election.enable": True})
-    assert (state.leader, bad) == (3, [])  # in the order of the ISR; by today's rule it is 2
+    assert (state.leader, bad) == (3, [])  # ISR order; the current rule picks 2
     state, bad = elected("offline@0.8.0", ElectionReason.OFFLINE, {})
-    assert state.leader == -1  # nobody in sync lives, and Kafka 0.8.0 did not ask whether that matters
+    assert state.leader == -1  # no ISR member is live, and Kafka 0.8.0 ignored the unclean election setting
     assert bad == ["leader 2 was not in the ISR [1], and unclean election is not allowed"]
 
 
@@ -64,7 +64,7 @@ def test_an_older_rule_decides_in_a_running_controller_where_it_is_safe() -> Non
         (ElectionReason.REASSIGNED, (3, 2)),
     ],
 )
-def test_who_is_told_by_the_rule_of_each_reason(reason: ElectionReason, brokers: tuple[int, ...]) -> None:
-    """2 is shutting down, 1 is dead and on its way out."""
+def test_default_recipients_for_each_election_reason(reason: ElectionReason, brokers: tuple[int, ...]) -> None:
+    """Broker 2 is shutting down. Broker 1 is dead and being removed."""
     table = BrokerTable({3: BrokerView(id=3), 2: BrokerView(id=2, shutting_down=True)})
     assert default_recipients(Assignment((3, 2, 1), removing=(1,)), table, reason) == brokers

@@ -1,4 +1,4 @@
-"""AllocateProducerIds: blocks of ids for Kafka's own brokers. Source: kafka.coordinator.transaction.ZkProducerIdManager."""
+"""AllocateProducerIds: producer id blocks for Kafka brokers. Source: kafka.coordinator.transaction.ZkProducerIdManager."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ def box(box: ControllerBox) -> ControllerBox:
     return box
 
 
-def ask(box: ControllerBox, broker: int, *, epoch: int | None = None) -> tuple[ErrorCode, int, int]:
+def allocate(box: ControllerBox, broker: int, *, epoch: int | None = None) -> tuple[ErrorCode, int, int]:
     broker_epoch = box.broker_epoch(broker) if epoch is None else epoch
-    answer: Any = box.ask(AllocateProducerIdsRequest(broker_id=broker, broker_epoch=broker_epoch)).result()
-    return ErrorCode(answer.error_code), answer.producer_id_start, answer.producer_id_len
+    response: Any = box.ask(AllocateProducerIdsRequest(broker_id=broker, broker_epoch=broker_epoch)).result()
+    return ErrorCode(response.error_code), response.producer_id_start, response.producer_id_len
 
 
-def test_each_block_follows_the_one_before(box: ControllerBox) -> None:
-    assert ask(box, 1) == (ErrorCode.NONE, 0, 1000)
-    assert ask(box, 2) == (ErrorCode.NONE, 1000, 1000)
+def test_blocks_are_consecutive(box: ControllerBox) -> None:
+    assert allocate(box, 1) == (ErrorCode.NONE, 0, 1000)
+    assert allocate(box, 2) == (ErrorCode.NONE, 1000, 1000)
     assert json.loads(box.data(PATH) or b"") == {
         "version": 1,
         "broker": 2,
@@ -39,28 +39,28 @@ def test_each_block_follows_the_one_before(box: ControllerBox) -> None:
     }
 
 
-def test_what_another_has_been_given_meanwhile_is_not_given_again(box: ControllerBox) -> None:
+def test_skips_block_allocated_by_another_writer(box: ControllerBox) -> None:
     box.write(SetData(PATH, b'{"version":1,"broker":7,"block_start":"5000","block_end":"5999"}'))
-    assert ask(box, 1) == (ErrorCode.NONE, 6000, 1000)
+    assert allocate(box, 1) == (ErrorCode.NONE, 6000, 1000)
 
 
-def test_who_is_not_registered_as_it_says_gets_none(box: ControllerBox) -> None:
-    assert ask(box, 9, epoch=1)[0] == ErrorCode.BROKER_ID_NOT_REGISTERED
-    assert ask(box, 1, epoch=box.broker_epoch(1) + 1)[0] == ErrorCode.STALE_BROKER_EPOCH
+def test_rejects_unregistered_broker_and_wrong_epoch(box: ControllerBox) -> None:
+    assert allocate(box, 9, epoch=1)[0] == ErrorCode.BROKER_ID_NOT_REGISTERED
+    assert allocate(box, 1, epoch=box.broker_epoch(1) + 1)[0] == ErrorCode.STALE_BROKER_EPOCH
     assert box.data(PATH) == b""
 
 
 @pytest.mark.parametrize(
     "data", [b"{", b"[]", b'{"block_end":"x"}', b'{"block_end":"-7"}', b'{"block_end":"%d"}' % 2**63]
 )
-def test_a_block_that_cannot_be_understood_is_left_alone(box: ControllerBox, data: bytes) -> None:
+def test_corrupt_block_is_not_overwritten(box: ControllerBox, data: bytes) -> None:
     box.write(SetData(PATH, data))
-    assert ask(box, 1)[0] == ErrorCode.UNKNOWN_SERVER_ERROR
+    assert allocate(box, 1)[0] == ErrorCode.UNKNOWN_SERVER_ERROR
     assert box.data(PATH) == data
     assert box.events("controller.event-failed")
 
 
-def test_a_controller_that_is_fenced_gives_none(box: ControllerBox) -> None:
+def test_fenced_controller_allocates_nothing(box: ControllerBox) -> None:
     box.write(SetData("/controller_epoch", b"7"))
-    assert ask(box, 1)[0] == ErrorCode.NOT_CONTROLLER
+    assert allocate(box, 1)[0] == ErrorCode.NOT_CONTROLLER
     assert box.data(PATH) == b""

@@ -1,4 +1,4 @@
-"""AutoPreferredReplicaLeaderElection: when, and which partitions.
+"""AutoPreferredReplicaLeaderElection: its timing and the partitions that it selects.
 
 Source: kafka.controller.KafkaController.checkAndTriggerAutoLeaderRebalance (3.9).
 """
@@ -24,7 +24,7 @@ ON: Mapping[str, Any] = {"auto.leader.rebalance.enable": True, "leader.imbalance
 def moved_away(
     moved: int, of: int, config: Mapping[str, Any] = ON, isr: tuple[int, ...] = (2, 1)
 ) -> Iterator[ControllerBox]:
-    """`of` partitions prefer 1; the first `moved` of them are led by 2."""
+    """Creates `of` partitions that prefer broker 1. Broker 2 leads the first `moved` of them."""
     states = {
         number: LeaderAndIsr(leader=2 if number < moved else 1, leader_epoch=5, isr=isr, controller_epoch=0)
         for number in range(of)
@@ -42,7 +42,7 @@ def elected(box: ControllerBox) -> list[str]:
     return names
 
 
-def test_five_seconds_after_the_failover_then_after_each_interval() -> None:
+def test_runs_five_seconds_after_failover_then_periodically() -> None:
     with moved_away(2, 2) as box:
         box.pass_time(4)
         assert elected(box) == []
@@ -66,25 +66,25 @@ def test_five_seconds_after_the_failover_then_after_each_interval() -> None:
         pytest.param(1, 2, 50, 0, id="any share can be set, strictly"),
     ],
 )
-def test_only_if_too_many_are_elsewhere(moved: int, of: int, percent: int, expected: int) -> None:
+def test_runs_only_above_imbalance_threshold(moved: int, of: int, percent: int, expected: int) -> None:
     with moved_away(moved, of, ON | {"leader.imbalance.per.broker.percentage": percent}) as box:
         box.pass_time(6)
         assert elected(box) == [f"t-{number}" for number in range(expected)]
 
 
-def test_never_unless_it_is_switched_on() -> None:
+def test_disabled_by_default() -> None:
     with moved_away(2, 2, {}) as box:
         box.pass_time(1000)
         assert elected(box) == []
 
 
-def test_not_where_the_first_replica_cannot_lead() -> None:
+def test_skips_out_of_sync_preferred_replica() -> None:
     with moved_away(2, 2, isr=(2,)) as box:
         box.pass_time(6)
         assert (elected(box), box.events("controller.state-change-failed")) == ([], [])
 
 
-def test_not_what_is_being_deleted() -> None:
+def test_skips_topics_being_deleted() -> None:
     with moved_away(2, 2) as box:
         box.create_topic("u", [[1, 9]])
         box.write(Create(delete_topic_path("t")), Create(delete_topic_path("u")))

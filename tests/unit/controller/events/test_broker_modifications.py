@@ -1,4 +1,4 @@
-"""BrokerModifications: a broker listens elsewhere, in the same registration."""
+"""BrokerModifications: a registered broker changes its address."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pytest_kcontroller.zookeeper.session import SetData
 from tests.tools.controller_box import ControllerBox
 
 
-def test_everybody_hears_of_the_new_address_and_only_that_broker_is_read(box: ControllerBox) -> None:
+def test_new_address_is_sent_to_all_and_only_that_broker_is_read(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     box.forget()
@@ -18,13 +18,13 @@ def test_everybody_hears_of_the_new_address_and_only_that_broker_is_read(box: Co
     live = {broker.id: broker.endpoints[0].port for broker in box.sent("UpdateMetadata")[0].request.live_brokers}
     assert live == {1: 9001, 2: 9999, 3: 9003}
     assert box.terms[-1].brokers[2].address.port == 9999
-    assert box.terms[-1].added == [1, 2, 3], "what waits for it is not dropped"
+    assert box.terms[-1].added == [1, 2, 3], "its queued requests are kept"
     assert box.written() == []
 
 
 @pytest.mark.parametrize("rack", [None, "r2"])
-def test_the_same_address_again_is_nothing_new(box: ControllerBox, rack: str | None) -> None:
-    """As in Kafka, which compares what it is reached at, and not its rack."""
+def test_unchanged_address_is_ignored(box: ControllerBox, rack: str | None) -> None:
+    """As in Kafka, which compares endpoints but not racks."""
     box.start()
     box.forget()
     box.move_broker(2, 9002, rack=rack)
@@ -32,7 +32,7 @@ def test_the_same_address_again_is_nothing_new(box: ControllerBox, rack: str | N
     assert box.terms[-1].added == [1, 2, 3]
 
 
-def test_it_is_still_watched_afterwards(box: ControllerBox) -> None:
+def test_watch_is_renewed(box: ControllerBox) -> None:
     box.start()
     box.move_broker(2, 9998)
     box.forget()
@@ -40,7 +40,7 @@ def test_it_is_still_watched_afterwards(box: ControllerBox) -> None:
     assert box.terms[-1].brokers[2].address.port == 9999
 
 
-def test_a_broker_whose_registration_can_be_read_at_last_is_a_new_one(box: ControllerBox) -> None:
+def test_repaired_registration_counts_as_new_broker(box: ControllerBox) -> None:
     box.create_topic("t", [[3]])
     good = box.data("/brokers/ids/3")
     assert good is not None

@@ -1,4 +1,4 @@
-"""Startup, Reelect, ControllerChange, Expire: how a term begins and ends, and what becomes of events that wait meanwhile.
+"""Startup, Reelect, ControllerChange and Expire: the start and end of a term, and the fate of queued events.
 
 Sources: kafka.controller.KafkaController.elect, maybeResign, processExpire (3.9); KAFKA-6082, KAFKA-13407, KAFKA-2437.
 """
@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from pytest_kcontroller.controller.channels import Answered
+from pytest_kcontroller.controller.channels import ResponseCallback
 from pytest_kcontroller.model.cluster import Broker, LeaderAndIsr
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, BEFORE_TOPIC_WRITE
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -25,28 +25,28 @@ def epoch_in(box: ControllerBox) -> tuple[bytes | None, bytes | None]:
     return box.data(CONTROLLER), box.data(CONTROLLER_EPOCH)
 
 
-# --- being elected
+# --- election
 
 
-def test_the_first_controller_makes_the_epoch_and_raises_it_with_its_election(box: ControllerBox) -> None:
+def test_first_controller_creates_and_increments_epoch(box: ControllerBox) -> None:
     """2.1+: created as 0, then 1 in the transaction that creates /controller."""
     box.start()
     controller, epoch = epoch_in(box)
     assert (decode_controller(controller or b""), epoch, box.controller.epoch) == (NODE, b"1", 1)
-    made, election = box.txns()
-    assert [(op.type, op.path, op.data) for op in made.ops] == [("create", CONTROLLER_EPOCH, b"0")]
+    creation, election = box.txns()
+    assert [(op.type, op.path, op.data) for op in creation.ops] == [("create", CONTROLLER_EPOCH, b"0")]
     assert [(op.type, op.path) for op in election.ops] == [("create", CONTROLLER), ("set", CONTROLLER_EPOCH)]
     assert election.ops[0].ephemeral
 
 
-def test_the_epoch_goes_on_from_what_is_there(box: ControllerBox) -> None:
+def test_epoch_continues_from_stored_value(box: ControllerBox) -> None:
     box.write(Create(CONTROLLER_EPOCH, b"41"))
     box.start()
     assert (box.data(CONTROLLER_EPOCH), box.controller.epoch) == (b"42", 42)
     assert box.events("controller.elected")[0]["epoch"] == 42
 
 
-def test_while_another_one_is_the_controller_nothing_is_written_or_sent(box: ControllerBox) -> None:
+def test_inactive_controller_writes_and_sends_nothing(box: ControllerBox) -> None:
     box.write(Create(CONTROLLER, encode_controller(2, 0), ephemeral=True))
     box.create_topic("t", [[1, 2]])
     box.start()
@@ -56,23 +56,22 @@ def test_while_another_one_is_the_controller_nothing_is_written_or_sent(box: Con
     assert box.sent() == []
 
 
-def test_it_stands_again_when_the_other_one_goes(box: ControllerBox) -> None:
+def test_runs_for_election_when_controller_znode_is_deleted(box: ControllerBox) -> None:
     box.write(Create(CONTROLLER, encode_controller(2, 0), ephemeral=True))
     box.start()
     box.write(Delete(CONTROLLER))
     assert (box.controller.active, box.controller.phase) == (True, "active")
 
 
-def test_its_own_id_in_a_controller_of_another_session_is_not_its_own(box: ControllerBox) -> None:
-    """KAFKA-13407: what an earlier life has left is waited for."""
+def test_own_id_from_another_session_is_not_a_win(box: ControllerBox) -> None:
+    """KAFKA-13407: the node waits for its earlier session's znode to expire."""
     box.write(Create(CONTROLLER, encode_controller(NODE, 0), ephemeral=True))
     box.start()
     assert not box.controller.active
 
 
-def test_it_stands_again_when_its_own_controller_goes_before_it_watches_it(box: ControllerBox) -> None:
-    """The watch of its election has told of the creation, and the next one is set when that event is handled. Kafka resigns
-    then, and nobody is elected: no event tells of the deletion."""
+def test_reelects_when_controller_znode_is_deleted_before_watch_is_renewed(box: ControllerBox) -> None:
+    """The election's watch fires on creation and is renewed only by that event. Kafka resigns here and never re-elects."""
     box.create_topic("t", [[1, 2]])
     box.hold(BEFORE_STATE_WRITE)
     box.start()
@@ -80,14 +79,14 @@ def test_it_stands_again_when_its_own_controller_goes_before_it_watches_it(box: 
     box.release(BEFORE_STATE_WRITE)
     assert (box.controller.phase, box.controller.epoch) == ("active", 2)
     (resigned,) = box.events("controller.resigned")
-    assert resigned["reason"] == "/controller is not ours any more"
+    assert resigned["reason"] == "this session no longer owns /controller"
 
 
-# --- failing over
+# --- failover
 
 
-def test_a_failover_that_is_fenced_in_its_own_controller_ends_and_there_is_a_new_election(box: ControllerBox) -> None:
-    """Somebody has written the epoch by hand: /controller is still ours, and nothing can be written in this term."""
+def test_fenced_failover_steps_down_and_reelects(box: ControllerBox) -> None:
+    """The epoch was changed by hand, so this session still owns /controller but cannot write."""
     box.create_topic("t", [[1, 2]])
     box.hold(BEFORE_STATE_WRITE)
     box.start()
@@ -99,7 +98,7 @@ def test_a_failover_that_is_fenced_in_its_own_controller_ends_and_there_is_a_new
     assert resigned["reason"] == "its failover was fenced"
 
 
-def test_a_failover_tells_who_is_live_first_then_every_live_replica_its_state(box: ControllerBox) -> None:
+def test_failover_sends_live_brokers_before_leader_and_isr(box: ControllerBox) -> None:
     """KAFKA-4443."""
     box.create_topic("t", [[1, 2], [2, 3]], states={0: STATE, 1: replace(STATE, leader=2, isr=(2, 3))})
     box.start()
@@ -115,16 +114,16 @@ def test_a_failover_tells_who_is_live_first_then_every_live_replica_its_state(bo
     assert not any(entry.is_new for sent in box.sent("LeaderAndIsr") for entry in sent.entries.values())
 
 
-def test_who_died_while_nobody_was_the_controller_leaves_the_isr(box: ControllerBox) -> None:
+def test_failover_removes_dead_replicas_from_isr(box: ControllerBox) -> None:
     """KAFKA-3143: replicas come before partitions, so the leader epoch rises twice."""
     box.create_topic("t", [[9, 2, 3]], states={0: replace(STATE, leader=9, isr=(9, 2, 3))})
     box.start()
-    gone = LeaderAndIsr(leader=-1, leader_epoch=6, isr=(2, 3), controller_epoch=1, partition_epoch=1)
+    leaderless = LeaderAndIsr(leader=-1, leader_epoch=6, isr=(2, 3), controller_epoch=1, partition_epoch=1)
     led = LeaderAndIsr(leader=2, leader_epoch=7, isr=(2, 3), controller_epoch=1, partition_epoch=2)
-    assert box.states_written() == [("t-0", gone), ("t-0", led)]
+    assert box.states_written() == [("t-0", leaderless), ("t-0", led)]
 
 
-def test_new_partitions_that_nobody_has_led_yet_get_a_leader(box: ControllerBox) -> None:
+def test_failover_elects_leaders_for_new_partitions(box: ControllerBox) -> None:
     box.create_topic("t", [[2, 1]])
     box.start()
     assert (box.state("t-0").leader, box.state("t-0").isr) == (2, (2, 1))
@@ -138,8 +137,8 @@ def test_a_state_of_a_newer_controller_is_left_alone(box: ControllerBox) -> None
     assert box.states_written() == []
 
 
-def test_what_no_request_takes_costs_only_itself(box: ControllerBox) -> None:
-    """A topic id of two bytes, a number over 32 bits, half a character: no term would ever begin."""
+def test_unencodable_znodes_are_skipped(box: ControllerBox) -> None:
+    """A two-byte topic id, a broker id over 32 bits or a lone surrogate would otherwise fail every failover."""
     box.create_topic("t", [[9, 2]], states={0: replace(STATE, leader=9, isr=(9, 2))})
     box.create_topic("id", [[1, 2]], topic_id="xyz")
     box.create_topic("number", [[1, 2**31]])
@@ -150,7 +149,7 @@ def test_what_no_request_takes_costs_only_itself(box: ControllerBox) -> None:
     assert named == [f"znode /brokers/{path}" for path in ("ids/3", "topics/id", "topics/number")]
 
 
-def test_a_corrupt_state_costs_only_its_partition(box: ControllerBox) -> None:
+def test_corrupt_state_affects_only_its_partition(box: ControllerBox) -> None:
     box.create_topic("t", [[9, 2], [9, 2]], states={0: STATE, 1: replace(STATE, leader=9, isr=(9, 2))})
     box.write(SetData("/brokers/topics/t/partitions/0/state", b"{"))
     box.start()
@@ -159,11 +158,11 @@ def test_a_corrupt_state_costs_only_its_partition(box: ControllerBox) -> None:
     assert box.data("/brokers/topics/t/partitions/0/state") == b"{"
 
 
-# --- ending
+# --- resignation
 
 
 @pytest.mark.parametrize("how", ["deposed", "deleted", "expired"])
-def test_a_term_ends_with_its_controller_znode_and_nothing_of_it_is_left(box: ControllerBox, how: str) -> None:
+def test_term_ends_with_its_controller_znode(box: ControllerBox, how: str) -> None:
     """KAFKA-5310, KAFKA-2437."""
     box.create_topic("t", [[1, 2]])
     box.start()
@@ -180,7 +179,7 @@ def test_a_term_ends_with_its_controller_znode_and_nothing_of_it_is_left(box: Co
     assert box.controller.epoch == (0 if how == "deposed" else 2)
 
 
-def test_a_new_session_means_a_new_term_that_reads_everything_anew(box: ControllerBox) -> None:
+def test_new_session_starts_new_term_and_reloads(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     box.forget()
@@ -190,8 +189,8 @@ def test_a_new_session_means_a_new_term_that_reads_everything_anew(box: Controll
     assert len(box.sessions) == 2
 
 
-def test_events_that_wait_when_the_session_expires_are_preempted(box: ControllerBox) -> None:
-    """Whoever waits for an answer gets one: NOT_CONTROLLER."""
+def test_session_expiry_preempts_queued_requests(box: ControllerBox) -> None:
+    """Every waiting caller gets NOT_CONTROLLER."""
     box.create_topic("t", [[1, 2]])
     box.start()
     box.hold(BEFORE_STATE_WRITE)
@@ -200,13 +199,13 @@ def test_events_that_wait_when_the_session_expires_are_preempted(box: Controller
     assert not any(task.done() for task in (running, *waiting))
     box.expire_session()
     assert [task.result().error_code for task in waiting] == [ErrorCode.NOT_CONTROLLER] * 2
-    assert not running.done()  # its turn had come: it is waited for
+    assert not running.done()  # the running event is not preempted
     box.release(BEFORE_STATE_WRITE)
     assert running.result().error_code == ErrorCode.NOT_CONTROLLER
     assert box.controller.epoch == 2
 
 
-def test_events_of_watches_that_wait_are_forgotten_with_the_session(box: ControllerBox) -> None:
+def test_session_expiry_drops_queued_watch_events(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     with box.paused():
@@ -217,11 +216,11 @@ def test_events_of_watches_that_wait_are_forgotten_with_the_session(box: Control
     )  # as a new controller finds it
 
 
-# --- fenced off
+# --- fencing
 
 
-def test_a_controller_that_has_been_replaced_changes_nothing_any_more(box: ControllerBox) -> None:
-    """KAFKA-6082: it learns so by its own write, before any watch."""
+def test_deposed_controller_cannot_write(box: ControllerBox) -> None:
+    """KAFKA-6082: the rejected write reveals the new controller before any watch does."""
     box.create_topic("t", [[1, 2, 3]])
     box.start()
     box.hold(BEFORE_STATE_WRITE)
@@ -236,7 +235,7 @@ def test_a_controller_that_has_been_replaced_changes_nothing_any_more(box: Contr
     assert not box.controller.active
 
 
-def test_every_write_carries_the_check_of_the_epoch(box: ControllerBox) -> None:
+def test_every_write_checks_controller_epoch(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2], [2, 3]])
     box.start()
     box.create_topic("u", [[1, 2]], topic_id=None)
@@ -249,24 +248,23 @@ def test_every_write_carries_the_check_of_the_epoch(box: ControllerBox) -> None:
 
 
 class Bug(Exception):
-    """Nobody expects it."""
+    """An unexpected exception."""
 
 
 class BrokenChannels(RecordingChannels):
-    """Cannot reach anybody."""
+    """Fails to open any channel."""
 
     def add(self, broker: Broker) -> None:
         raise Bug("no more sockets")
 
 
 class BrokenBox(ControllerBox):
-    def make_channels(self, answered: Answered) -> RecordingChannels:
+    def make_channels(self, answered: ResponseCallback) -> RecordingChannels:
         self.terms.append(BrokenChannels(answered, []))
         return self.terms[-1]
 
 
-def test_a_failed_failover_gives_the_controller_back() -> None:
-    """Somebody else may do better."""
+def test_failed_failover_deletes_controller_znode() -> None:
     with BrokenBox(brokers=(1, 2)) as box:
         box.start()
         assert box.events("controller.resigned")[0]["reason"].startswith("its failover failed: Bug")
@@ -274,7 +272,7 @@ def test_a_failed_failover_gives_the_controller_back() -> None:
         assert not box.controller.active
 
 
-def test_the_controller_of_another_one_is_not_deleted_by_a_failed_failover() -> None:
+def test_failed_failover_keeps_successors_controller_znode() -> None:
     with BrokenBox(brokers=(1, 2)) as box:
         box.create_topic("t", [[1, 2]], topic_id=None)
         box.hold(BEFORE_TOPIC_WRITE)

@@ -1,4 +1,4 @@
-"""ConfigChange: unclean election is switched on and off while the controller runs, for a topic and for all.
+"""ConfigChange: unclean elections are enabled and disabled at run time, per topic and as the default.
 
 Sources: kafka.server.TopicConfigHandler, kafka.server.DynamicLogConfig, kafka.controller.KafkaController (3.9), KIP-21.
 """
@@ -26,7 +26,7 @@ UNCLEAN = "unclean.leader.election.enable"
 
 
 class Admin:
-    """Configures as Kafka's tools do."""
+    """Changes configs as Kafka's tools do."""
 
     def __init__(self, box: ControllerBox) -> None:
         self._box, self._changes = box, 0
@@ -43,7 +43,7 @@ class Admin:
 
 @pytest.fixture
 def box() -> Iterator[ControllerBox]:
-    """t-0 and u-0 are offline: 1, the only one in sync, is down, and 2 lives."""
+    """t-0 and u-0 are offline: their only in-sync replica, 1, is down. Replica 2 is live."""
     with ControllerBox(brokers=(2, 3)) as box:
         state = LeaderAndIsr(leader=1, leader_epoch=5, isr=(1,), controller_epoch=0)
         for topic in ("t", "u"):
@@ -61,10 +61,8 @@ def leaders(box: ControllerBox) -> dict[str, int]:
 
 
 @pytest.mark.parametrize("notification", [None, b'{"version":1,"entity_type":"topics","entity_name":"t"}'])
-def test_a_topic_that_allows_it_gets_a_leader_at_once(
-    box: ControllerBox, admin: Admin, notification: bytes | None
-) -> None:
-    """Its notification may be of version 2, as since Kafka 0.10.1, or 1."""
+def test_enabling_for_topic_elects_leader_at_once(box: ControllerBox, admin: Admin, notification: bytes | None) -> None:
+    """The notification may have version 1, or version 2 as since Kafka 0.10.1."""
     box.start()
     box.forget()
     admin.set(TOPIC_CONFIGS, "t", "true", notification=notification)
@@ -73,7 +71,7 @@ def test_a_topic_that_allows_it_gets_a_leader_at_once(
     assert [name for name, _ in box.states_written()] == ["t-0"]
 
 
-def test_a_topic_that_does_not_is_left_alone(box: ControllerBox, admin: Admin) -> None:
+def test_other_changes_elect_no_leader(box: ControllerBox, admin: Admin) -> None:
     box.start()
     box.forget()
     admin.set(TOPIC_CONFIGS, "t", "false")
@@ -83,31 +81,31 @@ def test_a_topic_that_does_not_is_left_alone(box: ControllerBox, admin: Admin) -
 
 
 @pytest.mark.parametrize("name", [DEFAULT, str(NODE)])
-def test_all_topics_that_say_nothing_else(box: ControllerBox, admin: Admin, name: str) -> None:
+def test_broker_default_applies_to_topics_without_override(box: ControllerBox, admin: Admin, name: str) -> None:
     box.start()
     admin.set(TOPIC_CONFIGS, "u", "false")
     admin.set(BROKER_CONFIGS, name, "true")
     assert leaders(box) == {"t": 2, "u": -1}
 
 
-def test_what_is_said_of_another_broker_counts_there(box: ControllerBox, admin: Admin) -> None:
+def test_ignores_config_of_another_broker(box: ControllerBox, admin: Admin) -> None:
     box.start()
     box.forget()
     admin.set(BROKER_CONFIGS, "2", "true")
     assert box.written() == []
 
 
-def test_the_broker_s_own_word_is_above_that_of_all(box: ControllerBox, admin: Admin) -> None:
+def test_broker_config_overrides_cluster_default(box: ControllerBox, admin: Admin) -> None:
     box.start()
     admin.set(BROKER_CONFIGS, str(NODE), "false")
     admin.set(BROKER_CONFIGS, DEFAULT, "true")
     assert leaders(box) == {"t": -1, "u": -1}
 
 
-def test_it_can_be_switched_off_again(box: ControllerBox, admin: Admin) -> None:
+def test_can_be_disabled_again(box: ControllerBox, admin: Admin) -> None:
     admin.set(BROKER_CONFIGS, DEFAULT, "true")
     box.start()
-    assert leaders(box) == {"t": 2, "u": 2}  # what was configured before counts from the beginning
+    assert leaders(box) == {"t": 2, "u": 2}  # an existing config applies from the failover on
     admin.set(BROKER_CONFIGS, DEFAULT, "false")
     box.remove_broker(2)
     box.register_broker(1)  # not in sync any more
@@ -133,7 +131,7 @@ def test_old_notifications_are_deleted(box: ControllerBox, admin: Admin) -> None
 
 
 @pytest.mark.parametrize("data", [b"{", b'{"version":3}', b'{"version":2,"entity_path":"topics"}', b"7"])
-def test_what_cannot_be_understood_hides_nothing_else(box: ControllerBox, admin: Admin, data: bytes) -> None:
+def test_corrupt_notification_does_not_hide_others(box: ControllerBox, admin: Admin, data: bytes) -> None:
     box.start()
     with box.paused():
         admin.notify(data)

@@ -1,4 +1,4 @@
-"""ControlledShutdown: a broker that is about to stop asks that others lead what it leads.
+"""ControlledShutdown: the controller moves leaders off a broker that is about to stop.
 
 Source: kafka.controller.KafkaController.doControlledShutdown (3.9).
 """
@@ -19,8 +19,8 @@ def running(box: ControllerBox, replicas: list[list[int]]) -> None:
     box.forget()
 
 
-def test_what_it_leads_gets_another_leader_in_an_isr_without_it(box: ControllerBox) -> None:
-    """The broker hears of the new leader too (KAFKA-7482)."""
+def test_led_partition_gets_new_leader_and_smaller_isr(box: ControllerBox) -> None:
+    """The old leader gets the LeaderAndIsr too (KAFKA-7482)."""
     running(box, [[1, 2, 3]])
     response = box.shut_down(1).result()
     assert (response.error_code, list(response.remaining_partitions)) == (0, [])
@@ -31,7 +31,7 @@ def test_what_it_leads_gets_another_leader_in_an_isr_without_it(box: ControllerB
     assert box.events("leader.elected")[0]["reason"] == "controlled_shutdown"
 
 
-def test_what_it_follows_it_stops_and_leaves_the_isr(box: ControllerBox) -> None:
+def test_follower_is_stopped_and_leaves_isr(box: ControllerBox) -> None:
     running(box, [[2, 1, 3]])
     assert list(box.shut_down(1).result().remaining_partitions) == []
     expected = LeaderAndIsr(leader=2, leader_epoch=1, isr=(2, 3), controller_epoch=1, partition_epoch=1)
@@ -41,7 +41,7 @@ def test_what_it_follows_it_stops_and_leaves_the_isr(box: ControllerBox) -> None
     assert set(box.recipients("LeaderAndIsr")) == {2, 3}
 
 
-def test_a_partition_that_nobody_else_can_lead_remains(box: ControllerBox) -> None:
+def test_partition_without_other_candidate_remains(box: ControllerBox) -> None:
     running(box, [[1, 2]])
     box.remove_broker(2)
     box.forget()
@@ -51,8 +51,8 @@ def test_a_partition_that_nobody_else_can_lead_remains(box: ControllerBox) -> No
     assert box.written() == []
 
 
-def test_an_isr_that_it_widened_unseen_counts(box: ControllerBox) -> None:
-    """As a leader before Kafka 2.7 may have done just before it stops."""
+def test_uses_isr_that_leader_expanded_directly(box: ControllerBox) -> None:
+    """A leader before Kafka 2.7 may have done so just before stopping."""
     running(box, [[1, 2]])
     box.alter_partition("t-0", [1])
     box.set_state("t-0", replace(box.state("t-0"), isr=(1, 2)))
@@ -66,8 +66,8 @@ def test_partitions_with_one_replica_do_not_count(box: ControllerBox) -> None:
     assert box.written() == []
 
 
-def test_it_is_shutting_down_until_its_registration_goes(box: ControllerBox) -> None:
-    """Also when it does not stop after all: nobody elects it, and no new partition gets it as leader."""
+def test_broker_is_shutting_down_until_it_unregisters(box: ControllerBox) -> None:
+    """Even if it keeps running, it leads neither existing nor new partitions."""
     running(box, [[1, 2]])
     box.shut_down(1)
     box.create_topic("new", [[1, 2]])
@@ -79,14 +79,14 @@ def test_it_is_shutting_down_until_its_registration_goes(box: ControllerBox) -> 
     assert box.state("newer-0").leader == 1
 
 
-def test_it_goes_on_getting_metadata_as_long_as_it_is_registered(box: ControllerBox) -> None:
+def test_shutting_down_broker_still_gets_metadata(box: ControllerBox) -> None:
     running(box, [[1, 2]])
     box.shut_down(1)
     assert 1 in box.recipients("UpdateMetadata")
     assert list(box.entry("UpdateMetadata", "t-0", to=3).offline_replicas) == [1]
 
 
-def test_two_that_shut_down_leave_the_third(box: ControllerBox) -> None:
+def test_two_shutdowns_leave_third_broker_as_leader(box: ControllerBox) -> None:
     running(box, [[1, 2, 3]])
     box.shut_down(1)
     box.shut_down(2)
@@ -99,26 +99,26 @@ def test_nothing_is_read(box: ControllerBox) -> None:
     assert box.reads() == []
 
 
-def test_an_older_life_of_the_broker_is_refused(box: ControllerBox) -> None:
-    """KAFKA-7235. Without an epoch it is taken at its word."""
+def test_rejects_stale_broker_epoch(box: ControllerBox) -> None:
+    """KAFKA-7235. A request without an epoch is accepted."""
     running(box, [[1, 2]])
     assert box.shut_down(1, broker_epoch=box.broker_epoch(1) - 1).result().error_code == ErrorCode.STALE_BROKER_EPOCH
     assert box.written() == []
     assert box.shut_down(1, broker_epoch=-1).result().error_code == ErrorCode.NONE
 
 
-def test_an_unknown_broker_is_refused(box: ControllerBox) -> None:
+def test_rejects_unknown_broker(box: ControllerBox) -> None:
     running(box, [[1, 2]])
     assert box.shut_down(9).result().error_code == ErrorCode.BROKER_NOT_AVAILABLE
 
 
-def test_who_is_no_controller_says_so(box: ControllerBox) -> None:
+def test_deposed_controller_responds_with_not_controller(box: ControllerBox) -> None:
     running(box, [[1, 2]])
     box.depose()
     assert box.shut_down(1).result().error_code == ErrorCode.NOT_CONTROLLER
 
 
-def test_a_newer_controller_fences_it_off(box: ControllerBox) -> None:
+def test_fenced_write_responds_with_not_controller(box: ControllerBox) -> None:
     running(box, [[1, 2]])
     box.hold(BEFORE_STATE_WRITE)
     task = box.shut_down(1)

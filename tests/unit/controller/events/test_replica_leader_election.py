@@ -1,4 +1,4 @@
-"""ReplicaLeaderElection: by request, by znode, and what is left at a failover.
+"""ReplicaLeaderElection: by request, by znode and at failover.
 
 Source: kafka.controller.KafkaController.processReplicaLeaderElection (3.9).
 """
@@ -9,7 +9,7 @@ import pytest
 
 from pytest_kcontroller.controller.events.replica_leader_election import (
     ElectLeaders,
-    ElectLeadersAnswer,
+    ElectLeadersResult,
     ReplicaLeaderElection,
 )
 from pytest_kcontroller.model.cluster import LeaderAndIsr
@@ -31,23 +31,23 @@ def led_by_second(box: ControllerBox) -> None:
     box.forget()
 
 
-def ask(box: ControllerBox, kind: ElectionType, *names: str) -> ElectLeadersAnswer:
-    """Without names: all partitions."""
-    asked = ElectLeaders(type=kind, partitions=tuple(map(partition, names)) if names else None)
-    answer: ElectLeadersAnswer = box.put(ReplicaLeaderElection, asked).result()
-    return answer
+def elect(box: ControllerBox, kind: ElectionType, *names: str) -> ElectLeadersResult:
+    """Requests an election for these partitions, or for all if none is given."""
+    request = ElectLeaders(type=kind, partitions=tuple(map(partition, names)) if names else None)
+    outcome: ElectLeadersResult = box.put(ReplicaLeaderElection, request).result()
+    return outcome
 
 
-def errors(answer: ElectLeadersAnswer) -> dict[str, str]:
-    assert answer.error == ErrorCode.NONE
-    return {str(tp): result.error.name for tp, result in answer.results.items()}
+def errors(outcome: ElectLeadersResult) -> dict[str, str]:
+    assert outcome.error == ErrorCode.NONE
+    return {str(tp): result.error.name for tp, result in outcome.results.items()}
 
 
 def test_the_first_replica_leads_again_and_the_isr_stays(box: ControllerBox) -> None:
     led_by_second(box)
-    answer = ask(box, ElectionType.PREFERRED, "t-0")
-    assert errors(answer) == {"t-0": "NONE"}
-    assert answer.results[partition("t-0")].leader == 1
+    outcome = elect(box, ElectionType.PREFERRED, "t-0")
+    assert errors(outcome) == {"t-0": "NONE"}
+    assert outcome.results[partition("t-0")].leader == 1
     assert box.states_written() == [
         ("t-0", LeaderAndIsr(leader=1, leader_epoch=6, isr=(2, 1), controller_epoch=1, partition_epoch=1))
     ]
@@ -55,10 +55,10 @@ def test_the_first_replica_leads_again_and_the_isr_stays(box: ControllerBox) -> 
     assert box.recipients("UpdateMetadata") == {1: ["t-0"], 2: ["t-0"], 3: ["t-0"]}
 
 
-def test_each_partition_has_an_answer_of_its_own(box: ControllerBox) -> None:
+def test_each_partition_has_its_own_result(box: ControllerBox) -> None:
     led_by_second(box)
-    answer = ask(box, ElectionType.PREFERRED, "t-2", "t-1", "t-7", "u-0")
-    assert errors(answer) == {
+    outcome = elect(box, ElectionType.PREFERRED, "t-2", "t-1", "t-7", "u-0")
+    assert errors(outcome) == {
         "t-2": "ELECTION_NOT_NEEDED",
         "t-1": "NONE",
         "t-7": "UNKNOWN_TOPIC_OR_PARTITION",
@@ -67,52 +67,52 @@ def test_each_partition_has_an_answer_of_its_own(box: ControllerBox) -> None:
     assert [name for name, _ in box.states_written()] == ["t-1"]
 
 
-def test_what_is_being_deleted_gets_no_other_leader(box: ControllerBox) -> None:
+def test_rejects_topic_being_deleted(box: ControllerBox) -> None:
     second = LeaderAndIsr(leader=2, leader_epoch=5, isr=(2, 1), controller_epoch=0)
-    box.create_topic("t", [[1, 2, 9]], states={0: second})  # 9 is away, so that it stays
+    box.create_topic("t", [[1, 2, 9]], states={0: second})  # broker 9 is offline, which blocks the deletion
     box.start()
     box.write(Create(delete_topic_path("t")))
     box.forget()
     for kind in ElectionType:
-        assert errors(ask(box, kind, "t-0")) == {"t-0": "INVALID_TOPIC_EXCEPTION"}
+        assert errors(elect(box, kind, "t-0")) == {"t-0": "INVALID_TOPIC_EXCEPTION"}
     assert box.written() == []
 
 
-def test_all_partitions_can_be_meant(box: ControllerBox) -> None:
+def test_elects_all_partitions(box: ControllerBox) -> None:
     led_by_second(box)
-    assert errors(ask(box, ElectionType.PREFERRED)) == {"t-0": "NONE", "t-1": "NONE", "t-2": "ELECTION_NOT_NEEDED"}
+    assert errors(elect(box, ElectionType.PREFERRED)) == {"t-0": "NONE", "t-1": "NONE", "t-2": "ELECTION_NOT_NEEDED"}
 
 
 def test_a_first_replica_that_is_not_in_sync_cannot_lead(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]], states={0: LeaderAndIsr(leader=2, leader_epoch=5, isr=(2,), controller_epoch=0)})
     box.start()
     box.forget()
-    assert errors(ask(box, ElectionType.PREFERRED, "t-0")) == {"t-0": "PREFERRED_LEADER_NOT_AVAILABLE"}
+    assert errors(elect(box, ElectionType.PREFERRED, "t-0")) == {"t-0": "PREFERRED_LEADER_NOT_AVAILABLE"}
     assert box.written() == []
 
 
 @pytest.mark.parametrize(
     ("isr", "expected", "leader"),
     [
-        pytest.param((1,), "NONE", 2, id="nobody in sync lives: whoever lives"),
-        pytest.param((1, 3), "ELECTION_NOT_NEEDED", 3, id="a leader that lives is as good as any"),
+        pytest.param((1,), "NONE", 2, id="no live ISR member"),
+        pytest.param((1, 3), "ELECTION_NOT_NEEDED", 3, id="live leader"),
     ],
 )
 def test_unclean(box: ControllerBox, isr: tuple[int, ...], expected: str, leader: int) -> None:
-    """Whatever the configuration says: unclean.leader.election.enable is off."""
+    """The request overrides unclean.leader.election.enable, which is off."""
     state = LeaderAndIsr(leader=1, leader_epoch=5, isr=isr, controller_epoch=0)
     box.create_topic("t", [[1, 2, 3]], states={0: state})
     box.remove_broker(1)
     box.start()
-    assert errors(ask(box, ElectionType.UNCLEAN, "t-0")) == {"t-0": expected}
+    assert errors(elect(box, ElectionType.UNCLEAN, "t-0")) == {"t-0": expected}
     assert box.state("t-0").leader == leader
     assert box.state("t-0").recovering == (expected == "NONE")
 
 
-def test_unclean_without_anybody_alive(box: ControllerBox) -> None:
+def test_unclean_without_live_replica(box: ControllerBox) -> None:
     box.create_topic("t", [[9]], states={0: LeaderAndIsr(leader=9, leader_epoch=5, isr=(9,), controller_epoch=0)})
     box.start()
-    assert errors(ask(box, ElectionType.UNCLEAN, "t-0")) == {"t-0": "ELIGIBLE_LEADERS_NOT_AVAILABLE"}
+    assert errors(elect(box, ElectionType.UNCLEAN, "t-0")) == {"t-0": "ELIGIBLE_LEADERS_NOT_AVAILABLE"}
 
 
 @pytest.mark.parametrize(
@@ -128,15 +128,15 @@ def test_a_partition_that_never_had_a_leader_has_none_to_elect(
     box.create_topic("t", [[9]])
     box.start()
     box.forget()
-    answer = ask(box, kind, "t-0")
-    assert errors(answer) == {"t-0": error}
-    why = "it has never had a leader" if kind is ElectionType.PREFERRED else "no replica may lead it"
-    assert answer.results[partition("t-0")].message == f"t-0: {why}"
+    outcome = elect(box, kind, "t-0")
+    assert errors(outcome) == {"t-0": error}
+    why = "the partition has never had a leader" if kind is ElectionType.PREFERRED else "no replica is eligible to lead"
+    assert outcome.results[partition("t-0")].message == f"t-0: {why}"
     assert box.written() == box.events("controller.event-failed") == []
 
 
-def test_a_partition_without_replicas_costs_only_itself(box: ControllerBox) -> None:
-    """Its election failed with an exception, and with it each new controller's failover, since the znode stayed."""
+def test_partition_without_replicas_does_not_affect_others(box: ControllerBox) -> None:
+    """An exception here would leave the znode in place and fail every later failover."""
     box.create_topic("t", [[]])
     second = LeaderAndIsr(leader=2, leader_epoch=5, isr=(2, 1), controller_epoch=0)
     box.create_topic("u", [[1, 2]], states={0: second})
@@ -145,32 +145,32 @@ def test_a_partition_without_replicas_costs_only_itself(box: ControllerBox) -> N
     assert box.controller.active
     assert box.state("u-0").leader == 1
     assert box.data(PREFERRED_ELECTION) is None
-    assert errors(ask(box, ElectionType.PREFERRED, "t-0")) == {"t-0": "PREFERRED_LEADER_NOT_AVAILABLE"}
+    assert errors(elect(box, ElectionType.PREFERRED, "t-0")) == {"t-0": "PREFERRED_LEADER_NOT_AVAILABLE"}
 
 
-def test_who_is_not_the_controller_says_so(box: ControllerBox) -> None:
+def test_deposed_controller_responds_with_not_controller(box: ControllerBox) -> None:
     led_by_second(box)
     box.depose()
-    assert ask(box, ElectionType.PREFERRED, "t-0").error == ErrorCode.NOT_CONTROLLER
+    assert elect(box, ElectionType.PREFERRED, "t-0").error == ErrorCode.NOT_CONTROLLER
 
 
 def request_znode(box: ControllerBox, *names: str) -> None:
     box.write(Create(PREFERRED_ELECTION, encode_partitions(map(partition, names))))
 
 
-def test_the_znode_of_a_tool_goes_when_its_elections_have_ended(box: ControllerBox) -> None:
+def test_znode_is_deleted_after_its_elections(box: ControllerBox) -> None:
     led_by_second(box)
     request_znode(box, "t-0", "t-2", "t-9")
     assert [name for name, _ in box.states_written()] == ["t-0"]
     assert box.data(PREFERRED_ELECTION) is None
     box.forget()
-    request_znode(box, "t-1")  # the next one is seen too
+    request_znode(box, "t-1")  # the watch was renewed
     assert [name for name, _ in box.states_written()] == ["t-1"]
     assert box.data(PREFERRED_ELECTION) is None
 
 
-def test_the_znode_goes_whatever_came_of_it(box: ControllerBox) -> None:
-    """Kafka 3.9 leaves one that names a partition without a leader, and each new controller stumbles over it."""
+def test_znode_is_deleted_even_if_election_fails(box: ControllerBox) -> None:
+    """Kafka 3.9 keeps a znode that names a leaderless partition, and each new controller fails on it."""
     box.create_topic("t", [[9]])
     box.start()
     box.forget()
@@ -179,7 +179,7 @@ def test_the_znode_goes_whatever_came_of_it(box: ControllerBox) -> None:
     assert box.events("controller.event-failed") == []
 
 
-def test_a_request_that_waits_is_answered_at_failover(box: ControllerBox) -> None:
+def test_existing_znode_is_handled_at_failover(box: ControllerBox) -> None:
     second = LeaderAndIsr(leader=2, leader_epoch=5, isr=(2, 1), controller_epoch=0)
     box.create_topic("t", [[1, 2]], states={0: second})
     box.create_topic("u", [[9]])
@@ -190,8 +190,8 @@ def test_a_request_that_waits_is_answered_at_failover(box: ControllerBox) -> Non
     assert box.data(PREFERRED_ELECTION) is None
 
 
-def test_its_deletion_is_fenced(box: ControllerBox) -> None:
-    """One that has been deposed, and does not know it yet, leaves the request to its successor."""
+def test_znode_deletion_is_fenced(box: ControllerBox) -> None:
+    """A deposed controller that has not noticed yet leaves the request to its successor."""
     led_by_second(box)
     with box.paused():
         request_znode(box, "t-2")
@@ -201,7 +201,7 @@ def test_its_deletion_is_fenced(box: ControllerBox) -> None:
 
 
 @pytest.mark.parametrize("data", [b"{", b"[]", b'{"partitions":[{"topic":1,"partition":0}]}', b'{"partitions":7}'])
-def test_what_cannot_be_understood_is_named_and_left_alone(box: ControllerBox, data: bytes) -> None:
+def test_corrupt_znode_is_reported_and_kept(box: ControllerBox, data: bytes) -> None:
     led_by_second(box)
     box.write(Create(PREFERRED_ELECTION, data))
     (failed,) = box.events("controller.event-failed")
@@ -219,10 +219,10 @@ def test_what_cannot_be_understood_is_named_and_left_alone(box: ControllerBox, d
         pytest.param(True, None, 2, id="on for all"),
         pytest.param(False, "true", 2, id="on for the topic"),
         pytest.param(True, " False ", -1, id="off for the topic"),
-        pytest.param(True, "perhaps", 1, id="a value that is none: no election at all, and no other state either"),
+        pytest.param(True, "perhaps", 1, id="invalid value: no election"),
     ],
 )
-def test_the_configuration_of_the_topic_is_read_when_it_is_needed(broker: bool, topic: str | None, leader: int) -> None:
+def test_topic_config_is_read_on_demand(broker: bool, topic: str | None, leader: int) -> None:
     with ControllerBox(brokers=(1, 2, 3), config={"unclean.leader.election.enable": broker}) as box:
         state = LeaderAndIsr(leader=1, leader_epoch=5, isr=(1,), controller_epoch=0)
         box.create_topic("t", [[1, 2]], states={0: state})
@@ -241,7 +241,7 @@ def test_the_configuration_of_the_topic_is_read_when_it_is_needed(broker: bool, 
             assert "enable is 'perhaps', which is not true or false" in failed["error"]
 
 
-def test_a_configuration_that_is_corrupt_costs_only_its_topic(box: ControllerBox) -> None:
+def test_corrupt_config_affects_only_its_topic(box: ControllerBox) -> None:
     state = LeaderAndIsr(leader=1, leader_epoch=5, isr=(1,), controller_epoch=0)
     box.create_topic("t", [[1, 2]], states={0: state})
     box.create_topic("u", [[1, 2]], states={0: state})

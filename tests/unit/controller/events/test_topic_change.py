@@ -12,7 +12,7 @@ FIRST = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2), controller_epoch=1, p
 
 
 def test_the_first_live_replica_leads_a_new_partition_and_all_live_ones_are_in_sync(box: ControllerBox) -> None:
-    """No selector is asked."""
+    """No selector is called."""
     box.start()
     box.remove_broker(2)
     box.forget()
@@ -22,7 +22,7 @@ def test_the_first_live_replica_leads_a_new_partition_and_all_live_ones_are_in_s
     assert box.events("leader.elected")[0]["reason"] == "new"
 
 
-def test_the_in_sync_replicas_hear_that_it_is_new_and_everybody_gets_metadata(box: ControllerBox) -> None:
+def test_replicas_get_is_new_and_all_brokers_get_metadata(box: ControllerBox) -> None:
     box.start()
     box.forget()
     box.create_topic("t", [[1, 2]])
@@ -32,7 +32,7 @@ def test_the_in_sync_replicas_hear_that_it_is_new_and_everybody_gets_metadata(bo
     assert box.recipients("StopReplica") == {}
 
 
-def test_a_partition_that_nobody_can_lead_waits_for_a_broker(box: ControllerBox) -> None:
+def test_partition_without_live_replica_waits_for_a_broker(box: ControllerBox) -> None:
     box.start()
     box.create_topic("t", [[4, 5]])
     assert box.find_state("t-0") is None
@@ -49,17 +49,17 @@ def test_new_partitions_of_a_topic_leave_the_others_alone(box: ControllerBox) ->
     assert box.recipients("LeaderAndIsr") == {2: ["t-1"], 3: ["t-1"]}
 
 
-def test_a_state_that_is_there_already_is_not_overwritten(box: ControllerBox) -> None:
-    """As in Kafka: whoever has made it knows more."""
+def test_existing_state_is_not_overwritten(box: ControllerBox) -> None:
+    """As in Kafka."""
     box.start()
     box.forget()
-    theirs = LeaderAndIsr(leader=2, leader_epoch=5, isr=(2,), controller_epoch=1)
-    box.create_topic("t", [[1, 2]], states={0: theirs})
+    existing = LeaderAndIsr(leader=2, leader_epoch=5, isr=(2,), controller_epoch=1)
+    box.create_topic("t", [[1, 2]], states={0: existing})
     assert box.states_written() == []
     assert (box.state("t-0").leader, box.state("t-0").leader_epoch) == (2, 5)
 
 
-def test_a_topic_that_has_gone_is_forgotten(box: ControllerBox) -> None:
+def test_removed_topic_is_forgotten(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     box.write(
@@ -71,7 +71,7 @@ def test_a_topic_that_has_gone_is_forgotten(box: ControllerBox) -> None:
     assert box.recipients("LeaderAndIsr") == {}
 
 
-def test_a_topic_that_has_been_made_again_starts_anew(box: ControllerBox) -> None:
+def test_recreated_topic_starts_fresh(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     box.write(
@@ -83,8 +83,8 @@ def test_a_topic_that_has_been_made_again_starts_anew(box: ControllerBox) -> Non
     assert all(sent.entries["t-0"].is_new for sent in box.sent("LeaderAndIsr"))
 
 
-def test_a_topic_that_is_made_again_before_anybody_looks_is_another_one(box: ControllerBox) -> None:
-    """KIP-516: its id says so. The names of all topics are as before."""
+def test_topic_recreated_between_reads_is_detected(box: ControllerBox) -> None:
+    """KIP-516: only its id differs. The list of topic names is unchanged."""
     box.create_topic("t", [[1, 2]])
     box.start()
     with box.paused():
@@ -99,7 +99,7 @@ def test_a_topic_that_is_made_again_before_anybody_looks_is_another_one(box: Con
     assert (box.state("t-1").leader, box.state("t-1").isr) == (1, (1, 3))
 
 
-def test_a_topic_that_can_be_read_at_last_is_a_new_one(box: ControllerBox) -> None:
+def test_repaired_topic_znode_counts_as_new_topic(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     good = box.data("/brokers/topics/t")
     assert good is not None
@@ -110,29 +110,29 @@ def test_a_topic_that_can_be_read_at_last_is_a_new_one(box: ControllerBox) -> No
 
 
 def test_a_topic_without_an_id_gets_one_once(box: ControllerBox) -> None:
-    """KIP-516; tools of before Kafka 2.8 give none."""
+    """KIP-516. Tools before Kafka 2.8 write no id."""
     box.start()
     box.create_topic("t", [[1, 2]], topic_id=None)
-    made = box.topic_id("t")
-    assert made is not None
+    topic_id = box.topic_id("t")
+    assert topic_id is not None
     box.change_topic("t", [[1, 2], [2, 1]])
-    assert box.topic_id("t") == made
+    assert box.topic_id("t") == topic_id
 
 
 def test_a_topic_keeps_its_id_when_a_tool_of_before_kafka_2_8_adds_partitions(box: ControllerBox) -> None:
-    """It is no other topic: its replicas would refuse whoever gives them another id (KAFKA-14190)."""
+    """Its replicas would reject requests with another id (KAFKA-14190)."""
     box.create_topic("t", [[1, 2]])
     box.start()
-    made = box.topic_id("t")
+    topic_id = box.topic_id("t")
     box.forget()
     box.change_topic("t", [[1, 2], [2, 1]], topic_id=None)
-    assert box.topic_id("t") == made
+    assert box.topic_id("t") == topic_id
     assert box.recipients("LeaderAndIsr") == {1: ["t-1"], 2: ["t-1"]}
     box.expire_session()
-    assert box.topic_id("t") == made
+    assert box.topic_id("t") == topic_id
 
 
-def test_a_corrupt_topic_costs_only_itself_and_is_not_taken_for_deleted(box: ControllerBox) -> None:
+def test_corrupt_topic_is_skipped_but_not_treated_as_deleted(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     box.forget()
@@ -151,12 +151,12 @@ def test_replicas_that_are_added_or_removed_are_passed_on(box: ControllerBox) ->
     assert tuple(map(list, (entry.replicas, entry.adding_replicas, entry.removing_replicas))) == ([1, 2, 3], [3], [1])
 
 
-# --- what is read: a count of znodes, since that is what grows
+# --- the number of znodes read
 
 
 @pytest.mark.parametrize("others", [1, 60])
-def test_a_new_topic_costs_the_list_of_names_and_itself(box: ControllerBox, others: int) -> None:
-    """However many there are: nothing of another topic is read, written or sent."""
+def test_new_topic_reads_only_the_topic_list_and_itself(box: ControllerBox, others: int) -> None:
+    """No other topic is read, written or sent, however many exist."""
     for number in range(others):
         box.create_topic(f"other{number}", [[1, 2], [2, 3]])
     box.start()
@@ -170,7 +170,7 @@ def test_a_new_topic_costs_the_list_of_names_and_itself(box: ControllerBox, othe
 
 
 @pytest.mark.parametrize("changed", [1, 5, 40])
-def test_as_many_topics_are_read_as_have_changed(box: ControllerBox, changed: int) -> None:
+def test_only_changed_topics_are_read(box: ControllerBox, changed: int) -> None:
     for number in range(40):
         box.create_topic(f"t{number:02d}", [[1, 2]])
     box.start()
@@ -182,7 +182,7 @@ def test_as_many_topics_are_read_as_have_changed(box: ControllerBox, changed: in
     assert len(box.states_written()) == changed
 
 
-def test_topics_that_are_made_while_the_controller_is_busy_are_read_once_each(box: ControllerBox) -> None:
+def test_topics_created_while_controller_is_busy_are_read_once(box: ControllerBox) -> None:
     box.start()
     box.forget()
     with box.paused():

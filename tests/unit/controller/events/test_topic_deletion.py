@@ -1,4 +1,4 @@
-"""Topic deletion: from the marker until nothing is left, whatever happens on the way (TopicDeletionManager, 3.9)."""
+"""Topic deletion, from the marker to the last znode, with failures on the way (TopicDeletionManager, 3.9)."""
 
 from __future__ import annotations
 
@@ -25,16 +25,16 @@ def context(box: ControllerBox) -> Context:
 def stops(box: ControllerBox, *, to: int | None = None) -> list[Sent]:
     """The StopReplicas that delete, since the last `forget`."""
     sent = box.sent("StopReplica", to=to)
-    return [one for one in sent if all(entry.delete_partition for entry in one.entries.values())]
+    return [stop for stop in sent if all(entry.delete_partition for entry in stop.entries.values())]
 
 
 def states(box: ControllerBox, name: str = "t") -> dict[int, ReplicaState]:
-    """Of the replicas of partition 0."""
+    """Returns the replica states of partition 0."""
     known = context(box)
     return {broker: known.replica_state(TopicPartition(name, 0), broker) for broker in (1, 2, 3)}
 
 
-def is_gone(box: ControllerBox, name: str = "t") -> bool:
+def is_deleted(box: ControllerBox, name: str = "t") -> bool:
     left = [box.data(path) for path in (f"/brokers/topics/{name}", f"/config/topics/{name}", marker(name))]
     return left == [None, None, None] and not context(box).has_topic(name)
 
@@ -53,7 +53,7 @@ def with_config(box: ControllerBox, name: str = "t") -> None:
 
 @pytest.fixture
 def started(box: ControllerBox) -> ControllerBox:
-    """Topic t, of one partition on brokers 1, 2, 3, and u are there; nothing has been sent since."""
+    """A running controller with topics t and u, each with one partition on brokers 1, 2 and 3."""
     with_config(box)
     for name in "tu":
         box.create_topic(name, ALL)
@@ -62,7 +62,7 @@ def started(box: ControllerBox) -> ControllerBox:
     return box
 
 
-def test_all_replicas_are_stopped_then_deleted_then_the_znodes_go_in_three_steps(started: ControllerBox) -> None:
+def test_stops_and_deletes_replicas_then_removes_znodes_in_three_steps(started: ControllerBox) -> None:
     box = started
     box.delete_topic("t")
     assert context(box).deletions.started.keys() == {"t"}
@@ -70,16 +70,21 @@ def test_all_replicas_are_stopped_then_deleted_then_the_znodes_go_in_three_steps
     assert states(box) == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
     for broker in (1, 2, 3):
         sent = [
-            (one.entries["t-0"].leader_epoch, one.entries["t-0"].delete_partition)
-            for one in box.sent("StopReplica", to=broker)
+            (stop.entries["t-0"].leader_epoch, stop.entries["t-0"].delete_partition)
+            for stop in box.sent("StopReplica", to=broker)
         ]
         assert sent == [(-2, False), (-2, True)]
-        told = box.entry("UpdateMetadata", "t-0", to=broker)
-        assert (told.leader, told.leader_epoch, told.zk_version, list(told.isr)) == (-2, 0, 0, [1, 2, 3])
+        metadata = box.entry("UpdateMetadata", "t-0", to=broker)
+        assert (metadata.leader, metadata.leader_epoch, metadata.zk_version, list(metadata.isr)) == (
+            -2,
+            0,
+            0,
+            [1, 2, 3],
+        )
     assert box.recipients("LeaderAndIsr") == {}
     assert not deletes(box)
-    box.answer(*stops(box))
-    assert is_gone(box)
+    box.respond(*stops(box))
+    assert is_deleted(box)
     topic = "/brokers/topics/t"
     below = [f"{topic}/partitions/0/state", f"{topic}/partitions/0", f"{topic}/partitions"]
     assert deletes(box) == [*below, topic, "/config/topics/t", marker("t")]
@@ -89,50 +94,50 @@ def test_all_replicas_are_stopped_then_deleted_then_the_znodes_go_in_three_steps
     assert box.state("u-0").leader == 1, "another topic"
 
 
-def test_a_replica_that_the_answer_does_not_name_is_not_deleted_yet(started: ControllerBox) -> None:
-    """As in Kafka, whose callback goes through what is answered, not through what was asked."""
+def test_replica_missing_from_response_is_not_deleted(started: ControllerBox) -> None:
+    """As in Kafka, whose callback iterates over the response, not the request."""
     box = started
     box.delete_topic("t")
     *named, last = stops(box)
-    box.answer(*named)
-    box.answer(last, unnamed=["t-0"])
+    box.respond(*named)
+    box.respond(last, unnamed=["t-0"])
     assert not deletes(box)
-    assert [states(box)[one.broker] for one in (*named, last)] == [
+    assert [states(box)[stop.broker] for stop in (*named, last)] == [
         *[ReplicaState.DELETION_SUCCESSFUL] * 2,
         ReplicaState.DELETION_STARTED,
     ]
-    assert [event["broker"] for event in box.events("replicas.deleted")] == [one.broker for one in named]
-    box.answer(last)
-    assert is_gone(box)
+    assert [event["broker"] for event in box.events("replicas.deleted")] == [stop.broker for stop in named]
+    box.respond(last)
+    assert is_deleted(box)
 
 
 def test_every_delete_is_fenced(started: ControllerBox) -> None:
     box = started
     box.delete_topic("t")
     box.hold("controller.before-topic-delete")
-    box.answer(*stops(box))
+    box.respond(*stops(box))
     box.depose()
     box.release("controller.before-topic-delete")
     assert box.data("/brokers/topics/t/partitions/0/state") is not None
     assert not box.controller.active
 
 
-def test_an_answer_to_a_stop_deletes_nothing(started: ControllerBox) -> None:
-    """KAFKA-9946: nobody has deleted anything until the StopReplica that deletes has been answered."""
+def test_response_to_plain_stop_is_not_a_deletion(started: ControllerBox) -> None:
+    """KAFKA-9946."""
     box = started
     box.delete_topic("t")
-    box.answer(*[one for one in box.sent("StopReplica") if one not in stops(box)])
+    box.respond(*[stop for stop in box.sent("StopReplica") if stop not in stops(box)])
     assert states(box) == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
 
 
-def test_a_replica_whose_broker_is_away_is_waited_for(started: ControllerBox) -> None:
+def test_waits_for_offline_broker(started: ControllerBox) -> None:
     box = started
     box.remove_broker(2)
     box.forget()
     box.delete_topic("t")
     assert context(box).deletions.ineligible.keys() == {"t"}
     assert states(box)[2] is ReplicaState.DELETION_INELIGIBLE
-    box.answer(*stops(box))
+    box.respond(*stops(box))
     assert states(box) == {
         1: ReplicaState.DELETION_SUCCESSFUL,
         2: ReplicaState.OFFLINE,
@@ -141,16 +146,16 @@ def test_a_replica_whose_broker_is_away_is_waited_for(started: ControllerBox) ->
     assert box.data(marker("t")) is not None
     box.forget()
     box.register_broker(2)
-    assert {one.broker for one in stops(box)} == {2}, "the others have done it already"
-    box.answer(*stops(box))
-    assert is_gone(box)
+    assert {stop.broker for stop in stops(box)} == {2}, "the others have done it already"
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
-def test_a_broker_that_fails_while_it_deletes_is_waited_for(started: ControllerBox) -> None:
-    """No retry while another replica is at work."""
+def test_waits_for_broker_that_fails_during_deletion(started: ControllerBox) -> None:
+    """There is no retry while another replica is being deleted."""
     box = started
     box.delete_topic("t")
-    asked = stops(box)
+    requests = stops(box)
     box.remove_broker(2)
     assert states(box)[2] is ReplicaState.DELETION_INELIGIBLE
     assert context(box).deletions.ineligible.keys() == {"t"}
@@ -158,10 +163,10 @@ def test_a_broker_that_fails_while_it_deletes_is_waited_for(started: ControllerB
     box.register_broker(2)
     assert not context(box).deletions.ineligible
     assert stops(box) == []
-    box.answer(*[one for one in asked if one.broker != 2])
+    box.respond(*[stop for stop in requests if stop.broker != 2])
     assert states(box)[2] is ReplicaState.DELETION_STARTED
-    box.answer(*stops(box))
-    assert is_gone(box)
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
 @pytest.mark.parametrize(
@@ -173,24 +178,24 @@ def test_a_replica_that_could_not_be_deleted_waits_for_its_broker(
 ) -> None:
     box = started
     box.delete_topic("t")
-    one, *others = stops(box)
-    box.answer(one, failed=failed, error=error)
+    stop, *others = stops(box)
+    box.respond(stop, failed=failed, error=error)
     assert states(box)[1] is ReplicaState.DELETION_INELIGIBLE
     assert context(box).deletions.ineligible.keys() == {"t"}
-    box.answer(*others)
+    box.respond(*others)
     box.forget()
     box.bounce_broker(1)
-    assert {one.broker for one in stops(box)} == {1}
-    box.answer(*stops(box))
-    assert is_gone(box)
+    assert {stop.broker for stop in stops(box)} == {1}
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
-def test_of_one_answer_failures_come_first(box: ControllerBox) -> None:
+def test_failures_in_a_response_are_handled_first(box: ControllerBox) -> None:
     box.create_topic("t", [[1], [1]])
     box.start()
     box.delete_topic("t")
-    (asked,) = stops(box)
-    box.answer(asked, failed={"t-1": ErrorCode.KAFKA_STORAGE_ERROR})
+    (requests,) = stops(box)
+    box.respond(requests, failed={"t-1": ErrorCode.KAFKA_STORAGE_ERROR})
     known = context(box)
     assert known.replica_state(TopicPartition("t", 0), 1) is ReplicaState.DELETION_SUCCESSFUL
     assert known.replica_state(TopicPartition("t", 1), 1) is ReplicaState.OFFLINE, "to be tried again"
@@ -204,10 +209,10 @@ def test_a_deletion_is_taken_over_by_the_next_controller(started: ControllerBox)
     box.expire_session()
     assert context(box).epoch == 2
     assert states(box) == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
-    asked = [one for one in stops(box) if one.request.controller_epoch == 2]
-    assert [one.broker for one in asked] == [1, 2, 3]
-    box.answer(*asked)
-    assert is_gone(box)
+    requests = [stop for stop in stops(box) if stop.request.controller_epoch == 2]
+    assert [stop.broker for stop in requests] == [1, 2, 3]
+    box.respond(*requests)
+    assert is_deleted(box)
 
 
 @pytest.mark.parametrize(
@@ -224,28 +229,28 @@ def test_a_topic_that_is_half_deleted_is_finished(box: ControllerBox, left: tupl
     box.write(*[Delete(path) for path in left])
     box.delete_topic("t")
     box.start()
-    box.answer(*stops(box))
-    assert is_gone(box)
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
-def test_only_the_config_and_the_marker_are_left(box: ControllerBox) -> None:
+def test_removes_leftover_config_and_marker(box: ControllerBox) -> None:
     with_config(box)
     box.delete_topic("t")
     box.start()
-    assert is_gone(box)
+    assert is_deleted(box)
 
 
-def test_a_topic_whose_state_vanishes_while_it_is_deleted_goes_on(started: ControllerBox) -> None:
+def test_deletion_continues_when_state_znode_vanishes(started: ControllerBox) -> None:
     """Kafka leaves the replica where it is, and the deletion never ends."""
     box = started
     with box.paused():
         box.delete_topic("t")
         box.write(Delete("/brokers/topics/t/partitions/0/state"))
-    box.answer(*stops(box))
-    assert is_gone(box)
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
-def test_a_topic_that_does_not_exist_is_no_matter(started: ControllerBox) -> None:
+def test_marker_of_unknown_topic_is_removed(started: ControllerBox) -> None:
     box = started
     box.delete_topic("nothing")
     assert box.data(marker("nothing")) is None
@@ -258,20 +263,20 @@ def test_a_topic_whose_znode_is_corrupt_can_be_deleted(started: ControllerBox) -
     box.write(SetData("/brokers/topics/v", b"{"))
     box.expire_session()
     box.delete_topic("v")
-    assert is_gone(box, "v")
+    assert is_deleted(box, "v")
 
 
-def test_a_topic_that_is_made_and_deleted_at_once_is_deleted(started: ControllerBox) -> None:
+def test_topic_marked_right_after_creation_is_deleted(started: ControllerBox) -> None:
     box = started
     with box.paused():
         box.create_topic("v", ALL)
         box.delete_topic("v")
-    box.answer(*stops(box))
-    assert is_gone(box, "v")
+    box.respond(*stops(box))
+    assert is_deleted(box, "v")
 
 
 @pytest.mark.parametrize("at_failover", [False, True])
-def test_where_deletion_is_switched_off_markers_go_and_topics_stay(at_failover: bool) -> None:
+def test_disabled_deletion_removes_marker_and_keeps_topic(at_failover: bool) -> None:
     with ControllerBox(config={"delete.topic.enable": False}) as box:
         box.create_topic("t", ALL)
         if at_failover:
@@ -284,8 +289,8 @@ def test_where_deletion_is_switched_off_markers_go_and_topics_stay(at_failover: 
         assert not context(box).deletions.queued
 
 
-def test_it_gets_no_more_partitions(started: ControllerBox) -> None:
-    """KAFKA-6612: else the next controller would make them."""
+def test_partitions_added_during_deletion_are_removed(started: ControllerBox) -> None:
+    """KAFKA-6612: otherwise the next controller would create them."""
     box = started
     box.delete_topic("t")
     before = box.topic_id("t")
@@ -296,24 +301,24 @@ def test_it_gets_no_more_partitions(started: ControllerBox) -> None:
     assert box.sent() == []
 
 
-def test_it_is_elected_no_leader(box: ControllerBox) -> None:
-    """Not when its leader dies, not when somebody asks, not when the broker of its leader stops."""
+def test_topic_being_deleted_gets_no_elections(box: ControllerBox) -> None:
+    """Neither on a controlled shutdown of its leader nor on its death."""
     box.create_topic("t", [[3, 1], [3]])
     box.start()
     box.delete_topic("t")
     box.forget()
-    answer = box.shut_down(3).result()
-    assert (answer.error_code, list(answer.remaining_partitions)) == (0, [])
+    response = box.shut_down(3).result()
+    assert (response.error_code, list(response.remaining_partitions)) == (0, [])
     box.remove_broker(3)
     assert box.states_written() == []
     assert box.recipients("LeaderAndIsr") == {}
 
 
-def test_made_again_it_is_another_topic(started: ControllerBox) -> None:
+def test_recreated_topic_starts_fresh(started: ControllerBox) -> None:
     box = started
     box.delete_topic("t")
     with box.paused():
-        box.answer(*stops(box))
+        box.respond(*stops(box))
     box.forget()
     box.create_topic("t", [[3, 2]], topic_id="AAAAAAAAAAAAAAAAAAAAAQ")
     assert (box.state("t-0").leader, box.state("t-0").leader_epoch) == (3, 0)
@@ -321,7 +326,7 @@ def test_made_again_it_is_another_topic(started: ControllerBox) -> None:
     assert box.entry("UpdateMetadata", "t-0", to=1).leader == 3
 
 
-def test_many_topics_go_together(box: ControllerBox) -> None:
+def test_deletions_are_batched(box: ControllerBox) -> None:
     names = [f"t{number}" for number in range(20)]
     for name in names:
         box.create_topic(name, [[1, 2], [2, 1]])
@@ -329,65 +334,65 @@ def test_many_topics_go_together(box: ControllerBox) -> None:
     box.forget()
     with box.paused():
         box.delete_topic(*names)
-    asked = stops(box)
-    assert [one.broker for one in asked] == [1, 2]
-    box.answer(*asked)
+    requests = stops(box)
+    assert [stop.broker for stop in requests] == [1, 2]
+    box.respond(*requests)
     assert box.children("/brokers/topics") == []
     (ended,) = box.events("topic-deletion.complete")
     assert ended["topics"] == sorted(names)
 
 
-def test_an_answer_to_an_earlier_term_counts_for_nothing(started: ControllerBox) -> None:
+def test_ignores_response_from_earlier_term(started: ControllerBox) -> None:
     box = started
     box.delete_topic("t")
     old = stops(box)
     box.expire_session()
-    box.answer(*old)
+    box.respond(*old)
     assert states(box) == dict.fromkeys((1, 2, 3), ReplicaState.DELETION_STARTED)
 
 
-def test_what_a_broker_has_refused_before_it_bounced_holds_nothing(started: ControllerBox) -> None:
-    """Else the topic waits for a broker that has come back already (explore.toml, seed 432)."""
+def test_ignores_error_from_before_broker_bounce(started: ControllerBox) -> None:
+    """Otherwise the topic would wait for a broker that has already returned (explore.toml, seed 432)."""
     box = started
     box.delete_topic("t")
-    one, *others = stops(box)
-    box.answer(*others)
+    stop, *others = stops(box)
+    box.respond(*others)
     box.forget()
     box.bounce_broker(1)
-    box.answer(one, error=ErrorCode.STALE_BROKER_EPOCH)
-    box.answer(*stops(box))
-    assert is_gone(box)
+    box.respond(stop, error=ErrorCode.STALE_BROKER_EPOCH)
+    box.respond(*stops(box))
+    assert is_deleted(box)
 
 
 def test_replicas_of_a_reassignment_that_has_failed_are_deleted_too(box: ControllerBox) -> None:
-    """The new one is assigned, and has no state: Kafka waits for it for ever."""
-    box.create_topic("t", [[4]])  # nobody can lead it
+    """The new replica is assigned but has no state. Kafka waits for it forever."""
+    box.create_topic("t", [[4]])  # no replica is live
     box.start()
     box.write(Create("/admin/reassign_partitions", encode_reassignments({TopicPartition("t", 0): (2,)})))
     assert context(box).assignments[TopicPartition("t", 0)].replicas == (2, 4)
     box.delete_topic("t")
-    assert [one.broker for one in stops(box)] == [2]
-    box.answer(*stops(box))
+    assert [stop.broker for stop in stops(box)] == [2]
+    box.respond(*stops(box))
     box.forget()
     box.register_broker(4)
-    box.answer(*stops(box, to=4))
-    assert is_gone(box)
+    box.respond(*stops(box, to=4))
+    assert is_deleted(box)
     assert box.data("/admin/reassign_partitions") is None
 
 
-def test_a_topic_that_is_being_reassigned_waits_for_nothing_else(box: ControllerBox) -> None:
-    """In Kafka it does, once another topic is marked, and then for ever: what is to be deleted is not reassigned."""
+def test_reassignment_does_not_block_deletion(box: ControllerBox) -> None:
+    """In Kafka it does, forever, once another topic is marked for deletion."""
     state = LeaderAndIsr(leader=1, leader_epoch=0, isr=(1, 2), controller_epoch=0)
     box.create_topic("t", ALL, states={0: state}, adding={0: [3]}, removing={0: [1]})
     box.create_topic("u", ALL)
     box.start()
     assert context(box).reassigning(), "3 is not in sync"
     box.delete_topic("t")
-    asked = [one for one in stops(box) if one.broker != 2]
+    requests = [stop for stop in stops(box) if stop.broker != 2]
     box.remove_broker(2)
     box.register_broker(2)
     box.delete_topic("u")
     box.forget()
-    box.answer(*asked)
-    box.answer(*stops(box, to=2))
-    assert is_gone(box, "t")
+    box.respond(*requests)
+    box.respond(*stops(box, to=2))
+    assert is_deleted(box, "t")

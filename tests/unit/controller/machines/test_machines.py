@@ -1,7 +1,7 @@
-"""Both state machines: what is legal, and what comes of a transition that ZooKeeper does not let through.
+"""Both state machines: valid transitions, and writes that ZooKeeper rejects.
 
-Sources: kafka.controller.ZkPartitionStateMachine, ZkReplicaStateMachine (3.9). That the tables are Kafka's is tested with
-vectors made from its own tests (tests/fidelity).
+Sources: kafka.controller.ZkPartitionStateMachine, ZkReplicaStateMachine (3.9). tests/fidelity checks the tables against
+vectors from Kafka's own tests.
 """
 
 from __future__ import annotations
@@ -42,21 +42,21 @@ def term(box: ControllerBox) -> Term:
 
 
 def failures(box: ControllerBox) -> list[tuple[str, dict[str, str]]]:
-    """(machine, who could not follow and why), as the history has them."""
+    """Returns (machine, name -> failure reason) for each failure in the history."""
     return [(event["machine"], event["failed"]) for event in box.events("controller.state-change-failed")]
 
 
 # --- legal and illegal
 
 
-def test_the_tables_are_total_and_what_is_in_no_map_is_non_existent() -> None:
+def test_tables_cover_all_states_and_default_is_non_existent() -> None:
     assert (set(PARTITION_FROM), set(REPLICA_FROM)) == (set(PartitionState), set(ReplicaState))
     assert Context(1, 1).partition_state(TP) is PartitionState.NON_EXISTENT
     assert Context(1, 1).replica_state(TP, 5) is ReplicaState.NON_EXISTENT
 
 
 @pytest.mark.parametrize(("origin", "target"), list(itertools.product(PartitionState, PARTITION_TARGETS)))
-def test_partitions_follow_kafkas_table_and_the_others_of_a_batch_go_on(
+def test_partitions_follow_kafkas_table_and_rest_of_batch_continues(
     box: ControllerBox, term: Term, origin: PartitionState, target: PartitionState
 ) -> None:
     legal = origin in PARTITION_FROM[target]
@@ -64,8 +64,8 @@ def test_partitions_follow_kafkas_table_and_the_others_of_a_batch_go_on(
     term.context.set_partition_state([TP], origin)
     term.context.set_partition_state([OTHER], companion)
     move = PartitionTransition(target=target, cause="test", election=ElectionReason.OFFLINE)
-    refused = box.run(term.partitions.transition([TP, OTHER], move))
-    assert (refused.get(TP) is FailureReason.ILLEGAL) == (not legal)
+    failed = box.run(term.partitions.transition([TP, OTHER], move))
+    assert (failed.get(TP) is FailureReason.ILLEGAL) == (not legal)
     if not legal:
         assert term.context.partition_state(TP) == origin
         assert failures(box) == [("partition", {"t-0": FailureReason.ILLEGAL.value})]
@@ -73,7 +73,7 @@ def test_partitions_follow_kafkas_table_and_the_others_of_a_batch_go_on(
 
 
 @pytest.mark.parametrize(("origin", "target"), list(itertools.product(ReplicaState, ReplicaState)))
-def test_replicas_follow_kafkas_table_and_the_others_of_a_batch_go_on(
+def test_replicas_follow_kafkas_table_and_rest_of_batch_continues(
     box: ControllerBox, term: Term, origin: ReplicaState, target: ReplicaState
 ) -> None:
     legal = origin in REPLICA_FROM[target]
@@ -81,8 +81,8 @@ def test_replicas_follow_kafkas_table_and_the_others_of_a_batch_go_on(
     term.context.set_replica_state(2, [TP], origin)
     term.context.set_replica_state(2, [OTHER], companion)
     move = ReplicaTransition(target=target, cause="test")
-    refused = box.run(term.replicas.transition({2: [TP, OTHER]}, move))
-    assert refused == ({} if legal else {(TP, 2): FailureReason.ILLEGAL})
+    failed = box.run(term.replicas.transition({2: [TP, OTHER]}, move))
+    assert failed == ({} if legal else {(TP, 2): FailureReason.ILLEGAL})
     assert term.context.replica_state(TP, 2) == (target if legal else origin)
     assert term.context.replica_state(OTHER, 2) == target
     assert failures(box) == ([] if legal else [("replica", {"t-0 on 2": FailureReason.ILLEGAL.value})])
@@ -95,16 +95,16 @@ def test_an_illegal_transition_is_recorded_with_its_cause(box: ControllerBox, te
     assert event["failed"] == {"t-0": FailureReason.ILLEGAL.value}
 
 
-# --- what ZooKeeper says
+# --- rejected writes
 
 
-def test_a_stale_state_is_read_and_decided_anew(box: ControllerBox, term: Term) -> None:
-    """Only it: the other one's write needs no look. What somebody else has written is what the decision is about."""
-    theirs = replace(box.state("t-0"), leader_epoch=7, isr=(2, 1))
-    box.set_state("t-0", theirs)
+def test_stale_state_is_reread_and_decided_again(box: ControllerBox, term: Term) -> None:
+    """The new decision is based on the other writer's state. The other partition is unaffected."""
+    external = replace(box.state("t-0"), leader_epoch=7, isr=(2, 1))
+    box.set_state("t-0", external)
     box.forget()
     box.remove_broker(1)
-    assert box.state("t-0") == replace(theirs, leader=2, leader_epoch=8, isr=(2,), partition_epoch=2)
+    assert box.state("t-0") == replace(external, leader=2, leader_epoch=8, isr=(2,), partition_epoch=2)
     assert (box.state("t-1").leader, box.state("t-1").isr) == (2, (2,))
     assert failures(box) == []
 
@@ -119,7 +119,7 @@ def test_a_stale_state_of_a_newer_controller_is_left_alone(box: ControllerBox, t
     assert ("partition", {"t-0": FailureReason.SUPERSEDED.value}) in failures(box)
 
 
-def test_a_state_that_has_vanished_is_not_made_again(box: ControllerBox, term: Term) -> None:
+def test_vanished_state_is_not_recreated(box: ControllerBox, term: Term) -> None:
     box.write(Delete("/brokers/topics/t/partitions/0/state"))
     box.forget()
     box.remove_broker(1)
@@ -128,7 +128,7 @@ def test_a_state_that_has_vanished_is_not_made_again(box: ControllerBox, term: T
     assert ("partition", {"t-0": FailureReason.VANISHED.value}) in failures(box)
 
 
-def test_a_new_partition_whose_state_is_there_stays_new(box: ControllerBox, term: Term) -> None:
+def test_new_partition_with_existing_state_stays_new(box: ControllerBox, term: Term) -> None:
     box.set_state("t-0", replace(box.state("t-0"), leader_epoch=9))
     box.forget()
     term.context.set_partition_state([TP], PartitionState.NEW)
@@ -138,7 +138,7 @@ def test_a_new_partition_whose_state_is_there_stays_new(box: ControllerBox, term
     assert box.recipients("LeaderAndIsr") == {}
 
 
-def test_a_state_that_is_too_big_costs_only_itself(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_oversized_state_affects_only_its_partition(monkeypatch: pytest.MonkeyPatch) -> None:
     """ZooKeeper's packet limit is set so low that the path of one topic is too long."""
     with ControllerBox(brokers=(1, 2), chunk_ops=1) as box:
         long = "x" * 240
@@ -152,7 +152,7 @@ def test_a_state_that_is_too_big_costs_only_itself(monkeypatch: pytest.MonkeyPat
         assert ("partition", {f"{long}-0": FailureReason.TOO_BIG.value}) in failures(box)
 
 
-def test_a_partition_that_nobody_may_lead_is_offline_and_no_mistake(box: ControllerBox, term: Term) -> None:
+def test_partition_without_eligible_leader_is_offline_and_not_reported(box: ControllerBox, term: Term) -> None:
     box.remove_broker(1, 2)
     assert term.context.partition_state(TP) is PartitionState.OFFLINE
     assert term.context.offline_partition_count == 2
@@ -161,7 +161,7 @@ def test_a_partition_that_nobody_may_lead_is_offline_and_no_mistake(box: Control
     assert (term.context.partition_state(TP), term.context.offline_partition_count) == (PartitionState.ONLINE, 0)
 
 
-# --- replicas that leave the ISR: the vectors' effects
+# --- replicas that leave the ISR
 
 
 @pytest.mark.parametrize(
@@ -177,7 +177,7 @@ def test_a_partition_that_nobody_may_lead_is_offline_and_no_mistake(box: Control
 def test_a_replica_that_goes_offline(
     box: ControllerBox, state: tuple[int, tuple[int, ...]], after: tuple[int, tuple[int, ...], int] | None
 ) -> None:
-    """Replica 1. Who is not in the ISR costs no write and no epoch; a StopReplica and LeaderAndIsr are sent all the same."""
+    """Takes replica 1 offline. Outside the ISR, that needs no write, but StopReplica and LeaderAndIsr are still sent."""
     leader, isr = state
     known = LeaderAndIsr(leader=leader, leader_epoch=3, isr=isr, controller_epoch=1)
     box.create_topic("t", [[1, 2, 3]], states={0: known})
@@ -203,9 +203,7 @@ def test_a_replica_that_comes_online_is_sent_its_state_unless_it_is_new(box: Con
     assert box.written() == []
 
 
-def test_a_new_replica_of_a_partition_that_is_led_is_told_so_and_its_leader_cannot_be_new(
-    box: ControllerBox, term: Term
-) -> None:
+def test_new_replica_gets_leader_and_isr_but_leader_cannot_be_new(box: ControllerBox, term: Term) -> None:
     for broker in (1, 2):
         term.context.set_replica_state(broker, [TP], ReplicaState.NON_EXISTENT)
     move = ReplicaTransition(target=ReplicaState.NEW, cause="test")
@@ -216,8 +214,8 @@ def test_a_new_replica_of_a_partition_that_is_led_is_told_so_and_its_leader_cann
     assert box.written() == []
 
 
-def test_a_replica_is_deleted_by_its_broker_and_then_no_replica_any_more(box: ControllerBox, term: Term) -> None:
-    """The first StopReplica has the leader epoch of before the replica left the ISR, the second that of after it."""
+def test_deleted_replica_leaves_the_assignment(box: ControllerBox, term: Term) -> None:
+    """The first StopReplica has the leader epoch from before the ISR shrink, and the second the one from after it."""
     for target in (
         ReplicaState.OFFLINE,
         ReplicaState.DELETION_STARTED,
@@ -232,10 +230,10 @@ def test_a_replica_is_deleted_by_its_broker_and_then_no_replica_any_more(box: Co
     assert term.context.replica_state(TP, 2) is ReplicaState.NON_EXISTENT
 
 
-def test_a_state_that_needed_no_write_is_sent_out_under_our_epoch(box: ControllerBox) -> None:
-    """Of a follower that was out of the ISR already (scenario 1009 of tests/fidelity)."""
-    theirs = LeaderAndIsr(leader=1, leader_epoch=3, isr=(1,), controller_epoch=0)
-    box.create_topic("t", [[1, 2, 3]], states={0: theirs})
+def test_unwritten_state_is_sent_with_current_controller_epoch(box: ControllerBox) -> None:
+    """The follower was already out of the ISR (scenario 1009 of tests/fidelity)."""
+    external = LeaderAndIsr(leader=1, leader_epoch=3, isr=(1,), controller_epoch=0)
+    box.create_topic("t", [[1, 2, 3]], states={0: external})
     box.start()
     box.forget()
     box.remove_broker(2)

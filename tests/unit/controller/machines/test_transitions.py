@@ -1,4 +1,4 @@
-"""Both machines: what cannot follow a transition is recorded with its reason, and the rest of the batch goes on."""
+"""Both state machines record failed transitions with their reasons, and the rest of the batch continues."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from pytest_kcontroller.controller.machines.states import Changed
+from pytest_kcontroller.controller.machines.states import WriteOutcome
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.controller.transitions import (
     FailureReason,
@@ -40,7 +40,7 @@ def failures(box: ControllerBox) -> list[tuple[str, str, str, dict[str, str]]]:
 
 
 def failed_election(why: FailureReason) -> list[tuple[str, str, str, dict[str, str]]]:
-    """Broker 2 is dead; neither could t-0 be led by another, nor could 2 leave its ISR."""
+    """Returns the expected failures when broker 2 dies and both the election and the ISR shrink of t-0 fail."""
     return [
         ("BrokerChange", "partition", "OnlinePartition", {"t-0": why.value}),
         ("BrokerChange", "replica", "OfflineReplica", {"t-0 on 2": why.value}),
@@ -57,7 +57,7 @@ def test_an_illegal_transition_of_a_partition_is_recorded(box: ControllerBox, te
     assert term.context.partition_state(T0) is PartitionState.ONLINE
 
 
-def test_an_illegal_transition_of_a_replica_is_recorded_and_the_batch_goes_on(box: ControllerBox, term: Term) -> None:
+def test_illegal_replica_transition_is_recorded_and_batch_continues(box: ControllerBox, term: Term) -> None:
     term.context.set_replica_state(1, [T0], ReplicaState.DELETION_STARTED)
     offline = ReplicaTransition(target=ReplicaState.OFFLINE, cause="BrokerChange")
     assert box.act(term.replicas.transition({1: [T0, T1]}, offline)) == {(T0, 1): FailureReason.ILLEGAL}
@@ -66,7 +66,7 @@ def test_an_illegal_transition_of_a_replica_is_recorded_and_the_batch_goes_on(bo
     assert [name for name, _ in box.states_written()] == ["t-1"]
 
 
-# --- what a write finds in ZooKeeper
+# --- write conflicts
 
 
 def test_a_state_that_vanished_fails_alone(box: ControllerBox, term: Term) -> None:
@@ -77,8 +77,8 @@ def test_a_state_that_vanished_fails_alone(box: ControllerBox, term: Term) -> No
     assert failures(box) == failed_election(FailureReason.VANISHED)
 
 
-def test_a_stale_state_is_taken_over_and_decided_anew(box: ControllerBox, term: Term) -> None:
-    """Somebody else had shrunk the ISR to the dead leader: nobody may lead now."""
+def test_stale_state_is_adopted_and_decided_again(box: ControllerBox, term: Term) -> None:
+    """Another writer has shrunk the ISR to the dead leader, so no replica can lead."""
     with box.paused():
         box.set_state("t-0", replace(box.state("t-0"), isr=(2,)))
         box.remove_broker(2)
@@ -110,7 +110,7 @@ def test_a_state_that_cannot_be_read_any_more_fails_alone(box: ControllerBox, te
 def test_a_state_that_is_too_big_fails_alone(box: ControllerBox, term: Term) -> None:
     states = dict(term.context.leadership)
     wanted = {T0: replace(states[T0], isr=tuple(range(200_000))), T1: replace(states[T1], isr=(2,))}
-    changed: Changed = box.act(term.states.compare_and_set(wanted))
+    changed: WriteOutcome = box.act(term.states.compare_and_set(wanted))
     assert changed.failed == {T0: FailureReason.TOO_BIG}
     assert list(changed.written) == [T1] and box.state("t-1").isr == (2,)
     assert term.context.leadership[T0] == states[T0]
@@ -122,7 +122,7 @@ def test_nothing_is_read_before_a_write_that_succeeds(box: ControllerBox, term: 
     assert sorted(name for name, _ in box.states_written()) == ["t-0", "t-1"]
 
 
-# --- events name what changed
+# --- events read only what changed
 
 
 def test_a_changed_topic_is_read_and_no_other(box: ControllerBox, term: Term) -> None:

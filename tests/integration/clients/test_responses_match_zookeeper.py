@@ -1,4 +1,4 @@
-"""What a client was answered was in ZooKeeper by then, whatever happens to the nodes meanwhile."""
+"""Every successful response to a client was in ZooKeeper when it was sent, whatever faults hit the nodes."""
 
 from __future__ import annotations
 
@@ -26,65 +26,67 @@ from pytest_kcontroller.wire.messages import (
     IncrementalAlterConfigsRequest,
 )
 from pytest_kcontroller.wire.topic_ids import topic_id_text
-from tests.tools.client_world import ClientWorld, played
+from tests.tools.client_world import ClientWorld, run_script
 
 UNCLEAN = "unclean.leader.election.enable"
 ROUNDS = 40
 
 Proof = Callable[[str, Any], bool]
-"""Whether a write (path, value) is what an answer says."""
-Answer = tuple[int, str, Proof]
-"""When it came, what was asked, and what proves it."""
+"""Whether a write (path, value) confirms a response."""
+Success = tuple[int, str, Proof]
+"""(time of the response, description of the request, its proof)."""
 
 
 class Client:
-    """Asks one thing after the other of whatever node, and keeps what was answered without an error."""
+    """Sends random requests one at a time, and records the successful responses."""
 
     def __init__(self, world: ClientWorld, draw: Any) -> None:
         self._world, self._draw = world, draw
         self.topics: list[str] = []
-        self.answers: list[Answer] = []
+        self.successes: list[Success] = []
 
-    async def ask_for_something(self, number: int) -> None:
+    async def send_random_request(self, number: int) -> None:
         what = self._draw.choice((self._create, self._create, self._delete, self._enlarge, self._configure))
         try:
             await what(number)
         except ConnectionClosedError:
-            return  # no answer: nothing was said
+            return  # no response, so nothing to verify
 
     def _note(self, what: str, error: int, proof: Proof) -> None:
         if error == ErrorCode.NONE:
-            self.answers.append((self._world.world.scheduler.now_us, what, proof))
+            self.successes.append((self._world.world.scheduler.now_us, what, proof))
 
-    async def _ask(self, request: Any) -> Any:
-        """The controller, if there is one; now and then any node."""
+    async def _send(self, request: Any) -> Any:
+        """Sends to the controller if there is one, and sometimes to a random node."""
         controller = await self._world.cluster.controller()
-        anybody = controller is None or self._draw.random() < 0.2
-        return await self._world.ask(request, node=self._draw.randrange(3) if anybody else controller)
+        any_node = controller is None or self._draw.random() < 0.2
+        return await self._world.send(request, node=self._draw.randrange(3) if any_node else controller)
 
     async def _create(self, number: int) -> None:
         name = f"t{number}"
         topic = CreatableTopic(name=name, num_partitions=2, replication_factor=2, assignments=[], configs=[])
-        (answer,) = (await self._ask(CreateTopicsRequest(topics=[topic], timeout_ms=2000))).topics
-        made, path = topic_id_text(answer.topic_id), f"/brokers/topics/{name}"
-        self._note(f"create {name}", answer.error_code, lambda at, value: at == path and value["topic_id"] == made)
+        (response,) = (await self._send(CreateTopicsRequest(topics=[topic], timeout_ms=2000))).topics
+        topic_id, path = topic_id_text(response.topic_id), f"/brokers/topics/{name}"
+        self._note(
+            f"create {name}", response.error_code, lambda at, value: at == path and value["topic_id"] == topic_id
+        )
         self.topics.append(name)
 
     async def _delete(self, _: int) -> None:
         name = self._draw.choice(self.topics or ["t"])
         request = DeleteTopicsRequest(topics=[DeleteTopicState(name=name)], timeout_ms=2000)
-        (answer,) = (await self._ask(request)).responses
+        (response,) = (await self._send(request)).responses
         marker = f"/admin/delete_topics/{name}"
-        self._note(f"delete {name}", answer.error_code, lambda at, _: at == marker)
+        self._note(f"delete {name}", response.error_code, lambda at, _: at == marker)
 
     async def _enlarge(self, _: int) -> None:
         name, count = self._draw.choice(self.topics or ["t"]), self._draw.choice((3, 4, 5))
         topic = CreatePartitionsTopic(name=name, count=count, assignments=None)
         request = CreatePartitionsRequest(topics=[topic], timeout_ms=2000, validate_only=False)
-        (answer,) = (await self._ask(request)).results
+        (response,) = (await self._send(request)).results
         path = f"/brokers/topics/{name}"
         self._note(
-            f"enlarge {name}", answer.error_code, lambda at, value: at == path and len(value["partitions"]) == count
+            f"enlarge {name}", response.error_code, lambda at, value: at == path and len(value["partitions"]) == count
         )
 
     async def _configure(self, _: int) -> None:
@@ -92,17 +94,17 @@ class Client:
         config = AlterableConfig(name=UNCLEAN, config_operation=0, value=to)
         resource = AlterConfigsResource(resource_type=2, resource_name=name, configs=[config])
         request = IncrementalAlterConfigsRequest(resources=[resource], validate_only=False)
-        (answer,) = (await self._ask(request)).responses
+        (response,) = (await self._send(request)).responses
         path = f"/config/topics/{name}"
         self._note(
             f"configure {name}",
-            answer.error_code,
+            response.error_code,
             lambda at, value: at == path and value["config"].get(UNCLEAN) == to,
         )
 
 
-async def trouble(world: ClientWorld, draw: Any) -> None:
-    """Something happens to a node, and is mended a little later."""
+async def inject_fault(world: ClientWorld, draw: Any) -> None:
+    """Injects a random fault into a node and heals it shortly afterwards."""
     node = draw.randrange(3)
     what = draw.choice(("expire", "cut", "kill", "controller"))
     cluster = world.cluster
@@ -116,7 +118,7 @@ async def trouble(world: ClientWorld, draw: Any) -> None:
         try:
             await cluster.expire_session_server(node)
         except EnvironmentFailure:
-            return  # it has no session just now
+            return  # the node has no session right now
     else:
         await cluster.kill(node)
         await asyncio.sleep(draw.uniform(0.1, 2))
@@ -124,26 +126,26 @@ async def trouble(world: ClientWorld, draw: Any) -> None:
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_what_was_answered_is_in_zookeepers_log(tmp_path: Path, seed: int) -> None:
-    answers: list[Answer] = []
+def test_successful_responses_are_in_zookeepers_log(tmp_path: Path, seed: int) -> None:
+    successes: list[Success] = []
 
     async def script(world: ClientWorld) -> None:
         rng = NamedRng(seed)
         client = Client(world, rng.stream("client"))
-        troubled = asyncio.ensure_future(troubles(world, rng.stream("trouble")))
+        faults = asyncio.ensure_future(inject_faults(world, rng.stream("trouble")))
         for number in range(ROUNDS):
-            await client.ask_for_something(number)
+            await client.send_random_request(number)
             await asyncio.sleep(0.1)
-        await troubled
+        await faults
         await world.converge()
-        answers.extend(client.answers)
+        successes.extend(client.successes)
 
-    async def troubles(world: ClientWorld, draw: Any) -> None:
+    async def inject_faults(world: ClientWorld, draw: Any) -> None:
         for _ in range(6):
             await asyncio.sleep(draw.uniform(0, 1))
-            await trouble(world, draw)
+            await inject_fault(world, draw)
 
-    txns = played(tmp_path, script, seed=seed).zookeeper.txns
+    txns = run_script(tmp_path, script, seed=seed).zookeeper.txns
     writes = [
         (t_us, op.path, json.loads(op.data) if op.data else None)
         for t_us, txn in txns
@@ -151,7 +153,7 @@ def test_what_was_answered_is_in_zookeepers_log(tmp_path: Path, seed: int) -> No
         for op in txn.ops
         if op.type in ("create", "create2", "set") and (op.path or "").startswith(("/brokers/", "/admin/", "/config/t"))
     ]
-    assert len(answers) > 10
-    for answered_us, what, proof in answers:
-        proven = [t_us for t_us, path, value in writes if t_us <= answered_us and proof(str(path), value)]
-        assert proven, f"{what} was answered at {answered_us} us, and nothing of it had been written"
+    assert len(successes) > 10
+    for responded_us, what, proof in successes:
+        proven = [t_us for t_us, path, value in writes if t_us <= responded_us and proof(str(path), value)]
+        assert proven, f"{what} succeeded at {responded_us} us without a matching write"

@@ -1,4 +1,4 @@
-"""What brokers answer to LeaderAndIsr: a leader is known to have taken over when it says so."""
+"""The history records a new leader when it responds to LeaderAndIsr."""
 
 from __future__ import annotations
 
@@ -6,23 +6,22 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from tests.tools.controller_box import ControllerBox
 
 
-def answered(box: ControllerBox) -> int:
-    """How many events of it there are."""
+def recorded_count(box: ControllerBox) -> int:
     return len(box.events("leader.answered"))
 
 
-def test_a_leader_that_answers_is_recorded_and_a_follower_is_not(box: ControllerBox) -> None:
+def test_records_response_of_leader_but_not_follower(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     for sent in box.sent("LeaderAndIsr"):
-        box.answer(sent)
+        box.respond(sent)
     (event,) = box.events("leader.answered")
     assert (event["leader"], event["epoch"]) == (1, 1)
 
 
-def test_nothing_is_recorded_of_a_partition_that_failed(box: ControllerBox) -> None:
+def test_does_not_record_failed_partition(box: ControllerBox) -> None:
     box.create_topic("t", [[1, 2]])
     box.start()
     (sent,) = box.sent("LeaderAndIsr", to=1)
-    box.answer(sent, failed={"t-0": ErrorCode.STALE_CONTROLLER_EPOCH})
-    assert answered(box) == 0
+    box.respond(sent, failed={"t-0": ErrorCode.STALE_CONTROLLER_EPOCH})
+    assert recorded_count(box) == 0

@@ -1,4 +1,4 @@
-"""A broker that is started again before ZooKeeper has given up its former session."""
+"""A broker that restarts before its previous ZooKeeper session has expired."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 
 
-def test_a_node_that_is_not_registered_yet_takes_no_orders(tmp_path: Path) -> None:
-    """Killed and started again at once: until its old session has ended it is told what was meant for its former life."""
+def test_unregistered_node_applies_no_controller_requests(tmp_path: Path) -> None:
+    """Until the old session expires, the controller's requests carry the previous broker epoch."""
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
 
-        async def live() -> None:
+        async def main() -> None:
             cluster = await SimCluster.start(
                 world, ClusterSettings(nodes=2), tmp_path, on_exit=lambda *_: None, loop=loop
             )
@@ -35,7 +35,7 @@ def test_a_node_that_is_not_registered_yet_takes_no_orders(tmp_path: Path) -> No
             await cluster.wait_until_converged(timeout_s=10)
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(main(), name="test"))
         txns = [txn_event(txn, seq, t_us) for seq, (t_us, txn) in enumerate(world.zookeeper.txns)]
     verdict = named("orders-of-this-life").check(History((*world.events, *txns)))
     assert verdict.verdict == "held", verdict

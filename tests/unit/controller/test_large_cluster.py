@@ -1,4 +1,4 @@
-"""A cluster of more partitions than one request may have, and than one turn of the loop may handle."""
+"""A cluster with more partitions than fit into one request or one event loop iteration."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from tests.tools.recording_channels import Sent
 BROKERS = (1, 2, 3)
 PER_TOPIC = 400
 TOPICS = 6
-"""More than two pieces of partitions; no number of topics is one piece."""
+"""Enough for more than two chunks of partitions. Chunks do not align with topics."""
 
 
 @pytest.fixture
@@ -36,22 +36,22 @@ def big() -> Iterator[ControllerBox]:
 
 
 def all_partitions(of: int) -> list[str]:
-    """Those that have a replica on broker `of`, in the order of the protocol."""
+    """Returns the partitions that have a replica on broker `of`, in request order."""
     hosted = [at for at in range(PER_TOPIC) if of in (1 + at % 3, 1 + (at + 1) % 3)]
     return [f"t{number}-{at}" for number in range(TOPICS) for at in hosted]
 
 
-def told(sent: list[Sent]) -> list[str]:
+def partitions_in(sent: list[Sent]) -> list[str]:
     return [name for one in sent for name in one.entries]
 
 
-def test_requests_are_cut_and_say_the_same_in_the_same_order(big: ControllerBox) -> None:
+def test_large_requests_are_split_in_order(big: ControllerBox) -> None:
     for broker in BROKERS:
         for kind in ("LeaderAndIsr", "UpdateMetadata"):
             sent = [one for one in big.sent(kind, to=broker) if one.entries]
             assert len(sent) > 1
             assert max(len(one.entries) for one in sent) == MAX_REQUEST_PARTITIONS
-        assert told(big.sent("LeaderAndIsr", to=broker)) == all_partitions(broker)
+        assert partitions_in(big.sent("LeaderAndIsr", to=broker)) == all_partitions(broker)
         kinds = [one.kind for one in big.sent(to=broker) if one.entries]
         assert kinds == sorted(kinds)  # all of LeaderAndIsr, then all of UpdateMetadata
     leaders = {entry.leader for one in big.sent("LeaderAndIsr", to=1) for entry in one.entries.values()}
@@ -59,16 +59,16 @@ def test_requests_are_cut_and_say_the_same_in_the_same_order(big: ControllerBox)
     assert set(live) == leaders
 
 
-def test_stop_replica_is_cut_too(big: ControllerBox) -> None:
+def test_stop_replica_is_split_too(big: ControllerBox) -> None:
     big.forget()
     assert big.shut_down(1).result().error_code == 0
     stopped = big.sent("StopReplica", to=1)
-    assert max(len(one.entries) for one in stopped) <= MAX_REQUEST_PARTITIONS < len(told(stopped))
+    assert max(len(one.entries) for one in stopped) <= MAX_REQUEST_PARTITIONS < len(partitions_in(stopped))
     assert all(big.state(name).leader != 1 for name in ("t0-0", f"t{TOPICS - 1}-{PER_TOPIC - 1}"))
 
 
-def turn() -> int:
-    """The number of the step that the scheduler runs now, by its own count."""
+def current_step() -> int:
+    """Returns the scheduler's number for the current step."""
     frame = sys._getframe()
     while frame.f_code is not Scheduler._run.__code__:
         assert frame.f_back is not None
@@ -76,8 +76,8 @@ def turn() -> int:
     return int(frame.f_locals["self"].ran + frame.f_locals["ran"])
 
 
-class Turns:
-    """How often a function is called in one turn of the loop."""
+class CallCounter:
+    """Counts a function's calls per event loop iteration."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self._patch = patch
@@ -87,35 +87,35 @@ class Turns:
         function, calls = getattr(module, name), self.calls.setdefault(name, Counter())
 
         def counted(*args: Any, **kwargs: Any) -> Any:
-            calls[turn()] += 1
+            calls[current_step()] += 1
             return function(*args, **kwargs)
 
         self._patch.setattr(module, name, counted)
 
 
-def test_no_turn_handles_two_pieces(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
-    turns = Turns(monkeypatch)
+def test_no_iteration_handles_two_chunks(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
+    counter = CallCounter(monkeypatch)
     for name in ("decode_state", "encode_state"):
-        turns.watch(states, name)
+        counter.watch(states, name)
     for name in ("_make_leader_and_isr", "_make_update_metadata"):
-        turns.watch(batch, name)
-    turns.watch(replicas, "recipients_of_removal")
-    turns.watch(leader, "_view")
+        counter.watch(batch, name)
+    counter.watch(replicas, "recipients_of_removal")
+    counter.watch(leader, "_view")
     big.expire_session()
     big.shut_down(1)
     big.remove_broker(2)
-    for name, calls in turns.calls.items():
+    for name, calls in counter.calls.items():
         assert max(calls.values()) < min(2 * CHUNK_SIZE, calls.total()), (name, calls)
 
 
-def test_answers_that_wait_are_handled_in_many_turns(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_queued_responses_are_handled_over_many_iterations(big: ControllerBox, monkeypatch: pytest.MonkeyPatch) -> None:
     handled = Counter[int]()
-    act = LeaderAndIsrResponseReceived.process
+    process = LeaderAndIsrResponseReceived.process
 
     async def counted(event: LeaderAndIsrResponseReceived, term: Term) -> None:
-        handled[turn()] += event.size
-        await act(event, term)
+        handled[current_step()] += event.size
+        await process(event, term)
 
-    monkeypatch.setattr(LeaderAndIsrResponseReceived, "act", counted)
-    big.answer(*big.sent("LeaderAndIsr"))
+    monkeypatch.setattr(LeaderAndIsrResponseReceived, "process", counted)
+    big.respond(*big.sent("LeaderAndIsr"))
     assert max(handled.values()) < 2 * CHUNK_SIZE < handled.total()
