@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any, Literal
 
 from pytest_kcontroller.controller.candidacy import register_controller, step_down
-from pytest_kcontroller.controller.channels import ResponseCallback, Channels, ChannelFactory
+from pytest_kcontroller.controller.channels import ChannelFactory, Channels, ResponseCallback
 from pytest_kcontroller.controller.decide.leader import Elections, Selectors
 from pytest_kcontroller.controller.event_queue import EventQueue
 from pytest_kcontroller.controller.events.allocate_producer_ids import AllocateProducerIds

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.events.event import ResponseEvent, Event
+from pytest_kcontroller.controller.events.event import Event, ResponseEvent
 from pytest_kcontroller.controller.events.leader_and_isr_response import LeaderAndIsrResponseReceived
 from pytest_kcontroller.controller.events.topic_deletion_stop_replica_response import deletion_response_event
 from pytest_kcontroller.controller.events.update_metadata_response import UpdateMetadataResponseReceived
