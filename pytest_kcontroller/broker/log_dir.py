@@ -113,22 +113,22 @@ class LogDirs:
                 each.load()
             self._unreported = False
 
-    def create(self, wanted: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
-        """Creates missing logs in the least loaded live directory. `wanted` maps each partition to its isNew flag.
+    def create(self, requested: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
+        """Creates missing logs in the least loaded live directory. `requested` maps each partition to its isNew flag.
 
         Returns the partitions left without a log: one that is not new may be in a failed directory, so it is not
         recreated.
         """
         self._raise_if_halted()
-        while missing := self._missing(wanted):
+        while missing := self._missing(requested):
             for tp in missing:
                 min(self.live, key=lambda each: len(each.partitions)).add(tp)
             self._save_dirs_of(missing)
-        return [tp for tp in wanted if self._dir_of(tp) is None]
+        return [tp for tp in requested if self._dir_of(tp) is None]
 
-    def _missing(self, wanted: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
+    def _missing(self, requested: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
         none_failed = len(self.live) == len(self._all)
-        return [tp for tp, is_new in wanted.items() if self._dir_of(tp) is None and (is_new or none_failed)]
+        return [tp for tp, is_new in requested.items() if self._dir_of(tp) is None and (is_new or none_failed)]
 
     def delete(self, tps: Iterable[TopicPartition]) -> None:
         """Deletes the logs of these partitions, if they exist."""

@@ -72,10 +72,10 @@ class Requests:
 
     async def send(self, batch: Batch) -> None:
         """Sends a batch. A large one yields to the event loop, so responses may arrive before it is fully sent."""
-        breather = Yielder(MAX_REQUEST_PARTITIONS)
+        yielder = Yielder(MAX_REQUEST_PARTITIONS)
         for broker, request in batch.build():
             self._send(broker, request)
-            await breather.after(sum(len(topic.partition_states) for topic in request.topic_states))
+            await yielder.after(sum(len(topic.partition_states) for topic in request.topic_states))
         self._open = None
         await batch.release()
 
@@ -166,15 +166,15 @@ class Batch:
 
     async def release(self) -> None:
         """Frees a sent batch in chunks, because freeing it at once would block the event loop."""
-        breather = Yielder()
+        yielder = Yielder()
         for by_broker in (self._leader_and_isr, self._new, self._stop):
             for entries in by_broker.values():
-                await breather.after(len(entries))
+                await yielder.after(len(entries))
                 entries.clear()
         while self._entries:
             for _ in range(min(CHUNK_SIZE, len(self._entries))):
                 self._entries.popitem()
-            await breather.after(CHUNK_SIZE if self._entries else 0)
+            await yielder.after(CHUNK_SIZE if self._entries else 0)
 
     def _build_leader_and_isr(self, broker: int, tps: Sequence[TopicPartition]) -> LeaderAndIsrRequest:
         states, new, brokers = self._leader_and_isr[broker], self._new.get(broker, {}), self._context.brokers

@@ -128,12 +128,12 @@ class Controller:
 
     async def run(self) -> None:
         """Handles events until cancelled."""
-        breather = Yielder()
+        yielder = Yielder()
         async with Nursery() as self._tasks:
             while True:
                 event = await self._events.take()
                 await self._consume(event)
-                await breather.after(event.size)  # take() does not yield while events are queued
+                await yielder.after(event.size)  # take() does not yield while events are queued
 
     async def on_new_session(self, store: Store, broker_epoch: int) -> None:
         """Enqueues RegisterBrokerAndReelect. Call it after the broker has registered in the new session."""

@@ -53,7 +53,7 @@ async def start_machines(term: Term) -> None:
 
 async def load(term: Term) -> None:
     """Loads the context from ZooKeeper and sets the watches."""
-    context, breather = term.context, Yielder()
+    context, yielder = term.context, Yielder()
     for broker in (await registered_brokers(term)).values():
         context.register(broker)
     for topic in await read_topics(term, await topic_names(term)):
@@ -61,7 +61,7 @@ async def load(term: Term) -> None:
         for tp in context.assign(topic.name, topic.partitions):
             if context.assignments[tp].reassigning:
                 context.begin_reassignment(tp)
-        await breather.after(len(topic.partitions))
+        await yielder.after(len(topic.partitions))
     await term.states.load(context.partitions())
     context.strays = {
         tp: strays

@@ -78,7 +78,7 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
     """
     topics: list[TopicState] = []
     without_id: list[TopicState] = []
-    breather = Yielder()
+    yielder = Yielder()
     nodes = await term.store.get_watched([topic_path(name) for name in names])
     for name, node in zip(names, nodes, strict=True):
         if node is None:
@@ -92,7 +92,7 @@ async def read_topics(term: Term, names: Sequence[str]) -> list[TopicState]:
             topic = replace(topic, topic_id=term.context.topic_id(name) or _new_id(name, node.stat.czxid))
             without_id.append(topic)
         topics.append(topic)
-        await breather.after(len(topic.partitions))
+        await yielder.after(len(topic.partitions))
     if without_id:
         await term.runtime.holds.reach(BEFORE_TOPIC_WRITE)
         # As in Kafka, the write is fenced but does not check the znode's version.

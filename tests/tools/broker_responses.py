@@ -1,4 +1,4 @@
-"""Builds a broker's response to a controller request."""
+"""What a broker answers to a request of the controller that it has carried out, but for the partitions that failed."""
 
 from __future__ import annotations
 
@@ -22,11 +22,8 @@ def response_to(
     error: ErrorCode = ErrorCode.NONE,
     unnamed: Collection[str] = (),
 ) -> Any:
-    """Returns the response to a LeaderAndIsr or StopReplica.
-
-    `error` is the top-level error, and `failed` maps partitions (`t-0`) to errors. A StopReplica response omits the
-    partitions in `unnamed`.
-    """
+    """Of a LeaderAndIsr or a StopReplica; `error` concerns it as a whole, `failed` has partitions (`t-0`). A StopReplica's
+    does not name those that are `unnamed`."""
     if isinstance(request, LeaderAndIsrRequest):
         topics = [
             LeaderAndIsrTopicError(

@@ -152,7 +152,7 @@ class ControllerBox:
 
     def start(self) -> None:
         """Opens the first session and runs for election."""
-        self._loop.create_task(self._run_sessions(), name="life")
+        self._loop.create_task(self._run_sessions(), name="sessions")
         self.settle()
 
     def settle(self) -> None:
@@ -293,8 +293,8 @@ class ControllerBox:
         """Like `ask`, but enqueues an event of class `kind` directly."""
         return self._await_response(self.controller.submit(kind, request), kind.__name__)
 
-    def _await_response(self, answer: Any, name: str) -> asyncio.Task[Any]:
-        task = self._loop.create_task(_await(answer), name=name)
+    def _await_response(self, response: Any, name: str) -> asyncio.Task[Any]:
+        task = self._loop.create_task(_await(response), name=name)
         self.settle()
         return task
 
@@ -494,8 +494,8 @@ class ControllerBox:
         return self._scheduler.run_until_complete(self._outside.create_task(work(), name="outside"))
 
 
-async def _await(answer: Any) -> Any:
-    return await answer
+async def _await(response: Any) -> Any:
+    return await response
 
 
 def _registration(broker: int, rack: str | None, port: int | None = None) -> bytes:

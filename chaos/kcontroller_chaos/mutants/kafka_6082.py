@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
+from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.seams import Mutant
-from pytest_kcontroller.zookeeper.session import WriteOp
+from pytest_kcontroller.zookeeper.session import ANY_VERSION, WriteOp
 from pytest_kcontroller.zookeeper.store import Fence
 
 
 def unfenced(ops: tuple[WriteOp, ...], fence: Fence) -> tuple[WriteOp, ...]:
     """Returns the writes without the version check on /controller_epoch."""
     return ops
+
+
+def any_epoch(context: Context) -> Fence:
+    """Returns a fence that always passes, for the variants that unfence one kind of write."""
+    return Fence(ANY_VERSION)
 
 
 MUTANT = Mutant(

@@ -2,15 +2,8 @@
 
 from __future__ import annotations
 
-from pytest_kcontroller.controller.context import Context
+from kcontroller_chaos.mutants.kafka_6082 import any_epoch
 from pytest_kcontroller.seams import Mutant
-from pytest_kcontroller.zookeeper.session import ANY_VERSION
-from pytest_kcontroller.zookeeper.store import Fence
-
-
-def any_epoch(context: Context) -> Fence:
-    return Fence(ANY_VERSION)
-
 
 MUTANT = Mutant(
     name="KAFKA-6082-topics",

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.mutants.kafka_9672 import ASSIGNED, always_assigned
 from pytest_kcontroller.broker.replicas import Replica
-from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.seams import Mutant, unchanged
 
-SEAM, ASSIGNED = "broker.assigned-replicas", "controller.is-assigned"
+SEAM = "broker.assigned-replicas"
 
 
 def including_removed(known: Replica | None, replicas: tuple[int, ...]) -> tuple[int, ...]:
@@ -15,12 +14,6 @@ def including_removed(known: Replica | None, replicas: tuple[int, ...]) -> tuple
     if not before:
         unchanged(SEAM)
     return replicas + before
-
-
-def always_assigned(context: Context, tp: TopicPartition, replica: int) -> bool:
-    """Skips the check, which Kafka's controller has never had."""
-    unchanged(ASSIGNED)  # not counted: this alone is not the bug
-    return True
 
 
 MUTANT = Mutant(

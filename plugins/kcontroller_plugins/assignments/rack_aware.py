@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import count
 
 from kcontroller_plugins.assignments._ring import Ring
 from kcontroller_plugins.assignments.striped import StripedStrategy
@@ -44,10 +45,7 @@ class RackAwareStrategy:
 
 
 def _candidates(ring: Ring, brokers: list[AssignableBroker], first: int, shift: int) -> Iterator[AssignableBroker]:
-    number = 0
-    while True:
-        yield brokers[ring.follower(first, shift, number)]
-        number += 1
+    return (brokers[ring.follower(first, shift, number)] for number in count())
 
 
 def _fits(candidate: AssignableBroker, chosen: list[AssignableBroker], racks: int, brokers: int) -> bool:

@@ -65,7 +65,7 @@ async def _entries(context: ClientContext, resource: DescribeConfigsResource) ->
     name = resource.resource_name
     if resource.resource_type == Resource.TOPIC:
         if name not in context.state.metadata.topics:
-            raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"there is no topic {safe_repr(name)}")
+            raise RejectedError(ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, f"topic {safe_repr(name)} does not exist")
         of_topic, own, common = await _read(context, config_path(TOPIC_CONFIGS, name), *_broker_paths(context))
         return topic_entries(context.config, of_topic, own, common)
     if resource.resource_type != Resource.BROKER:

@@ -92,14 +92,14 @@ PLUGIN = """
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.seams import Mutant
 
-def nobody(replicas, broker, state):
+def no_recipients(replicas, broker, state):
     return []
 
 @hookimpl
 def kcontroller_mutants():
     return [
-        Mutant("TELL-NOBODY", "...", "our own", (("controller.told-of-removal", nobody),)),
-        Mutant("STALE", "...", "our own", (("controller.gone", nobody),)),
+        Mutant("SILENT-SHRINK", "...", "custom", (("controller.told-of-removal", no_recipients),)),
+        Mutant("STALE", "...", "custom", (("controller.gone", no_recipients),)),
     ]
 """
 
@@ -112,7 +112,7 @@ def plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> str:
 
 
 def test_plugin_provides_mutant(tmp_path: Path, plugin: str) -> None:
-    options = Options(out=tmp_path, mutant="TELL-NOBODY", plugins=(plugin,), backend=backends.simulated().name)
+    options = Options(out=tmp_path, mutant="SILENT-SHRINK", plugins=(plugin,), backend=backends.simulated().name)
     result = asyncio.run(run_once(load_campaign(FILES["KAFKA-1188"]), 1, options))
     assert "replicas-hosted-after-healing" in violated(dict(result.details))
 

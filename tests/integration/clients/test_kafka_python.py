@@ -128,10 +128,10 @@ def test_cutting_client_link_affects_only_clients(kcluster_module: KCluster) -> 
 
 @pytest.mark.slow
 def test_responses_are_recorded_and_verified(kcluster_module: KCluster, admin: AdminClient) -> None:
-    admin.create_topics([NewTopic("told", num_partitions=3, replication_factor=2)])
+    admin.create_topics([NewTopic("recorded", num_partitions=3, replication_factor=2)])
     kcluster_module.wait_until_converged()
-    described = [event for event in kcluster_module.history if event["kind"] == "broker.answered-client"]
-    (created,) = [event for event in described if event["znode"] == "/brokers/topics/told"]
+    responses = [event for event in kcluster_module.history if event["kind"] == "broker.answered-client"]
+    (created,) = [event for event in responses if event["znode"] == "/brokers/topics/recorded"]
     assert (created["api"], created["holds"]["partitions"]) == ("CreateTopics", 3)
     kcluster_module.check()
 

@@ -126,7 +126,7 @@ def test_create_times_out_without_leaders(tmp_path: Path) -> None:
         assert await create(world, topic("at-once", 1, 1), timeout_ms=0) == [(ErrorCode.REQUEST_TIMED_OUT, None)]
         assert await world.exists("/brokers/topics/at-once")
         began = world.world.scheduler.now_us
-        unassignable = topic("nobody", assignments={0: (7,)})
+        unassignable = topic("unassignable", assignments={0: (7,)})
         assert await create(world, unassignable, timeout_ms=3000) == [(ErrorCode.REQUEST_TIMED_OUT, None)]
         assert 3_000_000 <= world.world.scheduler.now_us - began < 3_500_000
         await create(world, topic("later", assignments={0: (8, 1)}), timeout_ms=3000)
@@ -176,7 +176,7 @@ def test_deletion_without_waiting_or_when_disabled(tmp_path: Path) -> None:
         assert [error for error, _ in await create(world, topic("t", 1, 3))] == [ErrorCode.NONE]
         assert await delete(world, "t", timeout_ms=0) == [ErrorCode.REQUEST_TIMED_OUT]
         await world.converge()
-        assert not await world.exists("/brokers/topics/t"), "it was deleted all the same"
+        assert not await world.exists("/brokers/topics/t"), "the deletion continues after the timeout"
 
     async def disabled(world: ClientWorld) -> None:
         await create(world, topic("t", 1, 3))

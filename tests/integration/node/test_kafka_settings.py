@@ -68,7 +68,7 @@ async def leads_out_of_sync(cluster: SimCluster, world: World) -> bool:
     await cluster.kill(second)
     await wait_for_state(cluster, "only the leader is in sync", lambda state: tuple(state.isr) == (first,))
     await cluster.kill(first)
-    await wait_for_state(cluster, "nobody leads", lambda state: state.leader == NO_LEADER)
+    await wait_for_state(cluster, "there is no leader", lambda state: state.leader == NO_LEADER)
     await cluster.restart(second)
     await world.clock.sleep_us(SESSION_MS * 1000)  # simulated time; the controller sees the node much sooner
     state = (await cluster.tree()).partitions[TP].state
