@@ -232,7 +232,7 @@ class Replicas:
         return replica if changed else None
 
     def fail(self, pending: PendingIsr, error: int) -> None:
-        """Applies the controller's error for `pending`. An error that is neither outdated nor withdrawn causes a retry."""
+        """Applies the controller's error for `pending`. Only OUTDATED_ERRORS and WITHDRAWN_ERRORS stop the retries."""
         if (replica := self._waiting_for(pending)) is None:
             return
         if error in OUTDATED_ERRORS:

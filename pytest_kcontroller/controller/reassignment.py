@@ -4,6 +4,7 @@ U writes the origin and target to the topic znode. A starts the new replicas whi
 leadership to the target once it is in sync, and removes the old replicas. The topic znode keeps the origin until the
 end, so that a new controller can resume. Every step is idempotent.
 
+The public functions raise FencedError and SessionExpiredError.
 Source: kafka.controller.KafkaController.onPartitionReassignment (3.9).
 """
 
@@ -46,27 +47,27 @@ class CannotReassignError(Exception):
 async def start(term: Term, assignments: Mapping[TopicPartition, Assignment]) -> dict[TopicPartition, ApiError]:
     """Starts reassignments one at a time and returns each one's result. A failure does not affect the others.
 
-    Raises FencedError and SessionExpiredError. Source: KafkaController.maybeTriggerPartitionReassignment.
+    Source: KafkaController.maybeTriggerPartitionReassignment.
     """
     return {tp: await _advance_or_fail(term, tp, assignment) for tp, assignment in assignments.items()}
 
 
 async def resume(term: Term, predicate: Callable[[TopicPartition, Assignment], bool]) -> None:
-    """Resumes the matching reassignments (KafkaController.maybeResumeReassignments). Raises as `start`."""
+    """Resumes the reassignments that match `predicate` (KafkaController.maybeResumeReassignments)."""
     for tp in term.context.reassigning():
         if predicate(tp, assignment := term.context.assignments[tp]):
             await _advance_or_fail(term, tp, assignment)
 
 
 async def complete(term: Term, tps: Iterable[TopicPartition]) -> None:
-    """Finishes reassignments whose target is in sync (KafkaController.maybeCompleteReassignment). Raises as `start`."""
+    """Finishes reassignments whose target is in sync (KafkaController.maybeCompleteReassignment)."""
     for tp in tps:
         if term.context.is_reassigning(tp) and await _in_sync(term, tp):
             await _advance_or_fail(term, tp, term.context.assignments[tp])
 
 
 async def complete_elected(term: Term) -> None:
-    """Finishes the reassignments whose target an election has put into the ISR. Raises as `start`.
+    """Finishes the reassignments whose target an election has put into the ISR.
 
     An unclean election and a first election write the ISR, so no AlterPartition follows. Kafka 3.9 keeps waiting for one.
     """

@@ -139,7 +139,7 @@ async def remove_markers(term: Term, topics: Iterable[str]) -> None:
 
 
 async def _start(term: Term, topics: Sequence[str]) -> None:
-    """Source: onTopicDeletion, onPartitionDeletion."""
+    """Removes the partitions and starts deleting their online replicas (onTopicDeletion, onPartitionDeletion)."""
     context = term.context
     new = [topic for topic in topics if topic not in context.deletions.started]
     partitions = _partitions(context, new)

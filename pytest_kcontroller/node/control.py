@@ -107,7 +107,7 @@ class ControlServer:
             raise UsageError(
                 f"the control socket's path has more than {MAX_SOCKET_PATH_BYTES} bytes",
                 where=str(self._path),
-                hint="shorten it",
+                hint="use a shorter path",
             )
         self._path.unlink(missing_ok=True)  # left over from a killed node
         try:

@@ -8,7 +8,7 @@ SEAM = "controller.counts-as-deleted"
 
 
 def always(delete: bool) -> bool:
-    """Mistakes the response to the first StopReplica, which only stops the replica, for that to the deleting one."""
+    """Counts a replica as deleted even if the StopReplica only stopped it."""
     if delete:
         unchanged(SEAM)
     return True

@@ -21,7 +21,7 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
 @dataclass(frozen=True, slots=True)
 class AllocateProducerIds(RequestEvent):
-    """Sources: KafkaController.processAllocateProducerIds, kafka.coordinator.transaction.ZkProducerIdManager."""
+    """Reserves the next block of ids (KafkaController.processAllocateProducerIds, ZkProducerIdManager)."""
 
     name = "AllocateProducerIds"
     source = "an AllocateProducerIds request from a broker"

@@ -32,7 +32,7 @@ _RECOVERY_STATES = (_RECOVERED, _RECOVERING)
 
 @dataclass(frozen=True, slots=True)
 class AlterPartition(RequestEvent):
-    """Source: KafkaController.processAlterPartition. Versions 0 and 1 are those of AlterIsr (Kafka 2.7 to 3.1)."""
+    """Validates and writes ISR changes (KafkaController.processAlterPartition). v0 and v1 are AlterIsr (2.7-3.1)."""
 
     name = "AlterPartition"
     source = "an AlterPartition request from a leader"

@@ -24,7 +24,7 @@ INITIAL_DELAY_S = 5
 
 @dataclass(frozen=True, slots=True)
 class AutoPreferredReplicaLeaderElection(TermEvent):
-    """Source: KafkaController.checkAndTriggerAutoLeaderRebalance. Also runs during reassignments (Kafka 3.4+)."""
+    """Rebalances leaders, even during reassignments (KafkaController.checkAndTriggerAutoLeaderRebalance, 3.4+)."""
 
     name = "AutoPreferredReplicaLeaderElection"
     source = "a timer, if auto.leader.rebalance.enable"

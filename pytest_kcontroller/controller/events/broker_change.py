@@ -20,7 +20,7 @@ CAUSE = "BrokerChange"
 
 @dataclass(frozen=True, slots=True)
 class BrokerChange(TermEvent):
-    """Source: KafkaController.processBrokerChange."""
+    """Compares the registered brokers with the cached ones (KafkaController.processBrokerChange)."""
 
     name = CAUSE
     source = "the children of /brokers/ids"
@@ -46,7 +46,7 @@ class BrokerChange(TermEvent):
 
 
 async def on_broker_startup(term: Term, brokers: Sequence[Broker]) -> None:
-    """Source: KafkaController.onBrokerStartup."""
+    """Brings new brokers' replicas online and resumes work that waited for them (KafkaController.onBrokerStartup)."""
     context, requests, new = term.context, term.requests, [broker.id for broker in brokers]
     for broker in brokers:
         context.register(broker)
@@ -60,7 +60,7 @@ async def on_broker_startup(term: Term, brokers: Sequence[Broker]) -> None:
 
 
 async def on_broker_failure(term: Term, brokers: Sequence[int]) -> None:
-    """Source: KafkaController.onBrokerFailure."""
+    """Unregisters brokers and takes their replicas offline (KafkaController.onBrokerFailure)."""
     for broker in brokers:
         term.context.unregister(broker)
     await on_replicas_become_offline(term, term.context.replicas_on(brokers), CAUSE)

@@ -12,7 +12,7 @@ from pytest_kcontroller.controller.term import Term
 
 @dataclass(frozen=True, slots=True)
 class BrokerModifications(TermEvent):
-    """Source: KafkaController.processBrokerModification. BrokerChange handles a new broker epoch.
+    """Applies a new address (KafkaController.processBrokerModification). BrokerChange handles a new broker epoch.
 
     A change of rack alone is ignored. After an address change, Kafka keeps sending to the old address; this controller
     uses the new one.

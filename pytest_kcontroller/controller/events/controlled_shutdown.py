@@ -24,7 +24,7 @@ from pytest_kcontroller.wire.messages import ControlledShutdownResponse, Remaini
 
 @dataclass(frozen=True, slots=True)
 class ControlledShutdown(RequestEvent):
-    """Source: kafka.controller.KafkaController.doControlledShutdown.
+    """Moves leadership off the broker and removes it from ISRs (KafkaController.doControlledShutdown).
 
     The broker counts as shutting down until it unregisters, so it is never elected even if it keeps running.
     """

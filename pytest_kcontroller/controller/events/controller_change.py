@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class ControllerChange(Event):
-    """Source: KafkaController.processControllerChange."""
+    """Resigns unless this session owns /controller (KafkaController.processControllerChange)."""
 
     name = "ControllerChange"
     source = "/controller is created or changed"

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Expire(Event):
-    """Source: KafkaController.processExpire. `processed` is set when it has been handled."""
+    """Resigns and drops the session, then sets `processed` (KafkaController.processExpire)."""
 
     processed: asyncio.Event = field(default_factory=asyncio.Event)
 

@@ -16,7 +16,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class LeaderAndIsrResponseReceived(ResponseEvent):
-    """Source: KafkaController.processLeaderAndIsrResponseReceived.
+    """Tracks replicas in failed log directories (KafkaController.processLeaderAndIsrResponseReceived).
 
     KAFKA_STORAGE_ERROR takes a replica offline (KIP-112). A later response without an error brings it back online.
     """

@@ -13,7 +13,7 @@ from pytest_kcontroller.zookeeper.znodes import LOG_DIR_EVENT_NOTIFICATION, deco
 
 @dataclass(frozen=True, slots=True)
 class LogDirEventNotification(TermEvent):
-    """Source: KafkaController.processLogDirEventNotification.
+    """Finds the replicas that a broker has lost (KafkaController.processLogDirEventNotification).
 
     The notification names only the broker. The controller sends it a LeaderAndIsr for all its replicas, and the
     response identifies the failed ones.

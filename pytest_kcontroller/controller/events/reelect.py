@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Reelect(Event):
-    """Source: KafkaController.processReelect."""
+    """Resigns if necessary and runs for election (KafkaController.processReelect)."""
 
     name = "Reelect"
     source = "/controller is deleted"

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class RegisterBrokerAndReelect(Event):
-    """Source: KafkaController.processRegisterBrokerAndReelect. Here the node has already registered the broker."""
+    """Runs for election; the node has already registered (KafkaController.processRegisterBrokerAndReelect)."""
 
     name = "RegisterBrokerAndReelect"
     source = "a new session, in which the broker is registered"

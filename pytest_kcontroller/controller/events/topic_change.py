@@ -20,7 +20,7 @@ from pytest_kcontroller.model.election import ElectionReason
 
 @dataclass(frozen=True, slots=True)
 class TopicChange(TermEvent):
-    """Source: KafkaController.processTopicChange. Only new topics are read."""
+    """Drops deleted topics, and reads and creates only the new ones (KafkaController.processTopicChange)."""
 
     name = "TopicChange"
     source = "the children of /brokers/topics"
@@ -40,7 +40,7 @@ class TopicChange(TermEvent):
 
 
 async def on_new_partition_creation(term: Term, new: Sequence[TopicPartition], cause: str) -> None:
-    """Source: KafkaController.onNewPartitionCreation."""
+    """Moves new partitions and their replicas to New, then Online (KafkaController.onNewPartitionCreation)."""
     context = term.context
     replicas: dict[int, list[TopicPartition]] = {}
     for tp in new:

@@ -14,7 +14,7 @@ from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 
 @dataclass(frozen=True, slots=True)
 class TopicDeletion(TermEvent):
-    """Source: KafkaController.processTopicDeletion.
+    """Queues the marked topics for deletion (KafkaController.processTopicDeletion).
 
     A marked topic may be unknown because it was just created or its znode is corrupt; it is still deleted. If the topic
     does not exist, only the marker is removed. Kafka delays the deletion of a topic that is being reassigned, possibly

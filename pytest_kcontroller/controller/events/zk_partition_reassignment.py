@@ -16,7 +16,7 @@ from pytest_kcontroller.wire.errors import ApiError, ErrorCode
 
 @dataclass(frozen=True, slots=True)
 class ZkPartitionReassignment(TermEvent):
-    """Source: KafkaController.processZkPartitionReassignment."""
+    """Starts the newly requested reassignments (KafkaController.processZkPartitionReassignment)."""
 
     name = "ZkPartitionReassignment"
     source = "/admin/reassign_partitions"

@@ -43,7 +43,7 @@ def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:
     python = tmp_path / "bin/python"
     python.write_text('#!/bin/sh\ncase "$1" in */mutants.py) exit 6;; esac\n')
     python.chmod(0o755)
-    for stamp in ("installed", "workbench"):
+    for stamp in ("installed", "dev-tools"):
         (tmp_path / f".kcontroller-{stamp}").touch()
     done = subprocess.run(
         ["make", "bench", f"VENV={tmp_path}"], cwd=ROOT, capture_output=True, text=True, timeout=scaled(30), check=False
