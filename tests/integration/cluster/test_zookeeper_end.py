@@ -99,7 +99,7 @@ def test_a_zookeeper_that_dies_in_a_test_is_that_tests_error_and_the_next_one_ha
     )
     ran = run_in(pytester, "-p", "no:cacheprovider")
     ran.assert_outcomes(passed=2, errors=1)
-    ran.stdout.fnmatch_lines(["*ZooKeeper does not answer any more: what this test has left there stays"])
+    ran.stdout.fnmatch_lines(["*ZooKeeper no longer responds, so the test's znodes were not deleted"])
 
 
 def test_a_server_that_gives_no_session_is_not_waited_for_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:

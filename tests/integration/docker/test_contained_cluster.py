@@ -99,7 +99,7 @@ def test_a_failover(kcluster, chaos):
     assert limit.observed()["limit_bytes"] == 64 << 20
     assert alone.observed()["session"]
     kcluster.wait_for_controller(other_than=alone.nodes[0])
-    with pytest.raises(Exception, match="cannot be judged"):
+    with pytest.raises(Exception, match="cannot be checked"):
         kcluster.check()
     limit.heal()
     alone.heal()

@@ -186,7 +186,9 @@ def test_its_zookeeper_that_does_not_start_is_not_that_of_others(pytester: pytes
     )
     ran = run_in(pytester, "-p", "no:randomly")
     ran.assert_outcomes(failed=2, passed=1)
-    ran.stdout.fnmatch_lines(["E *ZooKeeper did not start: *", "E *tried before in this run, for *::test_1, and not *"])
+    ran.stdout.fnmatch_lines(
+        ["E *ZooKeeper did not start: *", "E *not retried, because it already failed for *::test_1: *"]
+    )
 
 
 def test_a_base_that_was_built_anew_has_another_image(in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -44,12 +44,10 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
     system = kc_system(COMMAND, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
     first = system.wait_for_owner(LEADER)
     assert system.wait_for_message(first, leads=LEADER)["at_ns"] > 0
-    with pytest.raises(WaitTimeoutError, match=r"node \d says \{.*\} after the first 1 that it said: "):
+    with pytest.raises(WaitTimeoutError, match=r"node \d prints \{.*\} after its first 1 messages: "):
         system.wait_for_message(first, leads=LEADER, since=1, timeout_s=0.1)
     for since in (-1, None, True, "1"):
-        with pytest.raises(
-            UsageError, match=f"since={since!r} is no number of objects\n  -> a whole number, 0 or more"
-        ):
+        with pytest.raises(UsageError, match=f"since={since!r} is not a message count\n  -> use an integer, 0 or more"):
             system.wait_for_message(first, leads=LEADER, since=since)  # type: ignore[arg-type]
     assert system.zk.get(LEADER)[0] == str(first).encode()
 
@@ -77,7 +75,7 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
         system.check(one_owner(LEADER))
 
     system.net.cut(other, "zookeeper")
-    with pytest.raises(UsageError, match="a cluster with a cut link cannot be judged"):
+    with pytest.raises(UsageError, match="a cluster with a cut link cannot be checked"):
         system.check()
     assert system.wait_for_owner(LEADER, other_than=other) == third
     system.net.heal()
@@ -112,7 +110,7 @@ def test_of_a_node_with_several_sessions_the_one_that_owns_is_meant(kc_system: K
     session = system.zk.get(LEADER)[1].ephemeralOwner
     with pytest.raises(EnvironmentFailure, match=f"no session of node {1 - first} owns {LEADER} now"):
         system.expire_session(1 - first, owning=LEADER)
-    with pytest.raises(UsageError, match="nobody can own"):
+    with pytest.raises(UsageError, match="no session can own"):
         system.expire_session(first, owning="my/leader")
     assert system.expire_session(first, owning=LEADER) == session
 
@@ -135,7 +133,7 @@ def test_what_shall_be_in_the_end_is_waited_for_as_in_a_campaign(kc_system: KSys
     system.check(everybody)  # node 0 is not connected yet, which is our doing and no finding
 
     killed = system.chaos.inject("kill", target="node:0")
-    said = r"a node that a fault has ended \(0, by kill-1\) cannot be judged\n  -> heal the fault first"
+    said = r"a node that is down \(node 0, fault kill-1\) cannot be checked\n  -> heal the fault first"
     with pytest.raises(UsageError, match=said):
         system.check(everybody)
     killed.heal()
@@ -299,9 +297,7 @@ def test_a_marker_that_says_nothing_to_it_is_told(pytester: pytest.Pytester) -> 
         """
     )
     result = pytester.runpytest()
-    result.stdout.fnmatch_lines(
-        ["*the marker kcontroller(nodes=5) is of a kcluster, and kc_system takes it in its call"]
-    )
+    result.stdout.fnmatch_lines(["*the marker kcontroller(nodes=5) configures kcluster, not kc_system"])
     result.assert_outcomes(errors=1)
 
 
@@ -332,8 +328,8 @@ def test_the_summary_begins_with_the_reason(pytester: pytest.Pytester) -> None:
     result = pytester.runpytest("-p", "no:randomly")
     result.stdout.fnmatch_lines(
         [
-            "*- kc_system: to run it again -*",
-            "*- kc_system 2: to run it again -*",
+            "*- kc_system: to rerun -*",
+            "*- kc_system 2: to rerun -*",
             "FAILED test_it.py::test_1 - node 0 did not start: it ended *",
             "FAILED test_it.py::test_2 - value-never-decreases(/x) is violated: *",
         ]
@@ -387,7 +383,7 @@ def test_who_takes_it_for_the_system_is_told_to_call_it(kc_system: KSystems) -> 
 
 
 def test_what_nodes_of_ours_are_told_is_refused(kc_system: KSystems) -> None:
-    with pytest.raises(UsageError, match=r"programs of yours as nodes, and log_dirs is of ours\n  -> leave it out"):
+    with pytest.raises(UsageError, match=r"log_dirs applies only to built-in nodes, not to kc_system\n  -> remove it"):
         kc_system(COMMAND, log_dirs=2)
 
 
@@ -397,7 +393,7 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     system = kc_system([*program(text), "{zk}"], nodes=2)
     system._driver.call(system._cluster.drain_output())
     others = r"2 lines were printed that are no JSON object; the first: INFO me - \{\}"
-    with pytest.raises(WaitTimeoutError, match=rf"node 0 says .*: it has said nothing; {others}"):
+    with pytest.raises(WaitTimeoutError, match=rf"node 0 prints .*: it has printed no JSON object; {others}"):
         system.wait_for_message(0, leads="/x", timeout_s=0.1)
     with pytest.raises(
         UsageError, match=r'latency: this backend has no .*\n  -> name {peers} .*; or use mode="zookeeper"'
@@ -420,14 +416,14 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
         system.chaos.inject("freeze", target="random")
     assert "pause" in str(offered.value) and "depose" not in str(offered.value)
     for path in ("x/y", "/x/", "/x/*"):
-        with pytest.raises(UsageError, match="nobody can own "):
+        with pytest.raises(UsageError, match="no session can own "):
             system.wait_for_owner(path)
-        with pytest.raises(UsageError, match="nobody can own "):
+        with pytest.raises(UsageError, match="no session can own "):
             system.owner(path)
     with pytest.raises(UsageError, match="there is no node 7; there are: 0, 1"):
         system.wait_for_owner("/x", other_than=7)
     with pytest.raises(
-        UsageError, match=r"its program is not told where to listen\n  -> write {port} into its command"
+        UsageError, match=r"its program is not given a port to listen on\n  -> add {port} to its command"
     ):
         system.address(0)
     with pytest.raises(
@@ -445,5 +441,5 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     }
     assert {told.filename for told in idle} == {__file__}
     assert any("objects; node 0: 2 lines were printed that are no JSON object" in str(told.message) for told in idle)
-    with pytest.raises(UsageError, match=r"'/x' is no invariant"):
+    with pytest.raises(UsageError, match=r"'/x' is not an invariant"):
         system.check("/x")  # type: ignore[arg-type]
