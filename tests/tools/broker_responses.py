@@ -1,4 +1,4 @@
-"""What a broker answers to a request of the controller that it has carried out, but for the partitions that failed."""
+"""Builds a broker's response to a controller request."""
 
 from __future__ import annotations
 
@@ -22,8 +22,11 @@ def response_to(
     error: ErrorCode = ErrorCode.NONE,
     unnamed: Collection[str] = (),
 ) -> Any:
-    """Of a LeaderAndIsr or a StopReplica; `error` concerns it as a whole, `failed` has partitions (`t-0`). A StopReplica's
-    does not name those that are `unnamed`."""
+    """Returns the response to a LeaderAndIsr or StopReplica.
+
+    `error` is the top-level error, and `failed` maps partitions (`t-0`) to errors. A StopReplica response omits the
+    partitions in `unnamed`.
+    """
     if isinstance(request, LeaderAndIsrRequest):
         topics = [
             LeaderAndIsrTopicError(

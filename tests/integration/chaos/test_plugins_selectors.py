@@ -54,7 +54,7 @@ duration_s = 1
 
 MINE = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
 NO_ANSWER = f"the call did not return within {scaled(0.2):g} s; it was stuck at"
-STUCK = "when it was tried at the start of the node; it is not asked in any term"
+STUCK = "in the check at node start; the selector is disabled for all terms"
 
 
 def played(directory: Path, selectors: str, *options: str, backend: str = "sim") -> tuple[int, dict[str, Any]]:
@@ -95,8 +95,8 @@ def stock_us(tmp_path_factory: pytest.TempPathFactory) -> int:
             f"{NO_ANSWER} kct_led_sleeps.py:10; it cannot be interrupted and keeps running in a background thread",
             STUCK,
         ),
-        ("kct_led_raises", "raise ValueError('no idea')", "it raised ValueError('no idea')", ""),
-        ("kct_led_garbage", "return b'\\x00' * 10**7", "b'\\x00", " is no LeaderChoice"),
+        ("kct_led_raises", "raise ValueError('no idea')", "the selector raised ValueError('no idea')", ""),
+        ("kct_led_garbage", "return b'\\x00' * 10**7", "b'\\x00", " is not a LeaderChoice"),
         ("kct_led_dead", "return LeaderChoice(77, (77,))", "leader 77 is not live", ""),
         ("kct_led_stranger", "return LeaderChoice('x', partition.isr)", "LeaderChoice(leader='x'", " lists or tuples"),
         (
@@ -134,4 +134,7 @@ def test_one_that_hangs_in_an_election_of_real_nodes(tmp_path: Path, monkeypatch
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
     assert entries["leader-in-isr"]["verdict"] == "held", "by ZooKeeper's own log"
-    assert f"{NO_ANSWER} kct_led_later.py:10; it is not asked again in this term" in entries["selectors-answer"]["seen"]
+    assert (
+        f"{NO_ANSWER} kct_led_later.py:10; the selector is disabled for this term"
+        in entries["selectors-answer"]["seen"]
+    )

@@ -40,7 +40,7 @@ def test_a_violation_with_odd_text_is_status_1_on_every_stream(tmp_path: Path, e
     assert (done.returncode, done.stderr) == (1, b"")
     text = done.stdout.decode(encoding)
     assert "2 runs: 2 violated" in text
-    assert r"it raised raw \x00 \x1b[31m \x12 \ud800 ]]> <script>alert(1)</script>" in text
+    assert r"the selector raised raw \x00 \x1b[31m \x12 \ud800 ]]> <script>alert(1)</script>" in text
     assert all(char.isprintable() or char == "\n" for char in text)
     assert len((tmp_path / "summary.md").read_text(encoding="utf-8")) > 0
     runs = sorted((tmp_path / "runs").glob("*/*/verdicts.json"))
@@ -53,5 +53,5 @@ def test_an_exception_without_a_repr_is_named_by_its_type(tmp_path: Path) -> Non
     done = played(tmp_path, campaign, "--seeds", "1", encoding="utf-8")
 
     assert done.returncode == 1, done.stderr
-    assert "it raised <MuteError whose repr raises RuntimeError>" in done.stdout.decode()
+    assert "the selector raised <MuteError whose repr raises RuntimeError>" in done.stdout.decode()
     assert len(done.stdout) < 10 * MAX_LENGTH

@@ -121,7 +121,7 @@ def test_elect_unclean_gives_a_leader_to_what_has_none(tmp_path: Path) -> None:
         await wait_for(cluster, lambda now: now.isr == (0,))
         await cluster.kill(0)
         await wait_for(cluster, lambda now: now.leader == NO_LEADER)
-        with pytest.raises(UsageError, match="t-0 gets no leader: t-0: no replica may lead it"):
+        with pytest.raises(UsageError, match="t-0 gets no leader: t-0: no replica is eligible to lead"):
             await execute(cluster, ElectUnclean(topic="t"))
         await cluster.restart(1)
         await execute(cluster, ElectUnclean(topic="t"))

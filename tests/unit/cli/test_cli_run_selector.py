@@ -95,10 +95,10 @@ def test_a_plugins_options_reach_it(mine: list[str], capsys: pytest.CaptureFixtu
     status, said = answer(capsys, *mine, "--option", "broker=7")
     assert (status, said["rejected"]) == (1, "leader 7 is not live")
     status, said = answer(capsys, *mine, "--option", "broker=9")
-    assert (status, said["answer"], said["rejected"]) == (1, "'nine'", "'nine' is no LeaderChoice")
+    assert (status, said["answer"], said["rejected"]) == (1, "'nine'", "'nine' is not a LeaderChoice")
     status, said = answer(capsys, *mine, "--option", "broker=8")
     assert (status, said["answer"][:22]) == (1, "LeaderChoice(leader=2,")
-    assert said["rejected"].endswith(" names brokers by something else than their ids, in lists or tuples")
+    assert said["rejected"].endswith(" must identify brokers by integer ids, in lists or tuples")
 
 
 def test_a_selector_that_raises_is_shown_with_the_place(

@@ -266,7 +266,7 @@ DONE = node(9, "controller.failover", epoch=6, partitions=1, duration_us=1, zxid
         (FAILED, "violated"),
         (FAILED[:2], "held"),
         ((*FAILED[:2], {**DONE, "epoch": 5}, {**FAILED[2], "epoch": 6}), "held"),
-        ((*FAILED[:2], {**FAILED[2], "reason": "/controller is not ours any more"}), "held"),
+        ((*FAILED[:2], {**FAILED[2], "reason": "this session no longer owns /controller"}), "held"),
     ],
 )
 def test_consecutive_failover_failures(events, verdict):
