@@ -15,8 +15,7 @@ from kcontroller_chaos.admin import ACTIONS, AdminAction, CreateTopic, Situation
 from kcontroller_chaos.campaign.actions import FAULT, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.specs import GeneratorSpec
-from kcontroller_chaos.catalogue.placement import POINTS
-from kcontroller_chaos.catalogue.zookeeper import default_target
+from kcontroller_chaos.catalogue.placement import POINTS, default_target
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
