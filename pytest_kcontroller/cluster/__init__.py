@@ -1,1 +1,5 @@
-"""Clusters made real: the contract (contract.py), what all have in common (observed.py), and one package per backend."""
+"""Clusters for tests and campaigns.
+
+contract.py and capabilities.py define the interface, and base.py implements the part that every backend shares.
+A simulated cluster is in sim/. A real one (real/) combines a host (hosts/) with a node kind (nodes/).
+"""

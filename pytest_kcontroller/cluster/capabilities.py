@@ -1,6 +1,6 @@
-"""What a cluster may have besides what every one must have; asked for in one way: `cluster.capability(HOLDS)`.
+"""Optional features of a cluster. A fault gets one with, for example, `on.cluster.capability(HOLDS)`.
 
-Which backend lacks what is in its entry of the registry, which imports this: so it is light.
+The backend registry imports this module, so it must stay cheap to import.
 """
 
 from __future__ import annotations
@@ -23,39 +23,53 @@ T_co = TypeVar("T_co", covariant=True)
 
 @dataclass(frozen=True, slots=True)
 class Capability(Generic[T_co]):
-    """`name` as it is said of a backend: "it has no `name`". `what`: what somebody wants who asks for it."""
+    """Identifies an optional feature. `name` and `what` name and describe it in error messages."""
 
     name: str
     what: str
+    protocol: type = field(default=object, compare=False, repr=False)
+    """The protocol that implementations inherit from. A capability without methods has none."""
 
     def __str__(self) -> str:
         return f"{self.name} ({self.what})"
 
 
 class Holds(Protocol):
-    """See runtime/holds.py."""
+    """Pauses a node's tasks at named hold points, such as just before a request is sent."""
 
-    async def hold(self, node: int, point: str) -> None: ...
-    async def release(self, node: int, point: str) -> None: ...
-    async def lose(self, node: int, point: str, count: int) -> None: ...
+    async def hold(self, node: int, point: str) -> None:
+        """Makes tasks that reach `point` wait there."""
+        ...
+
+    async def release(self, node: int, point: str) -> None:
+        """Disarms `point` and lets the waiting tasks continue."""
+        ...
+
+    async def lose(self, node: int, point: str, count: int) -> None:
+        """Drops the next `count` messages that pass `point`."""
+        ...
 
 
 class CrashPoints(Protocol):
-    """See sim/crash_points.py."""
+    """Freezes a node exactly at a ZooKeeper write or a controller request."""
 
     async def reach(self, nodes: Sequence[int], point: str, count: int) -> int:
-        """Until one of `nodes`, the answer, is just at its `count`-th write, written or request from now on; there it
-        stands, until `thaw`."""
+        """Waits until one of `nodes` reaches `point` for the `count`-th time from now, freezes that node, and returns
+        its id.
+        """
         ...
 
-    async def thaw(self, node: int) -> None: ...
+    async def thaw(self, node: int) -> None:
+        """Lets a frozen node continue."""
+        ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeStatus:
-    """What a node reports of itself. `epoch` is the controller epoch that it knows; `session` 0: it has none now.
+    """A node's report of its own state.
 
-    `pending` is what it has yet to do as the controller: events, and requests that are not answered.
+    `active` is True if the node acts as the controller. `epoch` is the controller epoch that it knows. `session` is 0
+    if it has no ZooKeeper session. `pending` counts the controller's queued events and unanswered requests.
     """
 
     node: int
@@ -67,7 +81,7 @@ class NodeStatus:
     raw: Mapping[str, Any] = field(default_factory=dict)
 
     def event(self) -> history.NodeStatus:
-        """For the history."""
+        """Returns the status as a history event."""
         from pytest_kcontroller.model import history
 
         session = hex(self.session) if self.session else None
@@ -77,205 +91,231 @@ class NodeStatus:
 
 
 class Reports(Protocol):
-    """What nodes of ours answer when they are asked."""
+    """Queries a built-in node. Every method returns None if the node does not respond, for example while it is paused."""
 
     async def status(self, node: int) -> NodeStatus | None:
-        """None: it does not answer (ended, paused)."""
+        """Returns the node's current status."""
         ...
 
     async def caught_up(self, node: int) -> NodeStatus | None:
-        """As `status`; what ZooKeeper had to tell it when it was asked has come, or is among what is pending."""
+        """Like `status`, but ZooKeeper notifications that were in flight at the call are processed or counted as
+        pending.
+        """
         ...
 
     async def metadata(self, node: int) -> Mapping[str, Any] | None:
-        """What UpdateMetadata has told the node (broker.metadata.MetadataCache.to_json); None: it does not answer."""
+        """Returns the node's metadata cache, which UpdateMetadata requests fill, as JSON data."""
         ...
 
     async def metrics(self, node: int) -> Mapping[str, Any] | None:
-        """What its controller counts (controller.metrics.Metrics.to_json); None: it does not answer."""
+        """Returns the controller metrics of the node as JSON data."""
         ...
 
 
 class Clients(Protocol):
-    """Whoever is outside of the cluster and talks to its nodes; see contract.CLIENT."""
+    """Lets Kafka clients outside the cluster connect to its nodes."""
 
     def client_address(self, node: int) -> Address:
-        """Where clients reach `node`: over a link of their own, of the plane `client`."""
+        """Returns the address where clients reach `node`, through the link on the `client` plane."""
         ...
 
 
 @with_former_names
 class ZooKeepers(Protocol):
-    """ZooKeeper's own servers, by their numbers from 1; what is done to one raises UsageError if there is no such."""
+    """Controls the ZooKeeper servers, which are numbered from 1. An unknown number raises UsageError."""
 
     @property
     def harness_sessions(self) -> tuple[int, ...]:
-        """Those that the harness has had so far: no node's, and they can end with a server as a node's can."""
+        """The ids of all admin sessions so far. A server fault can expire them like a node's session."""
         ...
 
     async def zookeeper_modes(self, limit_s: float) -> Mapping[int, str | None]:
-        """What each says that it is when a client asks: `standalone`, `leader`, `follower`; None: it serves nobody, or does
-        not answer in `limit_s`."""
+        """Returns each server's mode: `standalone`, `leader` or `follower`.
+
+        The mode is None if the server is not serving clients or does not respond within `limit_s`.
+        """
         ...
 
     def zookeeper_state(self, server: int) -> str | None:
-        """The operating system's letter for its process (T: stopped); None: it has ended."""
+        """Returns "T" if the server's process is paused, None if it has exited, and otherwise "S"."""
         ...
 
-    async def kill_zookeeper(self, server: int) -> None: ...
-    async def pause_zookeeper(self, server: int) -> None: ...
+    async def kill_zookeeper(self, server: int) -> None:
+        """Kills the server with SIGKILL."""
+        ...
+
+    async def pause_zookeeper(self, server: int) -> None:
+        """Pauses the server with SIGSTOP."""
+        ...
+
     async def recover_zookeeper(self, servers: Sequence[int]) -> None:
-        """These go on or are started again; returns when they serve, if those that others hold up leave a majority, and if
-        all are there, under one leader. Raises EnvironmentFailure."""
+        """Resumes or restarts the servers. Raises EnvironmentFailure if they do not recover.
+
+        If a majority is now running, waits until these servers serve clients. If all are running, also waits for a
+        single leader.
+        """
         ...
 
 
 class SessionClose(Protocol):
-    """A node closes its session when it is told to, and opens another one."""
+    """Makes a node close its own ZooKeeper session."""
 
-    async def close_session(self, node: int) -> None: ...
+    async def close_session(self, node: int) -> None:
+        """Tells the node to close its session and open a new one."""
+        ...
 
 
 class Brokers(Protocol):
-    """That its nodes are brokers with a controller: contract.Coordination has what can be asked of it."""
+    """Marks a cluster whose nodes are brokers with a controller, so that the topic methods of `Coordination` apply."""
 
 
 class Peers(Protocol):
-    """That its nodes reach each other over links of their own, at whose ends Kafka's ApiVersions is answered
-    (contract.Links.route): by the nodes, or by what stands before them (system/peer_relay.py)."""
+    """Marks a cluster with a separate link between each pair of nodes.
+
+    The far end of each link (`Links.route`) responds to Kafka's ApiVersions: either the node or a relay in front of it
+    does.
+    """
 
 
 class Clocks(Protocol):
-    """The wall clock as one node sees it."""
+    """Controls each node's wall clock separately."""
 
     async def jump(self, node: int, by_ms: int) -> None:
-        """It is so much later for the node from now on, or earlier; what it measures goes on as it did."""
+        """Moves the node's wall clock by `by_ms`, which may be negative. Its monotonic clock is not affected."""
         ...
 
     async def wall_ms(self, node: int) -> int | None:
-        """Milliseconds since 1970, as the node says; None: it does not answer."""
+        """Returns the node's time in milliseconds since the Unix epoch, or None if the node does not respond."""
         ...
 
 
 @with_former_names
 class Disks(Protocol):
-    """What a node keeps, whichever process it is."""
+    """Inspects and damages a node's disk, which persists across restarts."""
 
     def files(self, node: int) -> Mapping[str, int]:
-        """Name -> bytes, as they are on its disk now, and will be again on one that has failed."""
+        """Returns the size in bytes of each file, including the files in failed log directories."""
         ...
 
     def wipe(self, node: int) -> None:
-        """It has a new, empty one, whatever was wrong with the old one; to be called while the node has no process."""
+        """Replaces the disk with an empty, healthy one. The node must not be running."""
         ...
 
     def log_dirs_of(self, node: int) -> Mapping[str, Collection[str]]:
-        """Name of a broker's log directory -> the partitions (TOPIC-NUMBER) that it keeps there, of those that have not
-        failed, in their order; of a broker with one, that is its whole disk: one without a name."""
+        """Returns the partitions (`TOPIC-NUMBER`) in each healthy log directory, in directory order.
+
+        If a broker has one log directory, that directory is the whole disk and its name is "".
+        """
         ...
 
     def fail_log_dir(self, node: int, name: str) -> None:
-        """Nothing can be read or written there from now on, whether its process runs or not. Raises UsageError: there is
-        none of that name; EnvironmentFailure: it has failed already."""
+        """Makes all reads and writes in the directory fail, whether or not the node is running.
+
+        Raises UsageError for an unknown name, and EnvironmentFailure if the directory has already failed.
+        """
         ...
 
     def repair_log_dir(self, node: int, name: str) -> None:
-        """It works again, and has all that it had; does nothing to one that does. Raises UsageError: there is none of that
-        name."""
+        """Restores a failed directory with its contents. Ignores a healthy one. Raises UsageError for an unknown name."""
         ...
 
 
 class SizedDisks(Protocol):
-    """What a node keeps is on a file system that no other has, of a size."""
+    """Gives each node its own file system of limited size."""
 
     async def fill_disk(self, node: int) -> None:
-        """There is no room for a write, whether its process runs or not, until it is freed or wiped (Disks)."""
+        """Makes writes fail for lack of space until the disk is freed or wiped. Works whether or not the node is
+        running.
+        """
         ...
 
     def free_disk(self, node: int) -> None:
-        """There is room again; does nothing to one that has some."""
+        """Frees the space that `fill_disk` took, if any."""
         ...
 
 
 @with_former_names
 class SimulatorFaults(Protocol):
-    """What nobody can do to a real machine at the moment that a test wants."""
+    """Faults that only the simulator can inject."""
 
     def revert_last_write(self, node: int, *, torn: bool) -> str | None:
-        """A power failure on a disk that lied: see sim/disk.py. Which file; None: nothing was ever written."""
+        """Loses the node's last disk write, or truncates it if `torn`, as a power failure can if the disk ignores
+        fsync.
+
+        Returns the file's name, or None if nothing was ever written.
+        """
         ...
 
     def delay_removal(self, delay_ms: int) -> None:
-        """ZooKeeper removes the ephemerals of a session so long after it has ended; 0: at once."""
+        """Makes ZooKeeper delete a session's ephemeral znodes `delay_ms` after the session ends. 0 removes the delay."""
         ...
 
     def lag(self, node: int, lag_ms: int) -> None:
-        """The node is connected with a follower that has everything so late; 0: not late any more."""
+        """Connects the node to a ZooKeeper follower that lags by `lag_ms`. 0 removes the lag."""
         ...
 
     def lag_of(self, node: int) -> tuple[int, int]:
-        """By how many milliseconds the node's server lags, and how many transactions it has not yet."""
+        """Returns the lag of the node's ZooKeeper server in milliseconds, and the number of transactions that it lacks."""
         ...
 
 
 class Containers(Protocol):
-    """What is done to the container that a node is."""
+    """Faults on the container that a node runs in."""
 
     async def disconnect(self, node: int) -> None:
-        """From its network: nothing reaches it, and it reaches nobody. Raises UsageError: it does not run."""
+        """Disconnects the container from its network. Raises UsageError if the node is not running."""
         ...
 
     async def connect(self, node: int) -> None:
-        """At its address again; does nothing if it is there, or has ended."""
+        """Reconnects the container at its former address. Does nothing if it is connected or has exited."""
         ...
 
     def interfaces(self, node: int) -> tuple[str, ...] | None:
-        """To networks, as the kernel says, besides the loopback; None: it has ended."""
+        """Returns the container's network interfaces, except loopback, as the kernel lists them. None if it has exited."""
         ...
 
     async def limit_memory(self, node: int, limit: int | None) -> None:
-        """To so many bytes, swap included; None: to all that the machine has. Does nothing if it has ended.
+        """Limits memory plus swap to `limit` bytes, or to the machine's memory if None. Does nothing if the node has
+        exited.
 
-        Raises EnvironmentFailure: the engine refuses, as the kernel may for one that uses more already."""
+        Raises EnvironmentFailure if Docker rejects the limit, which can happen if the container already uses more.
+        """
         ...
 
     async def memory(self, node: int) -> tuple[int, int] | None:
-        """Bytes that it may have, as the kernel or the engine says, and that it has now; None: it has ended."""
+        """Returns the container's memory limit and usage in bytes, or None if it has exited."""
         ...
 
 
 class ZooKeeperBytes(Protocol):
-    """The links to ZooKeeper carry bytes, so that what is done to bytes (model/toxics.py) can be done to them."""
+    """The links to ZooKeeper are TCP streams, so every kind of toxic applies to them."""
 
     def zookeeper_route(self, node: int) -> tuple[Transport, Address]:
-        """How to connect to ZooKeeper over the link that `node` uses, with its faults."""
+        """Returns a transport and an address that reach ZooKeeper over the link of `node`, including its faults."""
         ...
 
 
-HOLDS: Capability[Holds] = Capability("hold points", "a task of a node waits where it is told to")
-CRASH_POINTS: Capability[CrashPoints] = Capability("crash points", "a node stands still just at a write or request")
-REPORTS: Capability[Reports] = Capability(
-    "reports of nodes", "a node says who it takes for controller, and its metadata"
-)
-CLIENTS: Capability[Clients] = Capability("sockets for clients", "Kafka's clients and tools connect with its nodes")
+HOLDS: Capability[Holds] = Capability("hold points", "pausing a node's task at a named point", Holds)
+CRASH_POINTS: Capability[CrashPoints] = Capability("crash points", "freezing a node at a write or request", CrashPoints)
+REPORTS: Capability[Reports] = Capability("node reports", "querying a node's status and metadata", Reports)
+CLIENTS: Capability[Clients] = Capability("client connections", "sockets for Kafka clients and tools", Clients)
 ZOOKEEPERS: Capability[ZooKeepers] = Capability(
-    "ZooKeeper servers", "they are several, or one of them is ended or stopped by itself"
+    "ZooKeeper servers", "an ensemble, or killing or pausing a server", ZooKeepers
 )
-BROKERS: Capability[Brokers] = Capability("brokers", "nodes of Kafka's, with a controller and topics")
-PEERS: Capability[Peers] = Capability("links between nodes", "nodes reach each other over proxies")
-CLOCKS: Capability[Clocks] = Capability("clocks of their own", "what time it is for a node is set for it alone")
-DISKS: Capability[Disks] = Capability("disks of its nodes", "what a node keeps is looked at, and taken from it")
-SIZED_DISKS: Capability[SizedDisks] = Capability("disks of a size of their own", "there is no room on a node's disk")
+BROKERS: Capability[Brokers] = Capability("brokers", "Kafka-style nodes with a controller and topics")
+PEERS: Capability[Peers] = Capability("links between nodes", "a proxy between each pair of nodes")
+CLOCKS: Capability[Clocks] = Capability("per-node clocks", "changing the time of one node", Clocks)
+DISKS: Capability[Disks] = Capability("node disks", "inspecting, failing and wiping a node's data", Disks)
+SIZED_DISKS: Capability[SizedDisks] = Capability("size-limited disks", "filling a node's disk", SizedDisks)
 SIMULATOR_FAULTS: Capability[SimulatorFaults] = Capability(
-    "powers of a simulator",
-    "a disk loses what it has kept, ZooKeeper removes ephemerals late, or lags behind",
+    "simulator-only faults", "lost disk writes, delayed ephemeral deletion, ZooKeeper lag", SimulatorFaults
 )
 ZOOKEEPER_BYTES: Capability[ZooKeeperBytes] = Capability(
-    "bytes on the links to ZooKeeper", "they are slow, cut into pieces, or counted"
+    "byte-level faults on ZooKeeper links", "throttling, slicing or limiting the data", ZooKeeperBytes
 )
-CONTAINERS: Capability[Containers] = Capability("containers", "a node is taken from its network, or has less memory")
+CONTAINERS: Capability[Containers] = Capability("containers", "disconnecting a node or limiting its memory", Containers)
 SESSION_CLOSE: Capability[SessionClose] = Capability(
-    "word with a node's client", "it closes its session when it is told to"
+    "client-side session close", "telling a node to close its ZooKeeper session", SessionClose
 )
 OPTIONAL: tuple[Capability[object], ...] = (
     HOLDS,
@@ -293,5 +333,6 @@ OPTIONAL: tuple[Capability[object], ...] = (
     ZOOKEEPER_BYTES,
     CONTAINERS,
 )
+"""All capabilities."""
 PROGRAM_CAPABILITIES: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
-"""What nodes have that are programs of a user's (cluster/nodes/program), whatever these are told: see Program.offers."""
+"""The capabilities of every real cluster, including one that runs a user's program."""

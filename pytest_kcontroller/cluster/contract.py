@@ -1,10 +1,9 @@
-"""The contract of a backend: what engine, faults and fixtures may ask of a cluster, however it is made real.
+"""The interface that every backend's cluster provides to the engine, faults and fixtures.
 
-What every cluster has, in parts: Nodes, Processes, Links, Sessions, and what ZooKeeper holds (Coordination). None of it
-needs a word of a node, so that a system can be driven that is not ours. What a cluster may have besides is behind
-`capability`: Holds, CrashPoints, Reports (capabilities.py).
+`Cluster` combines `Nodes`, `Processes`, `Links`, `Sessions` and `Coordination`. None of them needs the nodes'
+cooperation, so they also work with a user's program. For optional features, see `Cluster.capability`.
 
-Waits are in seconds, already scaled by the caller; every method raises UsageError if its node is unknown.
+Timeouts are in seconds, and the caller applies the timeout scale. Every method raises UsageError for an unknown node.
 """
 
 from __future__ import annotations
@@ -24,13 +23,13 @@ from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.zookeeper.session import ZkSession
 
 ZOOKEEPER = "zookeeper"
-"""The name of ZooKeeper as an end of a link; a node's name is its id in decimal."""
+"""The name of ZooKeeper as the end of a link. A node's name is its id in decimal."""
 
 CLIENT = "client"
-"""The name of whoever is outside of the cluster and talks to its nodes, as the source of a link."""
+"""The name of all clients outside the cluster as the source of a link."""
 
 REQUEST_S = 10.0
-"""A controller answers an admin's request within this time, unscaled, or nobody knows what has become of it."""
+"""Unscaled timeout for an admin request to the controller. After a timeout, the outcome is unknown."""
 
 T = TypeVar("T")
 R = TypeVar("R", bound=Response)
@@ -38,107 +37,114 @@ R = TypeVar("R", bound=Response)
 
 @with_former_names
 class Nodes(Protocol):
-    """Which there are, and how each starts and ends."""
+    """Lists, starts and stops the nodes."""
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        """Ids of all nodes, running or not."""
+        """The ids of all nodes, running or not."""
         ...
 
     @property
     def running(self) -> tuple[int, ...]:
-        """Ids of the nodes whose process lives (also a stopped one: SIGSTOP)."""
+        """The ids of the nodes that have a process, including paused ones."""
         ...
 
     async def add_node(self) -> int:
-        """A further node joins the running cluster, under the next id; returns when it is registered.
+        """Adds a node with the next id, waits until it is registered, and returns the id.
 
-        Raises UsageError if a node is paused, which could not be told of it, or if there are too many; StartError."""
+        Raises UsageError if a node is paused or too many nodes were added, and StartError if the node does not start.
+        """
         ...
 
     @property
     def crashed(self) -> tuple[int, ...]:
-        """Nodes that have ended by themselves, where it is known that nobody has ended them."""
+        """The nodes that exited without being killed or stopped. Only tracked for a user's program."""
         ...
 
     @property
     def ready_s(self) -> float:
-        """A program of a user's is ready within so long after its start, unscaled; 0: the nodes are ours."""
+        """The unscaled start-up timeout of a user's program. 0 for brokers."""
         ...
 
     @property
     def stop_s(self) -> float:
-        """A node that gets SIGTERM has ended within so long, unscaled, whatever the controller does: by its `config`."""
+        """The unscaled maximum time from SIGTERM to a node's exit, even if the controller does not respond."""
         ...
 
     @property
     def checkpoint_s(self) -> float:
-        """A broker writes to its disk at least so often, unscaled: by its `config`."""
+        """The configured interval, unscaled, at which a broker writes its checkpoint to disk."""
         ...
 
     @property
     def log_dirs(self) -> int:
-        """How many log directories each broker has."""
+        """The number of log directories per broker."""
         ...
 
     @property
     def stop_statuses(self) -> tuple[int, ...]:
-        """How a node that gets SIGTERM ends; empty: anyhow."""
+        """The expected exit statuses after SIGTERM. Empty: any status is accepted."""
         ...
 
     @property
     def conflict_statuses(self) -> tuple[int, ...]:
-        """How a node may end that starts while the registration of its predecessor is there; empty: it waits."""
+        """The exit statuses of a node that finds its previous registration at start-up. Empty: the node waits instead."""
         ...
 
     async def kill(self, node: int) -> int:
-        """SIGKILL; returns the observed exit status (-9)."""
+        """Sends SIGKILL and returns the exit status (-9)."""
         ...
 
     async def terminate(self, node: int) -> None:
-        """SIGTERM; returns at once."""
+        """Sends SIGTERM without waiting."""
         ...
 
     async def stop_node(self, node: int) -> int:
-        """SIGTERM: a controlled shutdown, then the end; returns the observed exit status."""
+        """Sends SIGTERM, waits for the controlled shutdown and the exit, and returns the exit status."""
         ...
 
     async def launch(self, node: int) -> None:
-        """Starts the process of a node that has ended, on its directory; waits for nothing else."""
+        """Starts an exited node on its existing data, without waiting for it."""
         ...
 
     async def wait_ready(self, node: int) -> None:
-        """Returns when a node that was launched is registered. Raises StartError: it is not in time, or has ended."""
+        """Waits until a launched node is registered. Raises StartError on a timeout or if the node exits."""
         ...
 
     async def restart(self, node: int) -> None:
-        """Starts a node that has ended, on its directory; returns when it is registered. Raises StartError."""
+        """Calls `launch`, then `wait_ready`."""
         ...
 
     async def not_ready_reason(self, node: int) -> str | None:
-        """Why a node that runs is not ready, as `restart` waits for it; None: it is."""
+        """Returns why a running node is not ready, or None if it is ready."""
         ...
 
 
 class Processes(Protocol):
-    """What can be done to a node's process besides."""
+    """Pauses and resumes a node's process."""
 
-    async def pause(self, node: int) -> None: ...
-    async def resume(self, node: int) -> None: ...
+    async def pause(self, node: int) -> None:
+        """Sends SIGSTOP."""
+        ...
+
+    async def resume(self, node: int) -> None:
+        """Sends SIGCONT."""
+        ...
+
     def process_state(self, node: int) -> str | None:
-        """The operating system's letter for the node's process (T: stopped); None: it has ended."""
+        """Returns "T" if the node's process is paused, None if it has exited, and otherwise "S"."""
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LinkState:
-    """What is in force on a link now, by whoever it was set."""
+    """The toxics that are active on a link, regardless of who added them."""
 
     toxics: tuple[Toxic, ...]
 
     @property
     def cut(self) -> bool:
-        """In both directions."""
+        """True if the link is cut in both directions."""
         return {toxic.stream for toxic in self.toxics if toxic.is_cut} >= set(STREAMS)
 
     def __str__(self) -> str:
@@ -148,95 +154,102 @@ class LinkState:
 
 
 class Links(Protocol):
-    """The ways from node to node and from each node to ZooKeeper: (source, target, plane).
+    """Injects network faults. A link, named by source, target and plane, leads from a node to another node or to
+    ZooKeeper.
 
-    Where clients can connect (capabilities.CLIENTS), theirs to each node are links too. What can be done to the bytes of
-    each direction is toxiproxy's (model/toxics.py); on a link without bytes (capabilities.ZOOKEEPER_BYTES) they can be cut,
-    late, or break the connection.
+    With the `CLIENTS` capability there is also a link from clients to each node. Faults are Toxiproxy toxics. Without
+    the `ZOOKEEPER_BYTES` capability, a link to ZooKeeper only supports cuts, latency and resets.
     """
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        """In the toxic's direction; in the place of another one of its type."""
+        """Adds a toxic, replacing one of the same type and direction."""
         ...
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        """Takes it back, if it is there."""
+        """Removes a toxic if it is present."""
         ...
 
     async def cut(self, source: str, target: str, plane: str, *, direction: Direction = "both") -> None:
-        """A black hole: connections stay open, nothing passes."""
+        """Drops all data, but leaves connections open."""
         ...
 
     async def slow(
         self, source: str, target: str, plane: str, *, delay_ms: int, jitter_ms: int = 0, direction: Direction = "both"
     ) -> None:
-        """What is said on this link is late by so much, more or less `jitter_ms`; 0: not any more."""
+        """Delays data by `delay_ms`, plus or minus `jitter_ms`. If both are 0, removes the delay."""
         ...
 
     async def heal(self, source: str, target: str, plane: str) -> None:
-        """Takes everything back."""
+        """Removes all toxics."""
         ...
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
-        """As whoever carries the link says it, not as it was asked for here."""
+        """Returns the state that the proxy or the simulated network reports."""
         ...
 
     async def reset(self, source: str, target: str, plane: str) -> None:
-        """Its open connections break for both ends; new ones can be made."""
+        """Breaks the open connections at both ends. New connections are still accepted."""
         ...
 
     def route(self, source: str, target: str) -> tuple[Transport, Address]:
-        """How to connect to node `target` over the link (plane control) that node `source` uses, with its faults."""
+        """Returns a transport and an address that reach `target` over the control link of `source`, including its
+        faults.
+        """
         ...
 
     async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:
-        """How long a question to ZooKeeper and its answer take on the node's link to it; None: no answer in `limit_s`."""
+        """Measures a round trip over the node's link to ZooKeeper. Returns None if there is no response within
+        `limit_s`.
+        """
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSession:
-    """A session of a node as ZooKeeper granted it, read where the answer passed the node's link to it."""
+    """A node's ZooKeeper session, read from the connect response on the node's link."""
 
     session_id: int
     password: bytes = field(repr=False)
     timeout_ms: int
-    """As negotiated."""
+    """The negotiated session timeout."""
     connected: bool
-    """Whether the connection is open on which ZooKeeper granted or resumed it."""
+    """True while the connection that created or resumed the session is open."""
     connection: int = field(compare=False)
-    """Which one that is: later ones have greater numbers. It is the same session on another one."""
+    """The sequence number of that connection. It is ignored when sessions are compared."""
 
 
 class Sessions(Protocol):
-    """The nodes' ZooKeeper sessions, as they are seen on their links."""
+    """Observes the nodes' ZooKeeper sessions on their links."""
 
     @property
     def session_timeout_ms(self) -> int:
-        """What nodes ask for."""
+        """The session timeout that nodes request."""
         ...
 
     def session(self, node: int) -> NodeSession | None:
-        """Of a node that runs: the one that ZooKeeper granted or resumed last. None: it has none, or has been refused it."""
+        """Returns the session that a running node last created or resumed. None if it has none, or ZooKeeper rejected
+        it.
+        """
         ...
 
     def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        """All that were granted to a node, of earlier processes too, oldest first."""
+        """Returns all sessions of the node, across restarts, oldest first."""
         ...
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
-        """A second client resumes a session of the node's, the one granted last if none is named, and closes it; returns its
-        id."""
+        """Ends a session by resuming and closing it from a second client, and returns its id. The default is the
+        latest.
+        """
         ...
 
 
 @with_former_names
 class Coordination(Protocol):
-    """What ZooKeeper holds, waits for it, and the topics that are written into it."""
+    """Reads ZooKeeper's state, waits for conditions, and creates topics."""
 
     @property
     def admin(self) -> ZkSession:
-        """A session straight to ZooKeeper: no fault of a link hits it."""
+        """The admin session. It connects directly to ZooKeeper, so link faults do not affect it."""
         ...
 
     async def create_topic(
@@ -248,80 +261,103 @@ class Coordination(Protocol):
         assignment: Mapping[int, Sequence[int]] | None = None,
         topic_id: bool = True,
     ) -> StrategyBadAnswer | None:
-        """As Kafka's tools do; without `topic_id` as those before Kafka 2.8 did, so that the controller gives it an id.
+        """Creates a topic as Kafka's tools do. Without `assignment`, the configured strategy places the replicas.
 
-        The event, to be recorded, says that the strategy's answer could not be used, and the stock one decided. Raises
-        AssignmentError if a strategy refuses, UsageError if the topic exists."""
+        With `topic_id=False`, the controller assigns the id, as it does for tools older than Kafka 2.8. If the
+        strategy's result was invalid and the built-in strategy was used, returns an event that the caller should
+        record. Raises AssignmentError if the strategy rejects the request, and UsageError if the topic exists.
+        """
         ...
 
     async def add_partitions(
         self, name: str, *, partitions: int = 1, assignment: Mapping[int, Sequence[int]] | None = None
     ) -> StrategyBadAnswer | None:
-        """So many more, or those of `assignment`, numbered from the next one on; each with as many replicas as partition 0.
+        """Adds `partitions` partitions, or those in `assignment`, with the replication factor of partition 0.
 
-        As create_topic. Raises UsageError if there is no such topic, or if it is being deleted or reassigned."""
+        Returns the same as `create_topic`. Raises UsageError if the topic does not exist or is being deleted or
+        reassigned.
+        """
         ...
 
     async def write(self, what: str, work: Callable[[ZkSession], Awaitable[T]]) -> T:
-        """What an admin tool writes, in the harness's session. `what` was done, in the past tense: of an interruption.
+        """Runs `work` in the admin session, without retrying. Raises EnvironmentFailure if the outcome is unknown.
 
-        Raises what `work` raises; EnvironmentFailure if ZooKeeper did not answer for sure."""
+        `what` describes the write for that error, in the past tense: "the topic 'a' was created".
+        """
         ...
 
     async def send_to_controller(self, message: Request[R]) -> R:
-        """What an admin client asks, over the controller's own link to itself, and what it is answered.
+        """Sends an admin request over the controller's link to itself, and returns the response.
 
-        Raises UsageError if there is no controller, so that nobody was asked; EnvironmentFailure if it does not answer."""
+        Raises UsageError if there is no controller, and EnvironmentFailure if it does not respond.
+        """
         ...
 
-    async def tree(self) -> Tree: ...
+    async def tree(self) -> Tree:
+        """Returns a snapshot of the controller, broker and partition znodes."""
+        ...
+
     async def leader(self, partition: TopicPartition) -> int | None:
-        """As its state znode says; None: it has none."""
+        """Returns the leader in the partition's state znode, or None if it has no leader."""
         ...
 
-    async def controller(self) -> int | None: ...
+    async def controller(self) -> int | None:
+        """Returns the id in `/controller`, or None if there is no controller."""
+        ...
+
     async def broker_owner(self, node: int) -> int:
-        """The session that owns the node's registration; 0: it is not registered."""
+        """Returns the id of the session that owns the node's registration, or 0 if the node is not registered."""
         ...
 
     async def owner_of(self, path: str) -> int:
-        """The session that owns the ephemeral `path`, or whose child of it comes first in a recipe (cluster/owners.py);
-        0: there is none."""
+        """Returns the id of the session that owns the ephemeral znode `path` or its lowest sequential child, or 0 if
+        none.
+        """
         ...
 
     async def describe_znodes(self, path: str) -> str:
-        """For people: what is below a path or, if it is not there, below the nearest of its parents that is."""
+        """Describes the children of `path`, or of its nearest existing ancestor, for an error message."""
         ...
 
     def non_json_stdout(self, node: int) -> str:
-        """For people: what the program that is this node has printed on stdout besides JSON objects; empty: nothing."""
+        """Summarises the lines of a program's stdout that were not JSON objects. Returns "" if there were none."""
         ...
 
     async def drain_output(self) -> None:
-        """Returns when all that programs have printed by now is in the history. Raises EnvironmentFailure: one prints so
-        much that it is not."""
+        """Waits until all program output so far is in the history. Raises EnvironmentFailure if there is too much."""
         ...
 
     async def wait_until(self, what: str, check: Callable[[], Awaitable[str | None]], *, timeout_s: float) -> None:
-        """Until `check` gives None; else WaitTimeoutError with what it gave last."""
+        """Polls until `check` returns None. On a timeout, raises WaitTimeoutError with its last result."""
         ...
 
-    async def wait_for_controller(self, *, other_than: int | None = None, timeout_s: float) -> int: ...
+    async def wait_for_controller(self, *, other_than: int | None = None, timeout_s: float) -> int:
+        """Waits until a node other than `other_than` is the controller, and returns its id."""
+        ...
+
     async def wait_until_known(self, *, timeout_s: float) -> None:
-        """Until a controller knows every node that runs."""
+        """Waits until the controller knows all running nodes."""
         ...
 
-    async def wait_until_converged(self, *, timeout_s: float) -> None: ...
+    async def wait_until_converged(self, *, timeout_s: float) -> None:
+        """Waits until ZooKeeper and all running nodes agree and no work is pending, or until all programs are ready."""
+        ...
 
 
 class Cluster(Nodes, Processes, Links, Sessions, Coordination, Protocol):
-    """What every backend has."""
+    """The interface of `on.cluster` in a fault."""
 
     def capability(self, wanted: Capability[T]) -> T:
-        """Raises NotOnThisBackend. Campaigns are checked for it before anything starts (Campaign.needs)."""
+        """Returns the object that implements an optional feature. Raises NotOnThisBackend if the backend lacks it.
+
+        A campaign's faults are checked against the backend before anything starts.
+        """
         ...
 
-    def has(self, wanted: Capability[object]) -> bool: ...
+    def has(self, wanted: Capability[object]) -> bool:
+        """Returns True if the cluster supports the capability."""
+        ...
+
     async def stop(self) -> None:
-        """Ends everything. Idempotent."""
+        """Stops all nodes and infrastructure. Idempotent."""
         ...

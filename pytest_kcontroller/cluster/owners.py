@@ -1,7 +1,7 @@
-"""Who owns a znode, by ZooKeeper: the session of an ephemeral, or in a recipe that of the child that comes first.
+"""Finds the session that owns a znode: the owner of an ephemeral znode, or the winner of a lock or election recipe.
 
-Recipes for locks and elections (ZooKeeper's own, kazoo's, Curator's, go-zookeeper's) have no ephemeral at the path that they
-are given: each candidate has a sequential one below it, and the lowest number leads.
+In those recipes (ZooKeeper's, kazoo's, Curator's, go-zookeeper's) the path itself is not ephemeral. Each candidate
+creates a sequential child, and the lowest number wins.
 """
 
 from __future__ import annotations
@@ -13,45 +13,47 @@ from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.zookeeper.session import GetChildren, GetData, NoNodeError, UnexpectedZkError, ZkSession
 
 SEQUENCE = re.compile(r"\d{10}$")
-"""What ZooKeeper puts behind the name of a sequential znode. Without a sign: the hyphen of Curator's `latch-0000000001` is
-none, and nobody has two thousand million candidates."""
+"""The suffix of a sequential znode. It is read without a sign, because the hyphen in Curator's `latch-0000000001` is a
+separator, and the counter only overflows after two billion children.
+"""
 
-SHOWN = 6
-"""Of the children of a znode, where somebody may have misspelt one."""
+MAX_LISTED = 6
+"""Maximum number of children that an error message lists."""
 
 
-def foremost(children: Iterable[str]) -> str | None:
-    """The sequential one with the lowest number; None: none of them is sequential."""
+def lowest_sequential(children: Iterable[str]) -> str | None:
+    """Returns the sequential child with the lowest number, or None if no child is sequential."""
     numbered = {name: int(found[0]) for name in children if (found := SEQUENCE.search(name)) is not None}
     return min(numbered, key=lambda name: (numbered[name], name), default=None)
 
 
 async def read_owner(session: ZkSession, path: str) -> int:
-    """The session that owns `path`, or its foremost child; 0: nobody does. Raises what `submit` raises."""
+    """Returns the session that owns `path` or its lowest sequential child, or 0 if there is none."""
     try:
-        if owner := await _owner(session, path):
+        if owner := await ephemeral_owner(session, path):
             return owner
-        first = foremost(getattr(await session.submit(GetChildren(path)), "names", ()))
-        return await _owner(session, f"{path.rstrip('/')}/{first}") if first is not None else 0
+        first = lowest_sequential(getattr(await session.submit(GetChildren(path)), "names", ()))
+        return await ephemeral_owner(session, f"{path.rstrip('/')}/{first}") if first is not None else 0
     except NoNodeError:
         return 0
 
 
-async def around(session: ZkSession, path: str) -> str:
-    """For people: what is below a path or, if it is not there, below the nearest of its parents that is."""
-    there = path.rstrip("/") or "/"
+async def describe_children(session: ZkSession, path: str) -> str:
+    """Describes the children of `path`, or of its nearest existing ancestor, for an error message."""
+    parent = path.rstrip("/") or "/"
     while True:
         try:
-            names = getattr(await session.submit(GetChildren(there)), "names", ())
+            names = getattr(await session.submit(GetChildren(parent)), "names", ())
         except NoNodeError:
-            there = there.rpartition("/")[0] or "/"
+            parent = parent.rpartition("/")[0] or "/"
             continue
-        except UnexpectedZkError:  # an ACL, say
-            return f"{there} may not be read"
-        more = f" and {len(names) - SHOWN} more" if len(names) > SHOWN else ""
-        return f"{there} has {', '.join(printable(name, 100) for name in names[:SHOWN]) or 'no children'}{more}"
+        except UnexpectedZkError:  # for example, an ACL
+            return f"{parent} is not readable"
+        more = f" and {len(names) - MAX_LISTED} more" if len(names) > MAX_LISTED else ""
+        return f"{parent} has {', '.join(printable(name, 100) for name in names[:MAX_LISTED]) or 'no children'}{more}"
 
 
-async def _owner(session: ZkSession, path: str) -> int:
+async def ephemeral_owner(session: ZkSession, path: str) -> int:
+    """Returns the session that owns the znode, or 0 if it is persistent. Raises NoNodeError."""
     found = await session.submit(GetData(path))
     return int(getattr(getattr(found, "stat", None), "ephemeral_owner", 0))

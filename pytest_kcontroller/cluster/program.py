@@ -1,4 +1,4 @@
-"""A program of the user's that a cluster has as its nodes: how each is started, when it is ready, how it is asked to end."""
+"""Describes and validates a user's program that runs as the nodes: its command, readiness check and stop signal."""
 
 from __future__ import annotations
 
@@ -17,68 +17,71 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 
 PLACEHOLDERS: Mapping[str, str] = {
-    "zk": "HOST:PORT of ZooKeeper, over the node's own link; of several servers, with commas between",
+    "zk": "ZooKeeper's HOST:PORT over the node's own link; comma-separated for an ensemble",
     "id": "the node's id, from 0",
-    "port": "a port of its own on 127.0.0.1, to listen on; in a container it is everybody's, on the container's own address",
-    "peers": "0=HOST:PORT,1=HOST:PORT,... of all nodes, each over the node's own link to it; of itself, where it listens",
-    "peer:N": "HOST:PORT of node N alone, as `{peers}` has it",
-    "dir": "a directory of its own, which is there again after a restart",
-    "python": "the Python that kcontroller, or pytest, runs with; in a container `python3`",
-    "session_timeout_ms": "that of the cluster, to ask ZooKeeper for",
+    "port": "a dedicated port on 127.0.0.1 to listen on; in containers, the same port on each container's address",
+    "peers": "0=HOST:PORT,1=HOST:PORT,... for all nodes, over this node's links; its own entry is its listen address",
+    "peer:N": "the HOST:PORT of node N in `{peers}`",
+    "dir": "a dedicated directory that persists across restarts",
+    "python": "the Python interpreter that runs kcontroller or pytest; `python3` in a container",
+    "session_timeout_ms": "the cluster's session timeout, to request from ZooKeeper",
 }
-"""What is filled in, in the command, the environment and the readiness."""
+"""The placeholders that are substituted in `command`, `env` and `ready`."""
 BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
-"""What a cluster of our own nodes is told, and one of programs cannot be."""
-NO_PEERS = "name {peers} in its command or env"
-"""What to do where a program has no links between its nodes."""
+"""Cluster settings that do not apply to a user's program."""
+NO_PEERS = "use {peers} in its command or env"
+"""The hint for a fault that needs links between the program's nodes."""
 READY: Mapping[str, str] = {
-    "session": "it has a ZooKeeper session",
-    "znode": "a znode is there; an ephemeral whose path has {id} in it must be of a session of the node's own",
-    "port": "something listens on its {port}",
-    "log": "it has printed a line with this text",
+    "session": "the node has a ZooKeeper session",
+    "znode": "the znode exists; if it is ephemeral and its path contains {id}, the node's own session must own it",
+    "port": "the node's {port} accepts connections",
+    "log": "the node has printed a line that contains this string",
 }
 SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2")
 READY_S, STOP_S = 30.0, 10.0
-NO_NUL = "which no process can be given"
+NO_NUL = "contains a NUL character, which cannot be passed to a process"
 
 SHELLS = ("sh", "bash", "dash", "zsh")
 _VARIABLE = re.compile(r"\$\{?[A-Za-z_]\w*\}?|^~(?=/|$)")
 _NAME = r"[a-z_]+|peer:\d+|python[\d.]+"
-"""What is taken for a place. Other words with digits are the program's own, as in `${x1}`."""
-_PLACE = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
+"""Matches placeholder names. Other names with digits, as in `${x1}`, are left to the program."""
+_PLACEHOLDER = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
 _UNCLOSED = re.compile(
     rf"\{{({'|'.join(name for name in PLACEHOLDERS if name != 'peer:N')}|peer:\d+)\b(?=[^{{}}]*(?:\{{|$))"
 )
-"""The beginning of a place, with no brace behind it that ends it."""
-_OF_A_SHELL = re.compile(r"[|&;]|\|\||&&|\|&|;;|\d*[<>].*|&>.*", re.DOTALL)
-"""A word that would be none of the program's."""
+"""Matches a placeholder without its closing brace."""
+_SHELL_OPERATOR = re.compile(r"[|&;]|\|\||&&|\|&|;;|\d*[<>].*|&>.*", re.DOTALL)
+"""Matches a shell operator or redirection."""
 SCRIPTS = (".py", ".js", ".mjs", ".cjs", ".ts", ".rb", ".pl", ".php", ".sh", ".jar")
 
 
 class InvalidProgramError(UsageError):
-    """`key`: the one of Program that is wrong."""
+    """`key` names the invalid field of `Program`."""
 
-    def __init__(self, key: str, what: str, hint: str) -> None:
+    def __init__(self, key: str, message: str, hint: str) -> None:
         self.key = key
-        super().__init__(what, where=f"`{key}`", hint=hint)
+        super().__init__(message, where=f"`{key}`", hint=hint)
 
 
 @dataclass(frozen=True, slots=True)
 class Ready:
-    """One of READY, and what it is about: a path, a text."""
+    """A readiness check: a key of READY, and its argument (a znode path or a string)."""
 
     kind: str
-    about: str = ""
+    argument: str = ""
 
     def __str__(self) -> str:
-        return f"{self.kind}:{self.about}" if self.about else self.kind
+        return f"{self.kind}:{self.argument}" if self.argument else self.kind
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Program:
-    """Texts have the names of PLACES in braces. `command` is executed, by no shell, in `directory` (default: the current
-    one); with `image` both are in the place of the image's own, and each node is a container. It is ready within `ready_s`,
-    and has ended `stop_s` after `stop_signal`, unscaled."""
+    """A user's program. Strings may contain PLACEHOLDERS in braces.
+
+    `command` runs without a shell in `directory`, by default the current one. With `image`, each node is a container,
+    and both override the image's defaults. `ready_s` and `stop_s` are the unscaled timeouts for start-up and for
+    exiting after `stop_signal`.
+    """
 
     command: tuple[str, ...]
     image: str = ""
@@ -89,7 +92,7 @@ class Program:
     stop_signal: str = "SIGTERM"
     stop_s: float = STOP_S
     respawn: bool = False
-    """Started again when it ends by itself, as systemd and Kubernetes do."""
+    """Restart a node that exits unexpectedly, as systemd and Kubernetes do."""
 
     @property
     def signal(self) -> signal.Signals:
@@ -97,7 +100,7 @@ class Program:
 
     @property
     def described(self) -> dict[str, object]:
-        """For run.json. The values of the environment may be secrets."""
+        """The description for run.json. It omits environment values, which may be secrets."""
         return {
             "command": list(self.command),
             **({"image": self.image} if self.image else {}),
@@ -108,39 +111,39 @@ class Program:
             "respawn": self.respawn,
         }
 
-    def names(self, place: str) -> bool:
-        """Whether the program is given this one of PLACES."""
+    def uses(self, placeholder: str) -> bool:
+        """Returns True if the command or the environment uses this placeholder."""
         texts = (*self.command, *self.env.values())
-        return any(_place(found) == place for text in texts for found in _PLACE.finditer(text))
+        return any(_placeholder(found) == placeholder for text in texts for found in _PLACEHOLDER.finditer(text))
 
     @property
     def capabilities(self) -> tuple[Capability[object], ...]:
-        """What a cluster of it has: links between its nodes, if they are told of each other."""
+        """The capabilities of a cluster that runs this program. Links between nodes need a peer placeholder."""
         contained = (CONTAINERS,) if self.image else ()
-        linked = (PEERS,) if self.names("peers") or self.names("peer:N") else ()
+        linked = (PEERS,) if self.uses("peers") or self.uses("peer:N") else ()
         return (*PROGRAM_CAPABILITIES, *contained, *linked)
 
     @property
-    def unexpanded(self) -> str:
-        """A hint, if the command has what only a shell replaces; else empty."""
+    def shell_syntax_hint(self) -> str:
+        """A hint if the command contains syntax that only a shell expands, and otherwise ""."""
         found = next((found[0] for word in self.command if (found := _VARIABLE.search(word)) is not None), None)
         if found is None or (self.command and Path(self.command[0]).name in SHELLS):
             return ""
-        return f'no shell runs, so {found} is nothing but these letters: write the path, or sh -c "exec ..."'
+        return f'the command runs without a shell, so {found} is not expanded: write the path, or use sh -c "exec ..."'
 
     @property
-    def astray(self) -> str:
-        """A hint, if a script that the command names is not where it is started; else empty."""
-        names = (word for word in self.command[1:] if Path(word).suffix in SCRIPTS and not _PLACE.search(word))
+    def missing_script_hint(self) -> str:
+        """A hint if the command names a script that is not in the working directory, and otherwise ""."""
+        names = (word for word in self.command[1:] if Path(word).suffix in SCRIPTS and not _PLACEHOLDER.search(word))
         missing = next((name for name in names if not (self.cwd / name).exists()), None)
         if self.image or missing is None:
             return ""
-        return f"there is no {missing!r} in {self.cwd}, where it is started: another place is named with `directory`"
+        return f"{missing!r} was not found in the working directory {self.cwd}: set `directory` to change it"
 
     @property
     def listens(self) -> bool:
-        """Whether it is told where."""
-        return any(map(self.names, ("port", "peers", "peer:N")))
+        """True if the program is given an address to listen on."""
+        return any(map(self.uses, ("port", "peers", "peer:N")))
 
     @property
     def cwd(self) -> Path:
@@ -160,19 +163,21 @@ def parse_program(
     respawn: bool = False,
     nodes: int | None = None,
 ) -> Program:
-    """From what a person wrote: `command` as a shell would take it, or its words, for so many `nodes`. Raises
-    WrongProgramError, also for what cannot be started on this machine, so that nothing else is started; what is in an
-    `image`, nobody knows before."""
-    known = _environment(env or {})
-    for key, text in (("command", command), *(("env", value) for value in known.values()), ("ready", ready)):
-        _check_places(key, text if isinstance(text, str) else " ".join(map(str, text)), nodes)
+    """Builds a Program for a cluster of `nodes` nodes. `command` is a shell-style string or a list of words.
+
+    Raises InvalidProgramError, also if the executable is missing, so that nothing is started in vain. The contents of
+    an `image` are not checked.
+    """
+    variables = _environment(env or {})
+    for key, text in (("command", command), *(("env", value) for value in variables.values()), ("ready", ready)):
+        _check_placeholders(key, text if isinstance(text, str) else " ".join(map(str, text)), nodes)
     words = () if image and not command else _words(command)
     for key, texts in (("command", words), ("image", (image,)), ("directory", (directory,))):
         _check_no_nul(key, texts)
-    made = Program(
+    program = Program(
         command=words,
         image=image,
-        env=known,
+        env=variables,
         directory=directory,
         ready=_ready(ready),
         ready_s=ready_s,
@@ -181,83 +186,80 @@ def parse_program(
         respawn=respawn,
     )
     if stop_signal not in SIGNALS:
-        raise InvalidProgramError("stop_signal", f"{stop_signal!r} is no signal that asks to end", ", ".join(SIGNALS))
+        raise InvalidProgramError("stop_signal", f"{stop_signal!r} is not a supported stop signal", ", ".join(SIGNALS))
     if not image:
-        _check_here(made)
-    if not made.names("zk"):
-        what = "neither the command nor env has {zk}: the program does not know where its ZooKeeper is"
-        raise InvalidProgramError("command", what, 'write {zk} where it takes the address, or env = { ZK = "{zk}" }')
-    if made.ready.kind == "port" and not made.listens:
-        what = "neither the command nor env has {port} or {peers}: the program does not know where to listen"
-        raise InvalidProgramError("ready", what, 'write {port} where it takes the port, or env = { PORT = "{port}" }')
-    return made
+        _check_local(program)
+    if not program.uses("zk"):
+        message = "neither the command nor env contains {zk}, so the program cannot find ZooKeeper"
+        raise InvalidProgramError("command", message, 'pass {zk} as an argument, or set env = { ZK = "{zk}" }')
+    if program.ready.kind == "port" and not program.listens:
+        message = "neither the command nor env contains {port} or {peers}, so the program does not know where to listen"
+        raise InvalidProgramError("ready", message, 'pass {port} as an argument, or set env = { PORT = "{port}" }')
+    return program
 
 
 def _environment(env: Mapping[str, object]) -> dict[str, str]:
-    """What a process can be given, and nothing that would become another text on the way. A value may be a secret, so
-    none is shown."""
-    known: dict[str, str] = {}
+    """Validates names and values without converting them. Errors omit the values, which may be secrets."""
+    variables: dict[str, str] = {}
     for name, value in env.items():
         if not isinstance(name, str) or not name or {"=", "\0"} & set(name):
-            what = f"{name!r} is no name of a variable"
-            raise InvalidProgramError("env", what, "a name is a text that is not empty and has neither = nor NUL in it")
+            message = f"{name!r} is not a valid variable name"
+            raise InvalidProgramError("env", message, "use a non-empty string without = or NUL")
         if not isinstance(value, str):
-            what = f"the value of {name} is of type {type(value).__name__}, and must be a text"
-            raise InvalidProgramError("env", what, f'write it in quotes: {name} = "..."')
+            message = f"the value of {name} must be a string, not {type(value).__name__}"
+            raise InvalidProgramError("env", message, f'write it in quotes: {name} = "..."')
         if "\0" in value:
-            raise InvalidProgramError("env", f"the value of {name} has a NUL in it, {NO_NUL}", "leave it out")
-        known[name] = value
-    return known
+            raise InvalidProgramError("env", f"the value of {name} {NO_NUL}", "remove it")
+        variables[name] = value
+    return variables
 
 
 def _check_no_nul(key: str, texts: Sequence[str]) -> None:
     if found := next((text for text in texts if "\0" in text), None):
-        raise InvalidProgramError(key, f"{found!r} has a NUL in it, {NO_NUL}", "leave it out")
+        raise InvalidProgramError(key, f"{found!r} {NO_NUL}", "remove it")
 
 
-def _check_here(made: Program) -> None:
-    if not made.cwd.is_dir():
+def _check_local(program: Program) -> None:
+    if not program.cwd.is_dir():
         raise InvalidProgramError(
-            "directory", f"there is no directory {made.cwd}", "it is read from the current one on"
+            "directory", f"there is no directory {program.cwd}", "a relative path starts at the current directory"
         )
-    _check_there(made.command[0], made)
-    if (file := _jar(made.command)) and not _PLACE.search(file) and not (made.cwd / file).exists():
-        hint = made.unexpanded or "it is read from the current directory on: is it built, or its name misspelt?"
-        raise InvalidProgramError("command", f"there is no file {file!r} in {made.cwd}", hint)
+    _check_executable(program)
+    if (file := _jar(program.command)) and not _PLACEHOLDER.search(file) and not (program.cwd / file).exists():
+        hint = (
+            program.shell_syntax_hint
+            or "a relative path starts at the current directory: build the file, or check its name"
+        )
+        raise InvalidProgramError("command", f"there is no file {file!r} in {program.cwd}", hint)
 
 
 def _jar(words: Sequence[str]) -> str:
-    """What Java is to execute; empty: another program, or another way."""
+    """Returns the file in `java -jar FILE`, or "" for any other command."""
     return words[words.index("-jar") + 1] if Path(words[0]).name == "java" and "-jar" in words[:-1] else ""
 
 
-def filled(text: str, values: Mapping[str, object]) -> str:
-    """With the values of PLACES; `{{id}}` is `{id}`."""
-    return _PLACE.sub(lambda found: f"{{{found[1]}}}" if found[1] else str(values.get(found[2], found[0])), text)
+def substitute(text: str, values: Mapping[str, object]) -> str:
+    """Replaces the placeholders with `values`. `{{id}}` gives a literal `{id}`."""
+    return _PLACEHOLDER.sub(lambda found: f"{{{found[1]}}}" if found[1] else str(values.get(found[2], found[0])), text)
 
 
-def peer(node: int) -> str:
-    """What is said in braces for the address of this one."""
-    return f"peer:{node}"
-
-
-def _place(found: re.Match[str]) -> str | None:
-    """The one of PLACES that it names; None: braces as they are."""
+def _placeholder(found: re.Match[str]) -> str | None:
+    """Returns the key in PLACEHOLDERS for a match, or None for escaped braces."""
     name: str | None = found[2]
     return "peer:N" if name is not None and name.startswith("peer:") else name
 
 
-def _check_places(key: str, text: str, nodes: int | None) -> None:
-    for found in _PLACE.finditer(text):
-        if (place := _place(found)) is None:
+def _check_placeholders(key: str, text: str, nodes: int | None) -> None:
+    for found in _PLACEHOLDER.finditer(text):
+        if (placeholder := _placeholder(found)) is None:
             continue
-        if place not in PLACEHOLDERS:
-            hint = f"{nearest(place, PLACEHOLDERS)}; braces as they are: {{{{{place}}}}}"
-            raise InvalidProgramError(key, f"nothing is filled in for {{{place}}}", hint)
-        if place == "peer:N" and nodes is not None and found[2] not in map(peer, range(nodes)):
-            hint = f"ids are 0 to {nodes - 1}; {{peers}} has those that join later, too"
-            raise InvalidProgramError(key, f"{{{found[2]}}} is no node: there are {nodes}", hint)
-    if unclosed := _UNCLOSED.search(_PLACE.sub("", text)):
+        if placeholder not in PLACEHOLDERS:
+            hint = f"{nearest(placeholder, PLACEHOLDERS)}; for literal braces write {{{{{placeholder}}}}}"
+            raise InvalidProgramError(key, f"unknown placeholder {{{placeholder}}}", hint)
+        if placeholder == "peer:N" and nodes is not None and found[2] not in [f"peer:{node}" for node in range(nodes)]:
+            hint = f"node ids are 0 to {nodes - 1}; {{peers}} also includes nodes that join later"
+            raise InvalidProgramError(key, f"{{{found[2]}}} names an unknown node: the cluster has {nodes}", hint)
+    if unclosed := _UNCLOSED.search(_PLACEHOLDER.sub("", text)):
         name = unclosed[1]
         raise InvalidProgramError(key, f"{{{name} has no closing brace", f"write {{{name}}}")
 
@@ -265,47 +267,51 @@ def _check_places(key: str, text: str, nodes: int | None) -> None:
 def _words(command: str | Sequence[str]) -> tuple[str, ...]:
     try:
         words = tuple(shlex.split(command)) if isinstance(command, str) else tuple(map(str, command))
-    except ValueError as bad:
-        raise InvalidProgramError("command", f"{command!r} cannot be read: {bad}", "quote as in a shell") from None
+    except ValueError as error:
+        raise InvalidProgramError("command", f"cannot parse {command!r}: {error}", "quote it as in a shell") from None
     if not words or not words[0]:
         raise InvalidProgramError("command", "the command is empty", "write a program and its arguments")
-    if isinstance(command, str) and (found := next(filter(_OF_A_SHELL.fullmatch, _as_written(command)), None)):
-        hint = 'write sh -c "exec ..." around what a shell is to read; if it is an argument, quote it'
-        raise InvalidProgramError("command", f"no shell runs, so the program would get {found!r} as an argument", hint)
+    if isinstance(command, str) and (found := next(filter(_SHELL_OPERATOR.fullmatch, _quoted_words(command)), None)):
+        hint = 'wrap shell syntax in sh -c "exec ...", or quote it if it is an argument'
+        raise InvalidProgramError(
+            "command", f"the command runs without a shell, so {found!r} would be passed as an argument", hint
+        )
     return words
 
 
-def _as_written(command: str) -> list[str]:
-    """Its words with their quotes: what is quoted is meant for the program."""
+def _quoted_words(command: str) -> list[str]:
+    """Splits the command but keeps the quotes, so that a quoted operator counts as an argument."""
     try:
         return shlex.split(command, posix=False)
-    except ValueError:  # quotes that these rules do not know; then nothing is said of it
+    except ValueError:  # non-POSIX mode cannot parse this quoting, so skip the check
         return []
 
 
 def _ready(text: str) -> Ready:
-    kind, colon, about = text.partition(":")
+    kind, colon, argument = text.partition(":")
     if kind not in READY:
-        raise InvalidProgramError("ready", f"{text!r} is no readiness", nearest(kind, READY))
-    takes = {"znode": "znode:/a/path", "log": "log:a text"}.get(kind, kind)
-    if (kind in ("znode", "log")) is not bool(about) or (colon and not about):
-        raise InvalidProgramError("ready", f"{text!r} is no readiness", f"write {takes!r}")
-    if kind == "znode" and not about.startswith("/"):
-        raise InvalidProgramError("ready", f"{about!r} is no path of a znode", f"write {takes!r}")
-    if kind == "znode" and {*"{}"} & {*_PLACE.sub("", about)}:
-        raise InvalidProgramError("ready", f"{about!r} has a brace alone", "write {id}, or braces as they are: {{id}}")
-    return Ready(kind, about)
+        raise InvalidProgramError("ready", f"{text!r} is not a valid readiness check", nearest(kind, READY))
+    example = {"znode": "znode:/a/path", "log": "log:some text"}.get(kind, kind)
+    if (kind in ("znode", "log")) is not bool(argument) or (colon and not argument):
+        raise InvalidProgramError("ready", f"{text!r} is not a valid readiness check", f"write {example!r}")
+    if kind == "znode" and not argument.startswith("/"):
+        raise InvalidProgramError("ready", f"{argument!r} is not a znode path", f"write {example!r}")
+    if kind == "znode" and {*"{}"} & {*_PLACEHOLDER.sub("", argument)}:
+        raise InvalidProgramError(
+            "ready", f"{argument!r} has an unmatched brace", "write {id}, or {{id}} for literal braces"
+        )
+    return Ready(kind, argument)
 
 
-def _check_there(program: str, made: Program) -> None:
-    if _PLACE.search(program := filled(program, {"python": sys.executable})):
+def _check_executable(program: Program) -> None:
+    if _PLACEHOLDER.search(name := substitute(program.command[0], {"python": sys.executable})):
         return
-    path = made.env.get("PATH", os.environ.get("PATH", os.defpath))
-    place = str(made.cwd / program) if os.sep in program else program
-    if shutil.which(place, path=path) is not None:
+    search_path = program.env.get("PATH", os.environ.get("PATH", os.defpath))
+    file = str(program.cwd / name) if os.sep in name else name
+    if shutil.which(file, path=search_path) is not None:
         return
-    if os.sep in program and Path(place).exists():
-        raise InvalidProgramError("command", f"{place} cannot be executed", "chmod +x, or name its interpreter first")
-    where = f"in {made.cwd}" if os.sep in program else "on the path"
-    hint = made.unexpanded or "is it built, or its name misspelt?"
-    raise InvalidProgramError("command", f"there is no program {program!r} {where}", hint)
+    if os.sep in name and Path(file).exists():
+        raise InvalidProgramError("command", f"{file} is not executable", "chmod +x, or put its interpreter first")
+    where = f"in {program.cwd}" if os.sep in name else "on PATH"
+    hint = program.shell_syntax_hint or "build it, or check its name"
+    raise InvalidProgramError("command", f"there is no program {name!r} {where}", hint)

@@ -1,4 +1,4 @@
-"""What nodes of ours report of themselves, as the harness reads it."""
+"""Parses the status reports of built-in nodes."""
 
 from __future__ import annotations
 
@@ -8,30 +8,29 @@ from typing import Any
 from pytest_kcontroller.cluster.capabilities import NodeStatus
 
 
-def still_to_do(statuses: Iterable[NodeStatus]) -> str | None:
-    """What came and went before the controller has read it shows nowhere else, and is told to the nodes all the same."""
+def pending_work(statuses: Iterable[NodeStatus]) -> str | None:
+    """Describes the active controller's pending work, if any. It may cause requests that no znode predicts."""
     for status in statuses:
         if status.active and status.pending:
-            what = "watches, events and requests that the controller, node"
-            return f"{what} {status.node}, has still before it: {status.pending}"
+            return f"the controller, node {status.node}, has pending watches, events or requests: {status.pending}"
     return None
 
 
-def status_of(node: int, answer: Mapping[str, Any]) -> NodeStatus:
-    """A node's own report (node.control.NodeReport as JSON) as the harness reads it."""
+def status_of(node: int, report: Mapping[str, Any]) -> NodeStatus:
+    """Parses a `node.control.NodeReport` in JSON form."""
     return NodeStatus(
         node=node,
-        active=bool(answer.get("active")),
-        epoch=int(answer.get("epoch") or 0),
-        session=_session(answer.get("session")),
-        phase=str(answer.get("phase", "")),
-        pending=int(answer.get("pending") or 0),
-        raw=answer,
+        active=bool(report.get("active")),
+        epoch=int(report.get("epoch") or 0),
+        session=_session(report.get("session")),
+        phase=str(report.get("phase", "")),
+        pending=int(report.get("pending") or 0),
+        raw=report,
     )
 
 
 def _session(value: object) -> int:
-    """A session id as `0x...` or a number; 0 for none."""
+    """Parses a session id given as `0x...` or as an integer. Returns 0 if there is none."""
     if isinstance(value, str):
         return int(value, 16) if value else 0
     return value if isinstance(value, int) else 0

@@ -1,4 +1,4 @@
-"""What is said of a call that asks for what cannot be: the same words on every backend."""
+"""Errors for invalid cluster calls, shared so that every backend words them identically."""
 
 from __future__ import annotations
 
@@ -7,50 +7,52 @@ from collections.abc import Sequence
 from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 
-__tracebackhide__ = True  # pytest: a failing call is shown where the test makes it
+__tracebackhide__ = True  # makes pytest show the test's call, not these frames
 
 
 def unknown_node(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -> UsageError:
-    """`also`: what may be said there besides a node."""
+    """`also` lists the valid values other than node ids."""
     known = (*map(str, nodes), *map(repr, also))
     return UsageError(f"there is no node {node!r}; there are: {', '.join(known)}")
 
 
-def not_running(node: int, to_what: str) -> UsageError:
-    return UsageError(f"node {node} does not run, so it cannot {to_what}", hint="restart it first")
+def not_running(node: int, action: str) -> UsageError:
+    return UsageError(f"node {node} is not running, so it cannot {action}", hint="restart it first")
 
 
-def running_already(node: int) -> UsageError:
-    return UsageError(f"node {node} runs already", hint="stop or kill it first")
+def not_responding(node: int) -> EnvironmentFailure:
+    return EnvironmentFailure(f"node {node} does not respond")
 
 
-def failed_already(log_dir: str, node: int) -> str:
-    """`log_dir` as capabilities.Disks has it."""
-    return f"{log_dir or 'the disk'} of node {node} has failed already"
+def already_running(node: int) -> UsageError:
+    return UsageError(f"node {node} is already running", hint="stop or kill it first")
+
+
+def already_failed(log_dir: str, node: int) -> str:
+    return f"{log_dir or 'the disk'} of node {node} has already failed"
 
 
 def session_to_close(
     node: int, newest: NodeSession | None, known: Sequence[NodeSession], session_id: int | None
 ) -> NodeSession:
-    """The one of that id, or the newest if none is named. Raises EnvironmentFailure: the node has none such."""
+    """Returns the session with this id, or `newest` if the id is None. Raises EnvironmentFailure if there is none."""
     found = newest if session_id is None else next((one for one in known if one.session_id == session_id), None)
     if found is None:
-        raise EnvironmentFailure(f"node {node} has no session that could be closed")
+        raise EnvironmentFailure(f"node {node} has no session to close")
     return found
 
 
 def check_known(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -> None:
-    """`also`: what else may be said there, for the sentence. Raises UsageError. True is no node 1, and neither is 1.0,
-    although Python finds them equal."""
+    """Raises UsageError for an unknown node. Rejects True and 1.0, although they equal 1."""
     if type(node) is not int or node not in nodes:
         raise unknown_node(node, nodes, also)
 
 
 def check_log_dir(node: int, name: object, names: Sequence[str]) -> None:
-    """Raises UsageError. `names` are those of the node's log directories."""
+    """Raises UsageError unless `name` is one of the node's log directories, `names`."""
     if name in names:
         return
     if len(names) == 1:
-        more = "name it '', or start the cluster with more `log_dirs`"
-        raise UsageError(f"node {node} has one log directory, which is its disk", hint=more)
+        hint = "use the name '', or start the cluster with more `log_dirs`"
+        raise UsageError(f"node {node} has only one log directory, which is its whole disk", hint=hint)
     raise UsageError(f"node {node} has no log directory {name!r}; there are: {', '.join(names)}")

@@ -1,9 +1,7 @@
-"""Backends: what a cluster can be made of. The table is the only place that knows their names.
+"""The registry of backends. No other module knows their names: code tests a property such as `simulated` or `lacks`.
 
-Whoever must treat them differently asks for a property (`simulated`, `lacks`), never for a name. A further backend is a
-module here (see BackendModule) and an entry of the table: options, markers, checks, runs and fixtures take it from there.
-Only the standard library is imported here, because a command line that prints its help, and a foreign project's pytest,
-read this too.
+To add a backend, write a module (see `BackendModule`) and add it to `BACKENDS`. Options, markers, checks and fixtures
+pick it up from there. `kcontroller --help` and every pytest start import this module, so it must stay cheap to import.
 """
 
 from __future__ import annotations
@@ -14,12 +12,14 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, cast
 
+from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.capabilities import (
     CLIENTS,
     CLOCKS,
     CONTAINERS,
     CRASH_POINTS,
     HOLDS,
+    OPTIONAL,
     REPORTS,
     SESSION_CLOSE,
     SIMULATOR_FAULTS,
@@ -40,39 +40,44 @@ if TYPE_CHECKING:
 
 
 PLUGINS = ("plugins", "settings")
-"""That what is chosen can be loaded, which every backend needs."""
+"""The `doctor` checks that every backend needs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Backend:
-    """The facts that are known before anything of it is imported."""
+    """What is known about a backend without importing it."""
 
     name: str
     help: str
-    """What its clusters are made of, as a part of a sentence."""
+    """A phrase that describes the backend in help texts."""
     module: str
-    """Where its runs are opened: a BackendModule."""
+    """The name of its `BackendModule`."""
     simulated: bool = False
-    """Its time is virtual: a seed is one history, runs are played side by side and hunted, nothing has a socket."""
+    """True if it uses virtual time and no sockets. Each seed then gives one history, and runs can execute in parallel.
+    """
     needs: tuple[str, ...] = PLUGINS
-    """What must be on a machine, by the names of `kcontroller doctor`."""
+    """The `kcontroller doctor` checks that must pass."""
     zookeepers: tuple[str, ...] = ZOOKEEPER_KINDS
-    """Where its ZooKeeper may run (`--zookeeper`); empty: nowhere else."""
-    lacks: tuple[Capability[object], ...] = ()
+    """The supported values of `--zookeeper`. Empty if the option does not apply."""
+    capabilities: support.Capabilities
     programs: bool = False
-    """Its nodes may be programs of a user's."""
+    """True if its nodes can run a user's program."""
     containers: bool = False
-    """Its nodes are containers: the code is that of processes, and a start takes longer."""
+    """True if its nodes are containers, which run the same code as processes but start more slowly."""
     requirement: str | None = None
-    """What `--kc-require` calls that of its needs which others have not."""
+    """The `--kc-require` name of its additional prerequisite."""
     chosen_by: Mapping[str, str] = field(default_factory=dict)
-    """Of the versions in run.json those that the environment chooses: name -> variable."""
+    """Maps a version key in run.json to the environment variable that selects that version."""
     unchosen: Mapping[str, str] = field(default_factory=dict)
-    """Where that is what nobody chose, and goes with the Python that plays: name -> pattern."""
+    """Maps a version key to a pattern for its default values, which depend on the Python version."""
+
+    @property
+    def lacks(self) -> support.Capabilities:
+        return tuple(capability for capability in OPTIONAL if capability not in self.capabilities)
 
     @property
     def chosen(self) -> dict[str, str]:
-        """The variables that choose such a version now: a line that is typed elsewhere needs them."""
+        """The version variables that are set now. A command that reproduces the run must set them too."""
         return {name: value for name in self.chosen_by.values() if (value := os.environ.get(name))}
 
     def load(self) -> BackendModule:
@@ -82,33 +87,31 @@ class Backend:
         return cast("BackendModule", importlib.import_module(self.module))
 
     def zookeeper_place(self, wanted: str) -> str:
-        """Where its ZooKeeper runs if that is wanted: what has one place has that."""
+        """Returns where ZooKeeper runs: the backend's only option if it has just one, and otherwise `wanted`."""
         return self.zookeepers[0] if len(self.zookeepers) == 1 else wanted
 
     def runs_programs(self, *, in_image: bool) -> bool:
         return self.programs and self.containers is in_image
 
     def check_runs_programs(self, *, in_image: bool = False, where: str = "") -> None:
-        """Raises NotOnThisBackend."""
+        """Raises NotOnThisBackend unless the backend can run a user's program with or without an image."""
         if self.runs_programs(in_image=in_image):
             return
         others = [each.name for each in BACKENDS if each.runs_programs(in_image=in_image)]
-        hint = f"use the backend {' or '.join(others)}"
+        hint = f"use backend {' or '.join(others)}"
+        problem = "cannot run your own program as its nodes"
         if self.programs:
-            kind = "is in no image" if self.containers else "is in an image"
-            hint += ", or name the `image` that it is in" if self.containers else ", or leave `image` out"
-            raise NotOnThisBackend(f"the backend {self.name} runs no program that {kind}", where=where, hint=hint)
-        raise NotOnThisBackend(
-            f"the backend {self.name} has no nodes that are programs of yours", where=where, hint=hint
-        )
+            problem = f"cannot run a program {'without' if self.containers else 'with'} a container image"
+            hint += ", or set `image`" if self.containers else ", or remove `image`"
+        raise NotOnThisBackend(f"backend {self.name!r} {problem}", where=where, hint=hint)
 
     def check_has(self, needed: Iterable[Capability[object]], *, where: str = "") -> None:
-        """Raises NotOnThisBackend for the first that it lacks, with the backends that have it."""
+        """Raises NotOnThisBackend for the first missing capability, and names the backends that have it."""
         for capability in needed:
             if capability in self.lacks:
                 others = [backend.name for backend in BACKENDS if capability not in backend.lacks]
-                hint = f"use the backend {' or '.join(others)}" if others else "no backend has them"
-                raise NotOnThisBackend(f"the backend {self.name} has no {capability}", where=where, hint=hint)
+                hint = f"use backend {' or '.join(others)}" if others else "no backend supports it"
+                raise NotOnThisBackend(f"backend {self.name!r} does not support {capability}", where=where, hint=hint)
 
 
 BACKENDS = (
@@ -117,23 +120,23 @@ BACKENDS = (
         help="nodes, ZooKeeper and proxies as processes",
         module="kcontroller_chaos.backends.process",
         needs=("java", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
-        lacks=(CRASH_POINTS, SIZED_DISKS, SIMULATOR_FAULTS, CONTAINERS),
+        capabilities=support.BUILTIN_LOCAL,
         programs=True,
     ),
     Backend(
         name="sim",
-        help="all of it in simulated time",
+        help="nodes, ZooKeeper and network simulated in virtual time",
         module="kcontroller_chaos.backends.sim",
         simulated=True,
         zookeepers=(),
-        lacks=(CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, CONTAINERS),
+        capabilities=support.SIMULATED,
     ),
     Backend(
         name="kafka",
-        help="brokers of Apache Kafka, ZooKeeper and proxies as processes",
+        help="Apache Kafka brokers, ZooKeeper and proxies as processes",
         module="kcontroller_chaos.backends.kafka",
         needs=("java", "kafka", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
-        lacks=(HOLDS, CRASH_POINTS, REPORTS, SESSION_CLOSE, SIZED_DISKS, SIMULATOR_FAULTS, CLOCKS, CONTAINERS),
+        capabilities=support.KAFKA_LOCAL,
         requirement="kafka",
         chosen_by={"kafka": RELEASE_VARIABLE},
     ),
@@ -143,7 +146,7 @@ BACKENDS = (
         module="kcontroller_chaos.backends.docker",
         needs=("docker client", "docker engine", "proxies", "temporary", *PLUGINS),
         zookeepers=(CONTAINER,),
-        lacks=(CRASH_POINTS, SIMULATOR_FAULTS),
+        capabilities=support.BUILTIN_IN_DOCKER,
         programs=True,
         containers=True,
         requirement="docker",
@@ -155,39 +158,37 @@ NAMES = tuple(backend.name for backend in BACKENDS)
 DEFAULT = BACKENDS[0].name
 REAL = tuple(backend.name for backend in BACKENDS if not backend.simulated)
 FOR_REAL = "@pytest.mark.kcontroller(backends=[{}])".format(", ".join(f'"{name}"' for name in REAL))
-"""What a test says that needs sockets."""
+"""The marker for a test that needs real sockets."""
 HELP = "; ".join(f"{backend.name}: {backend.help}" for backend in BACKENDS)
 
 
 def backend(name: str) -> Backend:
-    """Raises UsageError."""
-    for known in BACKENDS:
-        if known.name == name:
-            return known
+    """Returns the backend with this name. Raises UsageError if there is none."""
+    for each in BACKENDS:
+        if each.name == name:
+            return each
     raise UsageError(f"there is no backend {name!r}", hint=f"one of {', '.join(NAMES)}")
 
 
 def with_all(needed: Iterable[Capability[object]]) -> tuple[Backend, ...]:
-    """Those that have everything that is needed, in the order of the table."""
+    """Returns the backends that have all the capabilities, in registry order."""
     wanted = tuple(needed)
-    return tuple(known for known in BACKENDS if not any(capability in known.lacks for capability in wanted))
+    return tuple(each for each in BACKENDS if not any(capability in each.lacks for capability in wanted))
 
 
 def able(campaign: Campaign) -> tuple[Backend, ...]:
-    """Those that can play it, in the order of the table."""
+    """Returns the backends that can run the campaign, in registry order."""
     program = campaign.program
     return tuple(
-        known
-        for known in with_all(campaign.needs)
-        if program is None or known.runs_programs(in_image=bool(program.image))
+        each for each in with_all(campaign.needs) if program is None or each.runs_programs(in_image=bool(program.image))
     )
 
 
 def first_able(campaign: Campaign) -> Backend:
-    """The default, if none is: it says then what is missing."""
+    """Falls back to the default backend, whose check then reports what is missing."""
     return next(iter(able(campaign)), BACKENDS[0])
 
 
 def simulated() -> Backend:
-    """The one for hunts: so many runs as a machine can play, and each can be played again."""
-    return next(known for known in BACKENDS if known.simulated)
+    """Returns the simulated backend. Hunts use it because it is fast and deterministic."""
+    return next(each for each in BACKENDS if each.simulated)

@@ -1,11 +1,12 @@
-"""Runs of the backend whose nodes are containers: histories, logs and ZooKeeper's log are files here as with processes."""
+"""The `docker` backend. Histories and logs are local files, as with the `process` backend."""
 
 from __future__ import annotations
 
 from kcontroller_chaos.backends.process import ProcessRun, start_of
-from pytest_kcontroller.cluster.hosts.docker.cluster import ContainedCluster, ContainedSystem
+from pytest_kcontroller.cluster.hosts.base import Host
+from pytest_kcontroller.cluster.hosts.docker.host import DockerHost
 from pytest_kcontroller.cluster.hosts.docker.image import base
-from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
+from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.proxy import server
 from pytest_kcontroller.infra.proxy.server_choice import ServerChoice
@@ -16,20 +17,18 @@ __all__ = ("check", "new_run", "play", "start_of", "versions")
 
 
 class DockerRun(ProcessRun):
-    """See ProcessRun."""
-
-    made_of = ContainedCluster
-    made_of_programs = ContainedSystem
+    def _host(self) -> Host:
+        return DockerHost()
 
 
 def check(zookeeper_image: str | None) -> None:
-    chosen_here()
-    server.check_packages(ServerChoice("embedded"))  # the nodes' image has what that needs, whichever is chosen
+    proxy_server_choice()
+    server.check_packages(ServerChoice("embedded"))  # the node image always includes the embedded server
     check_zookeeper(zookeeper_image or DEFAULT_IMAGE)
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
-    proxies = server.versions(chosen_here())
+    proxies = server.versions(proxy_server_choice())
     return {**java.versions(zookeeper_image or DEFAULT_IMAGE), **proxies, "node base": base()}
 
 

@@ -1,10 +1,10 @@
-"""Runs of the backend `kafka`: real processes as with `process`, the nodes being brokers of a release of Apache Kafka."""
+"""The `kafka` backend: like `process`, with Apache Kafka brokers as the nodes."""
 
 from __future__ import annotations
 
 from kcontroller_chaos.backends import process
 from kcontroller_chaos.backends.process import ProcessRun, start_of
-from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster, selected_release
+from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes, selected_release
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.kafka.jars import check_jars_available
 
@@ -12,9 +12,7 @@ __all__ = ("check", "new_run", "play", "start_of", "versions")
 
 
 class KafkaRun(ProcessRun):
-    """See ProcessRun."""
-
-    made_of = KafkaCluster
+    node_kind = KafkaNodes
 
 
 def check(zookeeper_image: str | None) -> None:

@@ -1,4 +1,4 @@
-"""Runs of the backend `process`: real processes, their histories in files, ZooKeeper's log as it writes it."""
+"""The `process` backend, and the run class that all real backends share."""
 
 from __future__ import annotations
 
@@ -15,8 +15,10 @@ from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
+from pytest_kcontroller.cluster.hosts.base import Host
 from pytest_kcontroller.cluster.hosts.infra_pool import InfraPool
-from pytest_kcontroller.cluster.nodes.program.cluster import SystemCluster
+from pytest_kcontroller.cluster.hosts.local import LocalHost
+from pytest_kcontroller.cluster.nodes.base import NodeKind
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm import java
@@ -42,19 +44,16 @@ def versions(zookeeper_image: str | None) -> dict[str, str]:
     return {**java.versions(zookeeper_image), **server.versions(configured_server())}
 
 
-SESSIONS_S = 0.05
+SESSION_POLL_S = 0.05
 HELD_UP_S = 20.0
-"""A fault that lets nobody else go on for so long is given up: it was not applied, observed or healed."""
+"""A fault that blocks the event loop for this long is interrupted, and counts as not applied, observed or healed."""
 
 
 class ProcessRun(RealRun):
-    """`zookeeper_log`: where ZooKeeper writes its transaction log from its start on (default: copied there at the end)."""
+    """A run of a `RealCluster`. Without `zookeeper_log`, ZooKeeper's log is copied into `directory` at the end."""
 
-    made_of: type[RealCluster] = RealCluster
-    """Grounds are handed on if it is this one: a network is one cluster's, and the proxies of Kafka's brokers depend on
-    their names."""
-    made_of_programs: type[SystemCluster] = SystemCluster
-    """If the settings name a program."""
+    node_kind: type[NodeKind[Any]] | None = None
+    """None selects built-in nodes, or the program in the settings."""
 
     def __init__(
         self,
@@ -63,21 +62,20 @@ class ProcessRun(RealRun):
         start: RunStart,
         *,
         zookeeper_log: Path | None = None,
-        grounds: InfraPool | None = None,
+        pool: InfraPool | None = None,
     ) -> None:
         clock = RealClock(start)
         super().__init__(settings, directory, start, clock)
         (directory / "history").mkdir(parents=True, exist_ok=True)
-        self._zookeeper_log, self._grounds = zookeeper_log, grounds
+        self._zookeeper_log, self._pool = zookeeper_log, pool
         self._recorder = Recorder(directory / "history" / f"{ENGINE}.jsonl", ENGINE, clock)
         self._log = TxnLogFollower(start, clock, self.record)
         self._following: list[asyncio.Task[None]] = []
         self._cluster: RealCluster | None = None
 
     @classmethod
-    def new(cls, settings: ClusterSettings, directory: Path, grounds: InfraPool | None = None) -> Self:
-        """See BackendModule.new_run."""
-        return cls(settings, directory, RunStart.now(), grounds=grounds)
+    def new(cls, settings: ClusterSettings, directory: Path, pool: InfraPool | None = None) -> Self:
+        return cls(settings, directory, RunStart.now(), pool=pool)
 
     @classmethod
     async def play(
@@ -87,11 +85,10 @@ class ProcessRun(RealRun):
         work: Callable[[Run], Coroutine[Any, Any, None]],
         limit_s: float,
     ) -> None:
-        """See BackendModule.play."""
         run = cls(settings, directory.path, directory.start, zookeeper_log=directory.zookeeper)
 
         async def limited(opened: Run) -> None:
-            run.cluster.end_when_stopped()  # else each wait of the run would wait for it
+            run.cluster.fail_on_external_pause()  # otherwise every wait of the run would time out in turn
             await run.cluster.unless_failed(_to_its_end(limit_s, work(opened)))
 
         try:
@@ -109,29 +106,33 @@ class ProcessRun(RealRun):
     def zookeeper(self) -> str:
         return self.cluster.zookeeper.connect_string
 
+    def _host(self) -> Host:
+        """Only built-in nodes reuse infrastructure: Kafka brokers and programs need differently wired proxies."""
+        builtin = self.node_kind is None and self.settings.program is None
+        return LocalHost(self._pool if builtin else None)
+
     async def open(self) -> None:
         self._following = [asyncio.create_task(self._log.follow(), name="follow ZooKeeper's log")]
-        made_of = self.made_of_programs if self.settings.program is not None else self.made_of
         try:
-            self._cluster = await made_of.start(
+            self._cluster = await RealCluster.start(
                 self.settings,
                 self.directory,
+                host=self._host(),
+                kind=self.node_kind,
                 run_start=self.start,
                 on_exit=self.exited,
+                on_respawn=lambda node: self.record(NodeRespawned(node=node)),
                 zookeeper_log=self._zookeeper_log,
-                grounds=self._grounds if made_of is RealCluster else None,
             )
         except BaseException:
-            await self._follow_no_more()
+            await self._stop_following()
             raise
-        self._log.open(self.cluster.zookeeper.txn_log_directories, self.cluster.log_since)
-        if isinstance(self.cluster, SystemCluster):
-            self.cluster.on_respawn = lambda node: self.record(NodeRespawned(node=node))
+        self._log.open(self.cluster.zookeeper.txn_log_directories, self.cluster.host.log_since)
         if not self.cluster.has(REPORTS):
             self._following.append(asyncio.create_task(self._follow_sessions(), name="follow sessions"))
 
     async def _follow_sessions(self) -> None:
-        """What nodes of ours say themselves."""
+        """Records the sessions of nodes that do not record their own."""
         seen: set[int] = set()
         while True:
             for node in self.cluster.nodes:
@@ -140,7 +141,7 @@ class ProcessRun(RealRun):
                         seen.add(session.session_id)
                         name, timeout_ms = hex(session.session_id), session.timeout_ms
                         self.record(SessionGranted(node=node, session=name, timeout_ms=timeout_ms))
-            await asyncio.sleep(SESSIONS_S)
+            await asyncio.sleep(SESSION_POLL_S)
 
     @property
     def fatal_failure(self) -> EnvironmentFailure | None:
@@ -148,7 +149,7 @@ class ProcessRun(RealRun):
 
     @property
     def failure_reported(self) -> bool:
-        return self.cluster.failure_reported
+        return self.cluster.monitor.reported
 
     def record(self, event: HistoryEvent, /) -> None:
         self._recorder(event)
@@ -157,8 +158,8 @@ class ProcessRun(RealRun):
         return Feed(Tail(self.directory / "history", skip=(ZOOKEEPER,)), TxnEventSource(self._log))
 
     def history(self) -> History:
-        self.cluster.export_log(self.directory / ZOOKEEPER)
-        self.cluster.export_logs()
+        self.cluster.host.export_txn_log(self.directory / ZOOKEEPER)
+        self.cluster.host.export_logs()
         import_txn_log(self.directory, self.start)
         return read_history(self.directory / "history")
 
@@ -167,9 +168,9 @@ class ProcessRun(RealRun):
             if self._cluster is not None:
                 await self._cluster.stop(keep_log_in=self.directory / ZOOKEEPER)
         finally:
-            await self._follow_no_more()
+            await self._stop_following()
 
-    async def _follow_no_more(self) -> None:
+    async def _stop_following(self) -> None:
         if self._following:
             for task in self._following:
                 task.cancel()
@@ -189,9 +190,9 @@ new_run, play = ProcessRun.new, ProcessRun.play
 
 
 async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
-    """Raises EnvironmentFailure that names what still goes on after so long; it is cancelled then."""
+    """Runs `work`. After `limit_s`, cancels it and raises EnvironmentFailure with the unfinished actions."""
     task = asyncio.ensure_future(work)
-    standing, limit = "", within(limit_s)
+    status, limit = "", within(limit_s)
     try:
         with loop_watchdog(scaled(HELD_UP_S)):
             async with limit:
@@ -200,10 +201,10 @@ async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
         if not limit.expired():
             raise
         names = sorted(each.get_name() for each in asyncio.all_tasks() if each.get_name().startswith("action "))
-        standing = f"it still plays {', '.join(names)}" if names else "nothing is played any more"
+        status = f"still running: {', '.join(names)}" if names else "no action is running"
     finally:
         task.cancel()
         await wait_done(task)
-        _ = task.cancelled() or task.exception()  # it is told that the time was over, not what came of the end
-    if standing:
-        raise too_long(limit_s, standing)
+        _ = task.cancelled() or task.exception()  # report the timeout, not an error from the cancellation
+    if status:
+        raise too_long(limit_s, status)

@@ -1,7 +1,6 @@
-"""A run that is open: a cluster from its start to its end, with the history that it leaves. One shape for every backend.
+"""`Run` is a cluster together with the history that it records. Every backend implements it.
 
-Campaigns, hunts, replays and fixtures open their runs here: a campaign by `BackendModule.play`, a fixture, which has a
-driver of its own, by the Run of its backend. `perform` is the life of one that is played.
+Campaigns, hunts and replays execute a run through `BackendModule.play`. Fixtures drive a `Run` themselves.
 """
 
 from __future__ import annotations
@@ -35,97 +34,95 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.real import RunStart
 
 ENGINE = "engine"
-"""The writer of what the harness records."""
+"""The writer name of the events that the harness records."""
 
-LOOKS = 5
+MAX_READS = 5
 SETTLE_S = 2.0
-"""The end of a run is looked at so often at most, and each time it may settle for so long."""
+"""The final state is read at most MAX_READS times. Before each read, the cluster gets SETTLE_S to converge."""
 
 
 class Run(ABC):
-    """`directory` has `history/` at the end, and `logs/` and `zookeeper/` where there are some; run times count from
-    `start`."""
+    """`directory` receives `history/` and, on real backends, `logs/` and `zookeeper/`. Event times count from `start`."""
 
     def __init__(self, settings: ClusterSettings, directory: Path, start: RunStart, clock: Clock) -> None:
         self.settings, self.directory, self.start, self.clock = settings, directory, start, clock
         self.expected_exits: set[int] = set()
-        """Nodes that a test ends itself: their exits are not recorded, but those of programs."""
+        """Nodes that a test stops itself. Their exits are not recorded, unless they run a user's program."""
         self.on_exit: Callable[[int, int], object] = lambda node, status: None
-        """Is told of every end of a node, with its status, besides the history."""
+        """Called with the node id and exit status on every exit."""
 
     @property
     @abstractmethod
     def cluster(self) -> Cluster:
-        """Once it is open."""
+        """Available after `open`."""
 
     @abstractmethod
     async def open(self) -> None:
-        """Starts the cluster. Raises StartError; then nothing is left running."""
+        """Starts the cluster. Raises StartError, and leaves nothing running in that case."""
 
     @abstractmethod
     def record(self, event: HistoryEvent, /) -> None:
-        """What the harness does, as its part of the history. Where the cluster's coroutines run only."""
+        """Appends a harness event to the history. Call it only from the cluster's event loop."""
 
     @abstractmethod
     def feed(self) -> Feed:
-        """What happens, as it happens."""
+        """Returns a live feed of the history."""
 
     @abstractmethod
     def history(self) -> History:
-        """Until now, with ZooKeeper's own log."""
+        """Returns the history so far, including ZooKeeper's transactions."""
 
     @abstractmethod
     async def stop(self) -> None:
-        """Ends the cluster. Idempotent."""
+        """Stops the cluster. Idempotent."""
 
     @abstractmethod
     def close(self) -> None:
-        """Once it is stopped: the history in `directory` is whole. Idempotent."""
+        """Completes the history in `directory`. Call it after `stop`. Idempotent."""
 
     @property
     def fatal_failure(self) -> EnvironmentFailure | None:
-        """What nothing can be done without, and has ended or stands still; None: nothing."""
+        """The infrastructure failure that makes the cluster unusable, if any."""
         return None
 
     @property
     def failure_reported(self) -> bool:
-        """Whether somebody who needed it was told so."""
+        """True once `fatal_failure` was raised to a caller."""
         return False
 
     def exited(self, node: int, status: int) -> None:
-        """A node has ended by itself, or by a fault."""
-        if node not in self.expected_exits or self.settings.program is not None:  # what a program believes ends with it
+        """Records the exit of a node. A program's exit is always recorded, because it ends that program's claims."""
+        if node not in self.expected_exits or self.settings.program is not None:
             self.record(ProcessExited(node=node, status=status))
         self.on_exit(node, status)
 
 
 class RealRun(Run):
-    """One whose cluster has sockets, in the time of everybody."""
+    """A run with real sockets in real time."""
 
     @property
     @abstractmethod
     def zookeeper(self) -> str:
-        """HOST:PORT of the server itself, of each of an ensemble: no fault of a link hits it."""
+        """ZooKeeper's direct connect string, which link faults do not affect."""
 
 
 class BackendModule(Protocol):
-    """What a module that an entry of the table names has, as functions."""
+    """The functions of a backend's module."""
 
     def check(self, zookeeper_image: str | None) -> None:
-        """That there is on this machine what a start needs. Raises UsageError, EnvironmentFailure."""
+        """Checks the prerequisites on this machine. Raises UsageError or EnvironmentFailure."""
         ...
 
     def versions(self, zookeeper_image: str | None) -> dict[str, str]:
-        """Of what is not ours, for run.json."""
+        """Returns the versions of third-party components, for run.json."""
         ...
 
     def start_of(self, now: RunStart) -> RunStart:
-        """What the run times of a run count from that begins `now`."""
+        """Returns the time origin of a run that begins `now`."""
         ...
 
-    def new_run(self, settings: ClusterSettings, directory: Path, grounds: InfraPool | None = None) -> RealRun:
-        """Of a fixture; not open yet; `grounds` as in RealCluster.start. Not where time is simulated: a simulated run
-        needs a world (sim.SimRun)."""
+    def new_run(self, settings: ClusterSettings, directory: Path, pool: InfraPool | None = None) -> RealRun:
+        """Returns an unopened run for a fixture. Real backends only: a simulated run needs a world (`sim.SimRun`)."""
         ...
 
     async def play(
@@ -135,56 +132,54 @@ class BackendModule(Protocol):
         work: Callable[[Run], Coroutine[Any, Any, None]],
         limit_s: float,
     ) -> None:
-        """Opens a run, lets `work` have it for `limit_s` of real time at most, and ends it; `directory` has its history
-        then, in any case.
+        """Opens a run, calls `work` with a real-time limit of `limit_s`, and stops the run.
 
-        Raises EnvironmentFailure after `run.failed` was recorded.
+        The history is always written to `directory`. Raises EnvironmentFailure after recording `run.failed`.
         """
         ...
 
 
-def too_long(limit_s: float, standing: str) -> EnvironmentFailure:
-    """`standing`: where or with what the run was when its time was over."""
-    hint = "duration_s and overtime_s of the campaign are its limit"
-    return EnvironmentFailure(f"the run did not end within {limit_s:g} s: {standing}", hint=hint)
+def too_long(limit_s: float, status: str) -> EnvironmentFailure:
+    """`status` describes what the run was doing at the timeout."""
+    hint = "the limit is the campaign's duration_s plus overtime_s"
+    return EnvironmentFailure(f"the run did not end within {limit_s:g} s: {status}", hint=hint)
 
 
 async def perform(run: Run, work: Callable[[Run], Coroutine[Any, Any, None]]) -> None:
-    """The life of a run that is played: it is opened, and stopped whatever happens; why it failed is recorded."""
+    """Opens the run, calls `work`, and always stops the run. Records an EnvironmentFailure before re-raising it."""
     try:
         await run.open()
         try:
             await work(run)
         finally:
             await run.stop()
-        if (lost := run.fatal_failure) is not None:  # it was found while all was ended
-            raise lost
-    except EnvironmentFailure as failed:
-        run.record(RunFailed(error=str(failed)))
+        if (failure := run.fatal_failure) is not None:  # detected during shutdown
+            raise failure
+    except EnvironmentFailure as error:
+        run.record(RunFailed(error=str(error)))
         raise
 
 
 async def record_state(cluster: Cluster, record: Record) -> None:
-    """What ZooKeeper holds now, and nodes report where they do, for the invariants about the end.
+    """Records the final state for the invariants: the znodes and node reports, or each program's readiness.
 
-    It is read bit by bit. Of a cluster that has converged it is one moment all the same: a controller may act by its own
-    timer meanwhile (auto.leader.rebalance.enable), and then everything is read again once that has settled. Nodes that are
-    no brokers have nothing there that we know: each is ready, or not, or has ended by itself.
+    The reads are not atomic, and a controller may act on its own timer (auto.leader.rebalance.enable). So they are
+    repeated until the znodes are the same before and after the reports.
     """
     if not cluster.has(BROKERS):
         for node in cluster.running:
             record(NodeReady(node=node, why=await cluster.not_ready_reason(node) or ""))
         for node in cluster.crashed:
             record(NodeReady(node=node, why=PROCESS_EXITED))
-        await cluster.drain_output()  # what they printed until then is judged
+        await cluster.drain_output()  # so that the invariants see everything printed so far
         for node in cluster.nodes:
-            if otherwise := cluster.non_json_stdout(node):
-                record(ProgramPrinted(node=node, otherwise=otherwise))
+            if summary := cluster.non_json_stdout(node):
+                record(ProgramPrinted(node=node, otherwise=summary))
         return
     reports, after = list[HistoryEvent](), await cluster.tree()
-    for _ in range(LOOKS):
+    for _ in range(MAX_READS):
         before = after
-        with suppress(WaitTimeoutError):  # then that is what is to be seen
+        with suppress(WaitTimeoutError):  # record the unconverged state
             await cluster.wait_until_converged(timeout_s=scaled(SETTLE_S))
         reports, after = await _reports(cluster), await cluster.tree()
         if after == before:
@@ -196,10 +191,10 @@ async def record_state(cluster: Cluster, record: Record) -> None:
 async def _reports(cluster: Cluster) -> list[HistoryEvent]:
     if not cluster.has(REPORTS):
         return []
-    asked, events = cluster.capability(REPORTS), list[HistoryEvent]()
+    reports, events = cluster.capability(REPORTS), list[HistoryEvent]()
     for node in cluster.running:
-        if (status := await asked.status(node)) is not None:
+        if (status := await reports.status(node)) is not None:
             events.append(status.event())
-        if (metadata := await asked.metadata(node)) is not None:
+        if (metadata := await reports.metadata(node)) is not None:
             events.append(NodeMetadata(node=node, metadata=metadata))
     return events

@@ -1,4 +1,4 @@
-"""Runs of the backend `sim`: the same engine, faults and nodes in virtual time, in one world of one seed."""
+"""The `sim` backend: the same engine, faults and nodes in virtual time, determined by one seed."""
 
 from __future__ import annotations
 
@@ -33,36 +33,38 @@ from pytest_kcontroller.zookeeper.txn import Txn
 _log = logging.getLogger(__name__)
 
 START = RunStart(WALL_START_MS * 1_000_000, 0)
-"""When every simulated run begins: its times are those of its history, whenever it is played."""
+"""The fixed start of every simulated run, so that its history does not depend on when it runs."""
 
 
-class SeenEvents:
-    """The world's events that are new since the last look: what Tail is to files."""
+class EventCursor:
+    """Returns the world's new events on each poll, as `Tail` does for files."""
 
     def __init__(self, events: Sequence[Event]) -> None:
-        self._events, self._seen = events, 0
+        self._events, self._offset = events, 0
 
     def poll(self) -> list[Event]:
-        new = list(self._events[self._seen :])
-        self._seen += len(new)
+        new = list(self._events[self._offset :])
+        self._offset += len(new)
         return new
 
 
-class SeenTxns:
-    """ZooKeeper's transactions that are new since the last look: what LogSource is to its files."""
+class TxnCursor:
+    """Returns ZooKeeper's new transactions on each poll, as `TxnEventSource` does for its log."""
 
     def __init__(self, txns: Sequence[tuple[int, Txn]]) -> None:
-        self._txns, self._seen = txns, 0
+        self._txns, self._offset = txns, 0
 
     def poll(self) -> list[Event]:
-        new = [txn_event(txn, self._seen + n, t_us) for n, (t_us, txn) in enumerate(self._txns[self._seen :])]
-        self._seen += len(new)
+        new = [txn_event(txn, self._offset + n, t_us) for n, (t_us, txn) in enumerate(self._txns[self._offset :])]
+        self._offset += len(new)
         return new
 
 
 class SimRun(Run):
-    """In a world that somebody else makes, drives and closes. `loop` is the process of it that the harness's work is done
-    in, `plugins` those of the settings, if they have been loaded already."""
+    """A run in a world that the caller creates, drives and closes.
+
+    `loop` is the simulated process of the harness. Pass `plugins` if those of the settings are already loaded.
+    """
 
     def __init__(
         self, world: World, loop: SimLoop, settings: ClusterSettings, directory: Path, plugins: Plugins | None = None
@@ -90,24 +92,23 @@ class SimRun(Run):
         self._seq += 1
 
     def feed(self) -> Feed:
-        return Feed(SeenEvents(self._world.events), SeenTxns(self._world.zookeeper.txns))
+        return Feed(EventCursor(self._world.events), TxnCursor(self._world.zookeeper.txns))
 
     @property
     def events(self) -> list[Event]:
-        """All of them, ZooKeeper's transactions at the end."""
-        return [*self._world.events, *SeenTxns(self._world.zookeeper.txns).poll()]
+        """All events, followed by ZooKeeper's transactions."""
+        return [*self._world.events, *TxnCursor(self._world.zookeeper.txns).poll()]
 
     def history(self) -> History:
-        return build_history(
-            json.loads(encoded(event)) for event in self.events
-        )  # as lines are read: a tuple is a list
+        # The JSON round trip turns tuples into lists, as reading a file does.
+        return build_history(json.loads(encoded(event)) for event in self.events)
 
     async def stop(self) -> None:
         if self._cluster is not None:
             await self._cluster.stop()
 
     def close(self) -> None:
-        """Until now its history was in memory alone: it is written to its end, also when somebody presses Ctrl-C."""
+        """Writes the in-memory history to disk. Ctrl-C does not interrupt it."""
         history = self.directory / "history"
         history.mkdir(parents=True, exist_ok=True)
         run_uninterrupted(lambda: write_history(history, self.events))
@@ -115,16 +116,17 @@ class SimRun(Run):
 
 @dataclass(frozen=True, slots=True)
 class Work:
-    """What a run was in simulated time: its end in microseconds, and how many callbacks that took."""
+    """The simulated duration of a run and the number of callbacks that it executed."""
 
     end_us: int
     callbacks: int
 
 
 class Simulation:
-    """A run in a world of its own. `go` performs it, in any thread; when that has ended, however it did, `history` has it.
+    """A run in its own world. `go` executes it in any thread, and `history` is available afterwards, even after an
+    error.
 
-    `directory` is where messages say that there is more.
+    Error messages refer the user to `directory`.
     """
 
     def __init__(
@@ -151,46 +153,46 @@ class Simulation:
             scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
             return Work(scheduler.now_us, scheduler.ran)
 
-    def history(self, late: EnvironmentFailure | None = None) -> list[Event]:
-        """`late`: why it was ended from outside."""
+    def history(self, timeout: EnvironmentFailure | None = None) -> list[Event]:
+        """`timeout` is the error to record if the run was aborted."""
         if self._run is None:
             return []
         if self._mutant is not None:
             self._run.record(MutantCounts(mutant=self._mutant.name, counts=counts()))
-        if late is not None:
-            self._run.record(RunFailed(error=str(late)))
+        if timeout is not None:
+            self._run.record(RunFailed(error=str(timeout)))
         return self._run.events
 
-    def too_late(self, running: ThreadedCall[Work], limit_s: float) -> EnvironmentFailure:
-        """Ends `running`, which is `go` in a thread: it says where that stood."""
-        place = f"it stands at {running.location}, {self.scheduler.now_us / 1e6:g} s after its start"
-        self.end(running)
-        return too_long(limit_s, place)
+    def abort_on_timeout(self, running: ThreadedCall[Work], limit_s: float) -> EnvironmentFailure:
+        """Aborts `running`, the thread that executes `go`, and returns an error that shows where it was."""
+        location = f"it was at {running.location}, {self.scheduler.now_us / 1e6:g} s after its start"
+        self.abort(running)
+        return too_long(limit_s, location)
 
-    def end(self, running: ThreadedCall[Work]) -> None:
+    def abort(self, running: ThreadedCall[Work]) -> None:
         if not running.stop(self.scheduler.interrupt):
-            _log.error("%s does not return; it is left alone", running.location)
+            _log.error("%s does not return; abandoning its thread", running.location)
 
 
 def simulate_within(limit_s: float, simulation: Simulation) -> tuple[Work | None, list[Event]]:
-    """Performs it, for `limit_s` of real time at most. Its history, and what it was if it came to its end."""
+    """Runs the simulation for at most `limit_s` of real time. Returns its statistics (None on failure) and its history."""
     running = ThreadedCall(simulation.go)
     running.start()
     if not running.wait(limit_s):
-        return None, simulation.history(simulation.too_late(running, limit_s))
+        return None, simulation.history(simulation.abort_on_timeout(running, limit_s))
     try:
         return running.result(), simulation.history()
-    except EnvironmentFailure:  # its history says so
+    except EnvironmentFailure:  # recorded in the history
         return None, simulation.history()
 
 
 def mutant_of(settings: ClusterSettings) -> Mutant | None:
-    """It is put into this process, as all nodes run in it. Raises UsageError."""
+    """Loads the mutant, which is installed in this process because all nodes run here. Raises UsageError."""
     return load_plugins((*settings.plugins, MUTANTS)).mutant(settings.mutant)
 
 
 def kafkas_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
-    """The same for what Kafka itself does."""
+    """Loads the mutants that implement `kafka_compat`."""
     return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(settings.kafka_compat)
 
 
@@ -204,12 +206,14 @@ def write_history(directory: Path, events: Sequence[Event]) -> None:
         (directory / f"{writer}.jsonl").write_text("".join(lines), encoding="utf-8")
 
 
-# --- the backend's functions, see BackendModule
+# --- BackendModule
 
 
 def check(zookeeper_image: str | None) -> None:
     if zookeeper_image is not None:
-        raise NotOnThisBackend("simulated time has no containers", hint="leave --zookeeper out, or use another backend")
+        raise NotOnThisBackend(
+            "the simulator cannot run ZooKeeper in a container", hint="omit --zookeeper, or use another backend"
+        )
 
 
 def versions(zookeeper_image: str | None) -> dict[str, str]:
@@ -226,20 +230,21 @@ async def play(
     work: Callable[[Run], Coroutine[Any, Any, None]],
     limit_s: float,
 ) -> None:
-    """It goes on in a thread: simulated time has loops of its own, and runs outside of every other. What has
-    happened is written down to the end, whoever is impatient."""
+    """Runs in a thread, because the simulator has its own event loops. The history is written even after a
+    cancellation.
+    """
     simulation = Simulation(settings, directory.path, work, mutant=mutant_of(settings), kafkas=kafkas_of(settings))
-    late: EnvironmentFailure | None = None
+    timeout: EnvironmentFailure | None = None
     try:
-        late = await _apart(simulation, limit_s)
+        timeout = await _run_threaded(simulation, limit_s)
     finally:
-        await run_in_thread(lambda: write_history(directory.history, simulation.history(late)))
-    if late is not None:
-        raise late
+        await run_in_thread(lambda: write_history(directory.history, simulation.history(timeout)))
+    if timeout is not None:
+        raise timeout
 
 
-async def _apart(simulation: Simulation, limit_s: float) -> EnvironmentFailure | None:
-    """Why it was ended before its end. Cancelled, it ends it too, also where somebody else's code stands in it."""
+async def _run_threaded(simulation: Simulation, limit_s: float) -> EnvironmentFailure | None:
+    """Returns an error if the simulation timed out. A cancellation aborts it, even if plugin code is blocking it."""
     ended = asyncio.Event()
     running = ThreadedCall(simulation.go, on_done=threadsafe_setter(ended))
     running.start()
@@ -247,9 +252,9 @@ async def _apart(simulation: Simulation, limit_s: float) -> EnvironmentFailure |
         async with within(limit_s):
             await ended.wait()
     except TimeoutError:
-        return simulation.too_late(running, limit_s)
+        return simulation.abort_on_timeout(running, limit_s)
     except BaseException:
-        simulation.end(running)
+        simulation.abort(running)
         raise
     running.result()
     return None

@@ -1,8 +1,8 @@
-"""What nodes stand on, handed on from one cluster to the next: ZooKeeper, the relays to it, and the proxies.
+"""Reuses ZooKeeper, the session relays and the proxies from one local cluster for the next.
 
-They are most of the cost of a cluster (a JVM is), and nothing of the cluster before need be left in them. So it is taken
-away, and then looked for: the proxies pass everything, no session lives, no znode is there. Nodes are never handed on:
-their memory and their disks are their own. What is not as new is ended as ever, and the next cluster starts cold.
+Starting them, above all the JVM, is most of a cluster's start-up time. The pool resets them and then verifies that no
+toxic, session or znode remains. If that fails, they are stopped and the next cluster starts its own. Nodes are never
+reused.
 """
 
 from __future__ import annotations
@@ -44,25 +44,25 @@ from pytest_kcontroller.zookeeper.session import (
 
 RENEW_S = 10.0
 CLOSE_S = 5.0
-ANSWER_S = 2.0
+DUMP_S = 2.0
 POLL_S = 0.01
 CHUNK_OPS = 500
 ZOOKEEPER_LOG = "zookeeper.log"
 LOGS = (ZOOKEEPER_LOG, "session-relay.log", "toxiproxy.log")
-OWN, QUOTA = "/zookeeper", "/zookeeper/quota"
-"""ZooKeeper's own znodes."""
+SYSTEM, QUOTA = "/zookeeper", "/zookeeper/quota"
+"""ZooKeeper's system znodes."""
 PROBE = "/kcontroller-probe"
 
 _log = logging.getLogger(__name__)
 
 
-class NotAsNewError(EnvironmentFailure):
-    """Something of the cluster before is left."""
+class NotReusableError(EnvironmentFailure):
+    """The infrastructure could not be reset, or has state from an earlier cluster."""
 
 
 @dataclass(slots=True)
 class LogSlice:
-    """What a log gets from now on. The file may be removed meanwhile: whoever writes it goes on, and so do we."""
+    """The part of a log file from offset `begin`. It is read through a descriptor, so the file may be deleted."""
 
     descriptor: int
     begin: int = 0
@@ -72,56 +72,51 @@ class LogSlice:
 
     @property
     def path(self) -> Path:
-        """Of the file as we have it open: to be opened once more, as by a server that is started again."""
+        """A path that reopens the file even after it was deleted, for a server that is restarted."""
         return Path(f"/proc/self/fd/{self.descriptor}")
 
-    def forget(self) -> None:
+    def skip_to_end(self) -> None:
         self.begin = os.fstat(self.descriptor).st_size
 
 
-Choices = Mapping[str, str]
-"""Variables of the environment that say which ZooKeeper, Java and proxies are started."""
-
-
-def choices_now() -> Choices:
+def infra_environment() -> Mapping[str, str]:
+    """Returns the environment variables that select ZooKeeper, Java and the proxy server."""
     names = (name for name in os.environ if name.startswith("KCONTROLLER_") or name in ("JAVA_HOME", "PATH"))
     return {name: os.environ[name] for name in sorted(names)}
 
 
 @dataclass(slots=True)
-class Ground:
-    """`image` as in ClusterSettings; `choices` as the environment had them when it was started; `zookeeper` is one server;
-    `work` is the directory of all that runs, and is removed at the end."""
+class Infra:
+    """Reusable infrastructure. `image` and `environment` are the values at its start. `work` is removed when it stops."""
 
     image: str | None
-    choices: Choices
+    environment: Mapping[str, str]
     zookeeper: Ensemble
     relays: SessionRelays
     links: Links
     work: Path
     logs: dict[str, LogSlice] = field(default_factory=dict)
-    """File name -> what the cluster that stands here has of it."""
+    """The current cluster's part of each log, by file name."""
     since: LogPosition | None = None
-    """Where in ZooKeeper's transaction log the cluster that stands here begins."""
+    """Where the current cluster begins in ZooKeeper's transaction log."""
 
     def fits(self, settings: ClusterSettings) -> bool:
-        """Whether it is what such a cluster would start itself, and is enough for it. The seed is told to the proxies when
-        it is taken over."""
+        """Returns True if a cluster with these settings can use this infrastructure. The seed is set later."""
         is_enough = len(self.relays.nodes) >= settings.nodes + MAX_ADDED_NODES
-        same = (self.image, self.choices) == (settings.zookeeper_image, choices_now())
+        same = (self.image, self.environment) == (settings.zookeeper_image, infra_environment())
         return same and is_enough and settings.zookeeper == 1
 
     def keep_logs(self, directory: Path) -> None:
-        """Where the first cluster has them: they stay there as they are, and go on elsewhere. Raises NotAsNewError."""
-        self._check_runs()
+        """Opens the first cluster's logs and leaves copies in `directory`, which later output does not change."""
+        self._check_running()
         if not self.logs:
             try:
                 for name in LOGS:
                     self.logs[name] = LogSlice(os.open(directory / name, os.O_RDONLY))
                 self.export_logs(directory)
                 self._server.log = self.logs[ZOOKEEPER_LOG].path
-            except OSError as gone:
-                raise NotAsNewError(f"a log is not where it was: {gone}") from None
+            except OSError as error:
+                raise NotReusableError(f"cannot open a log: {error}") from None
 
     def export_logs(self, to: Path) -> None:
         for name, part in self.logs.items():
@@ -130,20 +125,20 @@ class Ground:
             copy.replace(to / name)
 
     async def renew(self) -> None:
-        """Once the nodes have ended. Raises NotAsNewError, EnvironmentFailure: something does not answer, or is left."""
+        """Removes all state of a cluster whose nodes have exited. Raises EnvironmentFailure if that fails."""
         try:
             async with within(scaled(RENEW_S)):
                 await self.links.renew()
-                await self._end_sessions()
+                await self._close_sessions()
                 await self._delete_znodes()
                 await self.check()
         except TimeoutError:
-            raise NotAsNewError(f"it could not be made as new within {scaled(RENEW_S):g} s") from None
+            raise NotReusableError(f"the reset timed out after {scaled(RENEW_S):g} s") from None
         self.relays.renew()
-        for left in self.work.glob("node-*"):
-            shutil.rmtree(left)
+        for directory in self.work.glob("node-*"):
+            shutil.rmtree(directory)
         for part in self.logs.values():
-            part.forget()
+            part.skip_to_end()
         self.since = self._server.log_end(self.since)
 
     @property
@@ -151,48 +146,48 @@ class Ground:
         return self.zookeeper.servers[1]
 
     async def check_idle(self) -> None:
-        """That nothing has happened since it was made as new. Raises NotAsNewError, EnvironmentFailure."""
+        """Raises EnvironmentFailure if the infrastructure was used since its reset."""
         await self.check()
-        if self._server.log_end(self.since) != self.since:  # a client that somebody has left was there, and has gone
-            raise NotAsNewError("ZooKeeper was written to while no cluster stood there")
+        if self._server.log_end(self.since) != self.since:  # a leaked client connected and disconnected
+            raise NotReusableError("ZooKeeper was written to between two clusters")
 
     async def check(self) -> None:
-        """That all of it runs, and nobody has a session. Raises NotAsNewError, EnvironmentFailure."""
-        self._check_runs()
-        if left := await self._sessions():
-            raise NotAsNewError(f"the session {min(left):#x} lives, which no node of the cluster had")
+        """Raises EnvironmentFailure unless all processes are running and no session is open."""
+        self._check_running()
+        if sessions := await self._sessions():
+            raise NotReusableError(f"session {min(sessions):#x} is open and belongs to no node")
 
-    def _check_runs(self) -> None:
+    def _check_running(self) -> None:
         if self.zookeeper.ever_faulted or len(self.zookeeper.servers) > 1:
-            raise NotAsNewError("ZooKeeper was stopped, or started again, or is an ensemble")
+            raise NotReusableError("ZooKeeper was paused or restarted, or is an ensemble")
         if not (self.relays.alive and self.links.alive):
-            raise NotAsNewError("the relays or the proxies have ended")
+            raise NotReusableError("the session relays or the proxy server have exited")
 
     async def _sessions(self) -> frozenset[int]:
-        answer = await self._server.four_letter_word("dump", ANSWER_S)
-        if "SessionTracker dump" not in answer:
-            raise NotAsNewError("ZooKeeper does not say which sessions live")
-        return read_dump(answer).sessions
+        response = await self._server.four_letter_word("dump", DUMP_S)
+        if "SessionTracker dump" not in response:
+            raise NotReusableError("ZooKeeper did not list its sessions")
+        return read_dump(response).sessions
 
-    async def _end_sessions(self) -> None:
-        """Those of nodes that were killed; what a node has closed itself may still be on its way."""
+    async def _close_sessions(self) -> None:
+        """Closes the sessions of killed nodes. A node's own close request may still be in flight."""
         known = {session.session_id: session for node in self.relays.nodes for session in self.relays.sessions(node)}
-        while left := await self._sessions():
-            if foreign := left - known.keys():
-                raise NotAsNewError(f"the session {min(foreign):#x} lives, which no node of the cluster had")
-            for session_id in sorted(left):
+        while sessions := await self._sessions():
+            if foreign := sessions - known.keys():
+                raise NotReusableError(f"session {min(foreign):#x} is open and belongs to no node")
+            for session_id in sorted(sessions):
                 try:
                     address, password = self._server.address, known[session_id].password
                     await close_session(address, session_id, password, timeout_s=scaled(CLOSE_S))
                 except EnvironmentFailure:
-                    await asyncio.sleep(POLL_S)  # it has just ended: the next look shows it
+                    await asyncio.sleep(POLL_S)  # the session has just closed, as the next poll shows
 
     async def _delete_znodes(self) -> None:
         admin = await AdminSession.open(self.zookeeper.connect_string)
         try:
             await _delete_znodes(admin.session)
-        except ZkError as refused:
-            raise NotAsNewError(f"znodes are left: {refused!r}") from None
+        except ZkError as error:
+            raise NotReusableError(f"cannot delete all znodes: {error!r}") from None
         finally:
             await admin.close()
 
@@ -201,11 +196,10 @@ class Ground:
             os.close(part.descriptor)
         self.logs.clear()
 
-    async def end(self) -> None:
-        """Ends it all."""
+    async def stop(self) -> None:
         self.close_logs()
-        ends = [self.links.stop], [self.relays.stop], [self.zookeeper.stop], [partial(_remove, self.work)]
-        await stop_all(*ends)
+        stages = [self.links.stop], [self.relays.stop], [self.zookeeper.stop], [partial(_remove, self.work)]
+        await stop_all(*stages)
 
 
 async def _remove(work: Path) -> None:
@@ -213,21 +207,21 @@ async def _remove(work: Path) -> None:
 
 
 async def _delete_znodes(session: ZkSession) -> None:
-    """Raises NotAsNewError, ZkError: an ACL forbids it."""
+    """Raises NotReusableError, or ZkError if an ACL forbids a deletion."""
     while levels := await _levels(session):
         paths = [path for level in reversed(levels) for path in level]
         for at in range(0, len(paths), CHUNK_OPS):
-            _raise_refused(await session.submit(Multi(tuple(Delete(path) for path in paths[at : at + CHUNK_OPS]))))
-    root, own = await _read(session, [GetData("/"), GetData(OWN)])
-    if root.data or root.stat.version or own.stat.version:
-        raise NotAsNewError("the root znode, or ZooKeeper's own, has been written to")
-    _raise_refused(await session.submit(Multi((Create(PROBE), Delete(PROBE)))))  # which an ACL of the root may forbid
+            _raise_errors(await session.submit(Multi(tuple(Delete(path) for path in paths[at : at + CHUNK_OPS]))))
+    root, system = await _read(session, [GetData("/"), GetData(SYSTEM)])
+    if root.data or root.stat.version or system.stat.version:
+        raise NotReusableError("the root znode or /zookeeper was modified")
+    _raise_errors(await session.submit(Multi((Create(PROBE), Delete(PROBE)))))  # detects an ACL on the root
 
 
 async def _levels(session: ZkSession) -> list[list[str]]:
-    """Everything but ZooKeeper's own: the children of the root, their children, ..."""
+    """Returns all paths except the system znodes, grouped by depth."""
     top, quotas = await _read(session, [GetChildren("/"), GetChildren(QUOTA)])
-    paths = [f"/{name}" for name in top.names if f"/{name}" != OWN] + [f"{QUOTA}/{name}" for name in quotas.names]
+    paths = [f"/{name}" for name in top.names if f"/{name}" != SYSTEM] + [f"{QUOTA}/{name}" for name in quotas.names]
     levels: list[list[str]] = []
     while paths:
         levels.append(paths)
@@ -237,59 +231,60 @@ async def _levels(session: ZkSession) -> list[list[str]]:
 
 
 async def _read(session: ZkSession, reads: Sequence[ReadOp]) -> list[Any]:
-    """A Node or Children for each. Raises ZkError."""
+    """Returns a Node or Children for each read. Raises ZkError."""
     found: list[Any] = []
     for at in range(0, len(reads), CHUNK_OPS):
-        found += _raise_refused(await session.submit(MultiRead(tuple(reads[at : at + CHUNK_OPS]))))
+        found += _raise_errors(await session.submit(MultiRead(tuple(reads[at : at + CHUNK_OPS]))))
     return found
 
 
-def _raise_refused(answers: Any) -> Sequence[Any]:
-    refused = [answer for answer in answers if isinstance(answer, ZkError)]
-    if refused:
-        raise next((each for each in refused if not isinstance(each, RolledBackError)), refused[0])
-    return cast("Sequence[Any]", answers)
+def _raise_errors(responses: Any) -> Sequence[Any]:
+    errors = [response for response in responses if isinstance(response, ZkError)]
+    if errors:
+        raise next((each for each in errors if not isinstance(each, RolledBackError)), errors[0])
+    return cast("Sequence[Any]", responses)
 
 
 class InfraPool:
-    """Those that nobody stands on, for clusters of one loop: at most `most`."""
+    """Keeps up to `size` idle infrastructures for the clusters of one event loop."""
 
-    def __init__(self, most: int = 1) -> None:
-        self._most, self._free = most, list[Ground]()
+    def __init__(self, size: int = 1) -> None:
+        self._size, self._free = size, list[Infra]()
 
-    async def take(self, settings: ClusterSettings) -> Ground | None:
-        """One that runs, and has all that such a cluster needs."""
-        for ground in list(self._free):
-            if not ground.fits(settings):
+    async def take(self, settings: ClusterSettings) -> Infra | None:
+        """Returns a healthy infrastructure that fits the settings, or None."""
+        for infra in list(self._free):
+            if not infra.fits(settings):
                 continue
-            self._free.remove(ground)
+            self._free.remove(infra)
             try:
-                await ground.check_idle()
-            except EnvironmentFailure as ended:
-                _log.info("ZooKeeper and the proxies are not handed on: %s", ended)
-                await ground.end()
-            except BaseException:  # a test that was given up: it is there for the next one
-                self._free.append(ground)
+                await infra.check_idle()
+            except EnvironmentFailure as error:
+                _log.info("ZooKeeper and the proxies are not reused: %s", error)
+                await infra.stop()
+            except BaseException:  # the test was interrupted: keep it for the next one
+                self._free.append(infra)
                 raise
             else:
-                return ground
+                return infra
         return None
 
-    async def give(self, ground: Ground, logs: Path) -> bool:
-        """`logs` is where its first cluster has them. False: it is not as new, and stays the giver's."""
+    async def give(self, infra: Infra, logs: Path) -> bool:
+        """Resets and keeps `infra`, whose first cluster logged to `logs`. If this returns False, the caller must stop
+        it.
+        """
         try:
-            ground.keep_logs(logs)
-            await ground.renew()
-        except EnvironmentFailure as left:
-            _log.info("ZooKeeper and the proxies are not handed on: %s", left)
-            ground.close_logs()
+            infra.keep_logs(logs)
+            await infra.renew()
+        except EnvironmentFailure as error:
+            _log.info("ZooKeeper and the proxies are not reused: %s", error)
+            infra.close_logs()
             return False
-        self._free.append(ground)
-        while len(self._free) > self._most:
-            await self._free.pop(0).end()
+        self._free.append(infra)
+        while len(self._free) > self._size:
+            await self._free.pop(0).stop()
         return True
 
     async def close(self) -> None:
-        """Ends them all."""
         free, self._free = self._free, []
-        await stop_all([ground.end for ground in free])
+        await stop_all([infra.stop for infra in free])

@@ -1,4 +1,4 @@
-"""Who is connected with whom, as the system sees it."""
+"""Inspects processes and their TCP connections through the operating system."""
 
 from __future__ import annotations
 
@@ -8,15 +8,24 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import Address
 
 
-def established(pid: int) -> list[tuple[Address, Address]]:
-    """Local and remote end of each TCP connection that a process opened, sorted: not those that its listeners accepted.
+def process_tree(pid: int) -> list[psutil.Process]:
+    """Returns the process followed by its descendants, or an empty list if it has exited."""
+    try:
+        root = psutil.Process(pid)
+        return [root, *root.children(recursive=True)]
+    except psutil.NoSuchProcess:
+        return []
 
-    Raises EnvironmentFailure if there is no such process, or not one that we may look at.
+
+def established(pid: int) -> list[tuple[Address, Address]]:
+    """Returns the local and remote address of each outgoing TCP connection of a process, sorted.
+
+    Raises EnvironmentFailure if the process does not exist or access is denied.
     """
     try:
         connections = psutil.Process(pid).net_connections(kind="tcp")
-    except psutil.Error as hidden:
-        raise EnvironmentFailure(f"the connections of process {pid} cannot be seen: {hidden}") from None
+    except psutil.Error as error:
+        raise EnvironmentFailure(f"cannot list the connections of process {pid}: {error}") from None
     listening = {connection.laddr.port for connection in connections if connection.status == psutil.CONN_LISTEN}
     return sorted(
         (Address(connection.laddr.ip, connection.laddr.port), Address(connection.raddr.ip, connection.raddr.port))

@@ -1,17 +1,16 @@
-"""One relay per node to each server of ZooKeeper, and what it hears.
+"""Relays each node's connections to each ZooKeeper server, and logs the sessions in the connect responses.
 
     python -m [this module] HOST:PORT[,...] 0,1,2 FILE [HOST]
 
-A process of its own, because a harness that is busy (a test's own work, a large tree that is decoded) must not hold up the
-nodes' pings. They listen on HOST, else on the loopback. FILE gets JSON lines: first
-`{"listening": [[HOST:PORT, ...], ...]}`, for each node in order its relay to each server, then per connection
+The relays run in a separate process, so that a busy harness cannot delay the nodes' pings. They listen on HOST, by default
+on the loopback. FILE receives JSON lines. The first is `{"listening": [[HOST:PORT, ...], ...]}`, by node and server. Then:
 
     {"node": 0, "connection": 7, "opened": true}
-    {"node": 0, "connection": 7, "session": "0x...", "password": "<hex>", "timeout_ms": 3000}   granted, or resumed
-    {"node": 0, "connection": 7, "refused": true}                                               that session has ended
+    {"node": 0, "connection": 7, "session": "0x...", "password": "<hex>", "timeout_ms": 3000}   created or resumed
+    {"node": 0, "connection": 7, "refused": true}                                               the session has expired
     {"node": 0, "connection": 7, "closed": true}
 
-those of a session before the node has the bytes that say so.
+A session's line is written before the node receives the response.
 """
 
 from __future__ import annotations
@@ -31,27 +30,27 @@ from pytest_kcontroller.infra.zookeeper.relay import LOOPBACK, ConnectionObserve
 from pytest_kcontroller.model.cluster import Address
 
 
-class SessionWitness(ConnectionObserver):
-    """See relay.Witness; `say` writes a line."""
+class SessionObserver(ConnectionObserver):
+    """Logs the events of one connection through `emit`."""
 
-    def __init__(self, say: Callable[..., None], node: int, connection: int) -> None:
-        self._say = partial(say, node=node, connection=connection)
+    def __init__(self, emit: Callable[..., None], node: int, connection: int) -> None:
+        self._emit = partial(emit, node=node, connection=connection)
         self._handshake = ConnectResponseParser()
-        self._say(opened=True)
+        self._emit(opened=True)
 
     def from_server(self, data: bytes) -> None:
         match self._handshake.feed(data):
             case None:
                 return
             case Granted() as granted:
-                self._say(
+                self._emit(
                     session=hex(granted.session_id), password=granted.password.hex(), timeout_ms=granted.timeout_ms
                 )
             case _:
-                self._say(refused=True)
+                self._emit(refused=True)
 
     def end(self) -> None:
-        self._say(closed=True)
+        self._emit(closed=True)
 
 
 async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: str) -> None:
@@ -60,14 +59,14 @@ async def serve(zookeeper: list[Address], nodes: list[int], file: Path, host: st
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
     with file.open("a", buffering=1, encoding="utf-8") as lines:
 
-        def say(**fields: Any) -> None:
+        def emit(**fields: Any) -> None:
             lines.write(json.dumps(fields) + "\n")
 
         def relay(node: int, server: Address) -> Relay:
-            return Relay(server, lambda: SessionWitness(say, node, next(connections)), host=host)
+            return Relay(server, lambda: SessionObserver(emit, node, next(connections)), host=host)
 
         relays = [[relay(node, server) for server in zookeeper] for node in nodes]
-        say(listening=[[str(await each.start()) for each in of_node] for of_node in relays])
+        emit(listening=[[str(await each.start()) for each in node_relays] for node_relays in relays])
         await stop.wait()
         for each in itertools.chain(*relays):
             await each.stop()

@@ -1,99 +1,71 @@
-"""The nodes' ZooKeeper sessions, as they pass the relays between the proxies and ZooKeeper (session_relay.py)."""
+"""Starts the session relays (session_relay.py) and tracks the nodes' ZooKeeper sessions from their log."""
 
 from __future__ import annotations
 
-import asyncio
 import json
-import shlex
-import sys
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import Any, Protocol, Self
+from typing import Any, Self
 
 from pytest_kcontroller.cluster.contract import NodeSession
-from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.supervision.deadline import Deadline
-from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.cluster.network.child import Child, Spawn, describe_exit, spawn_locally, start_module
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 
 MODULE = "pytest_kcontroller.cluster.network.session_relay"
-START_S = 15.0
-POLL_S = 0.02
-
-
-class Child(Protocol):
-    """What the relays run in."""
-
-    @property
-    def pid(self) -> int | None: ...
-    @property
-    def returncode(self) -> int | None: ...
-    async def wait(self) -> int: ...
-    async def stop(self, grace_s: float) -> int: ...
-    async def kill(self) -> int: ...
-
-
-Run = Callable[[Sequence[str], Path], Awaitable[Child]]
-"""Starts MODULE with these arguments, and a log."""
-OURS = (sys.executable, "-m", MODULE)
-
-
-async def _run(arguments: Sequence[str], log: Path) -> Child:
-    return await Supervised.start("the relays to ZooKeeper", [*OURS, *arguments], log=log, forkable=True)
 
 
 class LinkSessions:
-    """What was granted on one node's link, in the order in which it passed."""
+    """The sessions on one node's link to ZooKeeper, in order of creation."""
 
     def __init__(self) -> None:
         self._sessions: dict[int, NodeSession] = {}
-        self._of_connection: dict[int, int] = {}
+        self._by_connection: dict[int, int] = {}
         self._newest: int | None = None
         self._last = -1
-        """The newest connection; later ones have greater numbers."""
-        self._before = -1
-        """The newest one of the process before."""
+        """The highest connection number so far."""
+        self._previous = -1
+        """The highest connection number of the node's previous process."""
 
     def renewed(self) -> LinkSessions:
-        """Nothing was granted yet; what is heard of old connections counts no more."""
+        """Returns an empty tracker that ignores late events from existing connections."""
         new = LinkSessions()
-        new._last = new._before = self._last
+        new._last = new._previous = self._last
         return new
 
     def begin(self) -> None:
-        """A new process: what was granted until now is not its own, nor what is granted on connections until now."""
-        self._newest, self._before = None, self._last
+        """Marks the start of a new process. Existing sessions and connections belong to the previous one."""
+        self._newest, self._previous = None, self._last
 
-    def take(self, said: dict[str, Any]) -> None:
-        connection = said["connection"]
+    def take(self, event: dict[str, Any]) -> None:
+        connection = event["connection"]
         self._last = max(self._last, connection)
-        if "session" in said:
-            self._granted(connection, said)
-        elif "refused" in said:
-            self._newest = self._newest if connection <= self._before else None
-        elif "closed" in said:
+        if "session" in event:
+            self._granted(connection, event)
+        elif "refused" in event:
+            self._newest = self._newest if connection <= self._previous else None
+        elif "closed" in event:
             self._closed(connection)
 
-    def _granted(self, connection: int, said: dict[str, Any]) -> None:
-        session_id = int(said["session"], 16)
-        if connection > self._before:
+    def _granted(self, connection: int, event: dict[str, Any]) -> None:
+        session_id = int(event["session"], 16)
+        if connection > self._previous:
             self._newest = session_id
-        self._of_connection[connection] = session_id
+        self._by_connection[connection] = session_id
         self._sessions[session_id] = NodeSession(
             session_id=session_id,
-            password=bytes.fromhex(said["password"]),
-            timeout_ms=said["timeout_ms"],
+            password=bytes.fromhex(event["password"]),
+            timeout_ms=event["timeout_ms"],
             connected=True,
             connection=connection,
         )
 
     def _closed(self, connection: int) -> None:
-        ended = self._of_connection.pop(connection, None)
-        # It may have been resumed on another connection before this one ended.
-        if ended is not None and ended not in self._of_connection.values():
-            self._sessions[ended] = replace(self._sessions[ended], connected=False)
+        session_id = self._by_connection.pop(connection, None)
+        # The session may have been resumed on another connection before this one closed.
+        if session_id is not None and session_id not in self._by_connection.values():
+            self._sessions[session_id] = replace(self._sessions[session_id], connected=False)
 
     @property
     def current(self) -> NodeSession | None:
@@ -101,8 +73,10 @@ class LinkSessions:
 
     @property
     def open(self) -> tuple[NodeSession, ...]:
-        """Those of this process that are connected: a program may have several clients."""
-        return tuple(one for one in self._sessions.values() if one.connected and one.connection > self._before)
+        """The connected sessions of the current process. A program may have several clients."""
+        return tuple(
+            session for session in self._sessions.values() if session.connected and session.connection > self._previous
+        )
 
     @property
     def all(self) -> tuple[NodeSession, ...]:
@@ -110,43 +84,30 @@ class LinkSessions:
 
 
 class SessionRelays:
-    """The relays of one cluster; made by `start`, ended by `stop`."""
+    """The session relays of one cluster. Create them with `start`, and release them with `stop`."""
 
-    def __init__(self, process: Child, file: Path, nodes: Sequence[int]) -> None:
-        self._process, self._file, self._offset = process, file, 0
+    _process: Child
+
+    def __init__(self, file: Path, nodes: Sequence[int]) -> None:
+        self._file, self._offset = file, 0
         self._links = {node: LinkSessions() for node in nodes}
         self.addresses: dict[int, tuple[Address, ...]] = {}
-        """Node -> where its relay to each of ZooKeeper's servers listens."""
+        """Each node's relay address for each ZooKeeper server."""
 
     @classmethod
     async def start(
-        cls, nodes: Sequence[int], zookeeper: str, *, directory: Path, log: Path, run: Run | None = None
+        cls, nodes: Sequence[int], zookeeper: str, *, directory: Path, logs: Path, spawn: Spawn = spawn_locally
     ) -> Self:
-        """`zookeeper`: HOST:PORT of each server, with commas. `run` (default: a process of ours) starts MODULE.
-
-        `directory` gets a file with the sessions' passwords. Raises StartError."""
-        file = directory / "sessions.jsonl"
-        arguments = [zookeeper, ",".join(map(str, nodes)), str(file)]
-        process = await (run or _run)(arguments, log)
-        relays = cls(process, file, nodes)
-        try:
-            await relays._ready(log, shlex.join([*OURS, *arguments]))
-        except BaseException:
-            await process.kill()
-            raise
+        """`zookeeper` is a connect string. `directory` receives a file with session passwords. Raises StartError."""
+        relays = cls(directory / "sessions.jsonl", nodes)
+        arguments = [MODULE, zookeeper, ",".join(map(str, nodes)), str(relays._file)]
+        log = logs / "session-relay.log"
+        relays._process = await start_module(spawn, "the session relays", arguments, log, relays._listening)
         return relays
 
-    async def _ready(self, log: Path, command: str) -> None:
-        patience, phase = Deadline(scaled(START_S), self._process.pid), "no answer"
-        while patience.remaining_s:
-            if self._process.returncode is not None:
-                phase = f"it ended with status {self._process.returncode}"
-                break
-            self._read()
-            if self.addresses:
-                return
-            await asyncio.sleep(POLL_S)
-        raise StartError("the relays to ZooKeeper", phase=phase, seconds=patience.elapsed_s, log=log, command=command)
+    def _listening(self) -> bool:
+        self._read()
+        return bool(self.addresses)
 
     @property
     def pid(self) -> int | None:
@@ -158,36 +119,33 @@ class SessionRelays:
 
     @property
     def nodes(self) -> tuple[int, ...]:
-        """Those that there is a relay for."""
+        """The nodes that have a relay."""
         return tuple(self._links)
 
     def renew(self) -> None:
-        """Other nodes begin, once all of before have ended."""
+        """Forgets all sessions. Call it after the previous cluster's nodes have exited."""
         self._read()
         self._links = {node: link.renewed() for node, link in self._links.items()}
 
     def begin(self, node: int) -> None:
-        """Its process is about to be started."""
+        """Call this before the node's process is launched."""
         self._read()
         self._links[node].begin()
 
     def session(self, node: int) -> NodeSession | None:
-        """See contract.Sessions."""
         self._read()
         return self._links[node].current
 
     def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        """See contract.Sessions."""
         self._read()
         return self._links[node].all
 
     def open_sessions(self, node: int) -> tuple[NodeSession, ...]:
-        """See LinkSessions.open."""
         self._read()
         return self._links[node].open
 
     def _read(self) -> None:
-        """What has passed since the last look."""
+        """Processes the lines that were logged since the last call."""
         try:
             if self._file.stat().st_size == self._offset:
                 return
@@ -195,19 +153,18 @@ class SessionRelays:
             return
         with self._file.open("rb") as file:
             file.seek(self._offset)
-            whole, newline, _ = file.read().rpartition(b"\n")
-        self._offset += len(whole) + len(newline)
-        for line in whole.splitlines():
-            said = json.loads(line)
-            if "listening" in said:
-                relays = [tuple(map(Address.parse, of_node)) for of_node in said["listening"]]
+            complete, newline, _ = file.read().rpartition(b"\n")
+        self._offset += len(complete) + len(newline)
+        for line in complete.splitlines():
+            event = json.loads(line)
+            if "listening" in event:
+                relays = [tuple(map(Address.parse, addresses)) for addresses in event["listening"]]
                 self.addresses = dict(zip(self._links, relays, strict=True))
             else:
-                self._links[said["node"]].take(said)
+                self._links[event["node"]].take(event)
 
     async def wait_ended(self) -> str:
-        """How, once they have."""
-        return f"their process ended with status {await self._process.wait()}"
+        return await describe_exit(self._process)
 
     async def stop(self) -> None:
         await self._process.stop(scaled(2))

@@ -1,6 +1,6 @@
-"""A directory that fails: a file stands where it was, as in Kafka's own tests (TestUtils.causeLogDirFailure).
+"""Fails a directory by replacing it with a file, as Kafka's tests do (TestUtils.causeLogDirFailure).
 
-Whoever looks for something below it gets an error of the kernel's; what was in it waits beside it.
+Any access below the path then gets an error from the kernel. The contents are kept in a sibling directory.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ def has_failed(path: Path) -> bool:
     return _aside(path).exists()
 
 
-def kept(path: Path) -> Path:
-    """Where what is in it is now."""
+def contents(path: Path) -> Path:
+    """Returns the directory that holds the contents of `path`, whether or not it has failed."""
     return _aside(path) if has_failed(path) else path
 
 
 def read(file: Path) -> bytes:
-    """Empty if it is not there."""
+    """Returns the file's contents, or b"" if it cannot be read."""
     try:
         return file.read_bytes()
     except OSError:
@@ -39,21 +39,21 @@ def fail(path: Path) -> None:
     path.mkdir(parents=True, exist_ok=True)
     path.rename(_aside(path))
     while not path.is_file():
-        _clear(path)  # somebody was writing, and has made it anew
+        _clear(path)  # a concurrent writer has recreated the directory
         path.touch()
 
 
-def mend(path: Path) -> None:
-    """What was in it is there again; does nothing to one that has not failed. Raises EnvironmentFailure."""
-    for left in reversed(range(TRIES)):
+def repair(path: Path) -> None:
+    """Restores a failed directory, and ignores a healthy one. Raises EnvironmentFailure."""
+    for remaining in reversed(range(TRIES)):
         if not has_failed(path):
             return
         _clear(path)
         try:
             _aside(path).rename(path)
-        except OSError as refused:  # somebody was writing, and has made it anew
-            if not left:
-                raise EnvironmentFailure(f"cannot be mended: {refused.strerror}", where=str(path)) from None
+        except OSError as error:  # a concurrent writer has recreated the directory
+            if not remaining:
+                raise EnvironmentFailure(f"cannot repair the directory: {error.strerror}", where=str(path)) from None
 
 
 def _clear(path: Path) -> None:

@@ -1,52 +1,144 @@
-"""One node of the backend `kafka`: a broker of a release, under the same hands as a node of ours."""
+"""Apache Kafka brokers as nodes. They have no control socket, so the harness observes them through ZooKeeper.
+
+A broker registers one address for all its peers, but each link needs its own proxy. So a broker registers a host name, and
+each JVM has a hosts file that maps the name to the proxy of that link. Clients use a separate listener, which advertises
+the proxy of the client link.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import os
+import signal
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
-from pytest_kcontroller.broker.log_dir import log_dir_names
-from pytest_kcontroller.cluster.nodes.builtin import SupervisedNode
-from pytest_kcontroller.infra.jvm.java import UTF_8
-from pytest_kcontroller.infra.kafka.broker import START_S, BrokerSettings
+from pytest_kcontroller.cluster import support
+from pytest_kcontroller.cluster.base import NodeTraits
+from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
+from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
+from pytest_kcontroller.cluster.nodes.disk import NodeDisk
+from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
+from pytest_kcontroller.errors import NotOnThisBackend
+from pytest_kcontroller.infra.jvm.java import UTF_8, find_java
+from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
+from pytest_kcontroller.infra.kafka.broker import JVM, START_S, BrokerSettings, property_text
+from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
+from pytest_kcontroller.infra.kafka.releases import check_log_dirs, check_release
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
 
-KILL_S = 10.0
+RELEASE = "3.9.1"
+STOP_S = 30.0
+"""Long enough for a broker to retry controlled shutdown and close its logs."""
+STARTUP_FAILED = 1
+"""The exit status of a broker that cannot start, for example because another session owns its registration."""
+
+
+def selected_release() -> str:
+    """Returns the Kafka release that the environment selects. Raises UsageError if it is unsupported."""
+    version = os.environ.get(RELEASE_VARIABLE) or RELEASE
+    check_release(version)
+    return version
 
 
 class KafkaNode(SupervisedNode):
-    """See SupervisedNode. It answers no questions: what it does is seen in ZooKeeper alone."""
+    shutdown_signal = signal.SIGKILL  # a controlled shutdown would wait for a controller that is also stopping
 
-    def __init__(self, settings: BrokerSettings, run: Path, exited: Callable[[int, int], None]) -> None:
-        super().__init__(settings.id, run, settings.directory, exited, start_s=START_S)
+    def __init__(
+        self, settings: BrokerSettings, machine: Machine, run: Path, on_exit: Callable[[int, int], None]
+    ) -> None:
+        disk = NodeDisk(machine.node, settings.directory / "logs", settings.log_dirs, _partition_directories)
+        super().__init__(machine, disk, run, on_exit, start_s=START_S)
         self._settings = settings
 
     @property
-    def data(self) -> Path:
-        """Its log directory: what is beside it is written by us."""
-        return self._settings.directory / "logs"
-
-    @property
-    def _log_dir_names(self) -> tuple[str, ...]:
-        return log_dir_names(self._settings.log_dirs)
-
-    def _kept_in(self, log_dir: Path) -> list[str]:
-        """Each has a directory of its own."""
-        found = sorted(path.name for path in log_dir.iterdir()) if log_dir.is_dir() else []
-        return [name for name in found if name.rpartition("-")[2].isdigit()]
+    def _spec(self) -> ProcessSpec:
+        return ProcessSpec(command=self._settings.command, log=self.log, env=UTF_8)
 
     def _prepare(self) -> None:
         self._settings.write()
 
-    @property
-    def _command(self) -> list[str]:
-        return self._settings.command
 
-    @property
-    def _environment(self) -> Mapping[str, str]:
-        return UTF_8
+def _partition_directories(log_dir: Path) -> list[str]:
+    names = sorted(path.name for path in log_dir.iterdir()) if log_dir.is_dir() else []
+    return [name for name in names if name.rpartition("-")[2].isdigit()]
 
-    async def end(self, timeout_s: float) -> None:
-        """At once: each would wait for a controller that ends too."""
-        if self.alive:
-            await self.kill(max(timeout_s, scaled(KILL_S)))
+
+class KafkaNodes(NodeKind[KafkaNode]):
+    """Brokers of the selected release. `ClusterSettings.config` goes into their properties files."""
+
+    capabilities = support.KAFKA_LOCAL
+    traits = NodeTraits(stop_s=STOP_S, stop_statuses=(TERMINATED,), conflict_statuses=(STARTUP_FAILED,))
+    by_name = True
+    _jars: Path
+
+    def __init__(self, context: NodeContext) -> None:
+        super().__init__(context)
+        if self._host.containers:
+            hint = "run Kafka brokers as local processes, or use built-in nodes in Docker"
+            raise NotOnThisBackend("Apache Kafka brokers cannot run in Docker containers", hint=hint)
+        for feature, value in (("leader selectors", self._settings.selectors), ("mutants", self._settings.mutant)):
+            if value:
+                hint = "remove the setting, or use another backend"
+                raise NotOnThisBackend(f"Apache Kafka brokers do not support {feature}: {value}", hint=hint)
+        self._version = selected_release()
+        check_log_dirs(self._version, self._settings.log_dirs)
+
+    async def prepare(self) -> None:
+        self._jars = await release_jars(self._version, KafkaJarPaths.of())
+
+    def create(self, node: int) -> KafkaNode:
+        machine = self._host.machine(node)
+        hosts = self._write_hosts(machine, self._ids_with(node))
+        settings = BrokerSettings(
+            id=node,
+            version=self._version,
+            java=find_java(),
+            classpath=f"{self._jars}/*",
+            zookeeper=self._host.links.connect_string(node),
+            directory=machine.work,
+            config=self._config(node),
+            log_dirs=self._settings.log_dirs,
+            jvm=(*JVM, f"-Djdk.net.hosts.file={hosts}"),
+        )
+        return KafkaNode(settings, machine, self._directory, self._context.on_exit)
+
+    async def introduce(self, node: int) -> None:
+        for other in self.nodes.values():
+            self._write_hosts(other.machine, self._ids_with(node))
+
+    def _write_hosts(self, machine: Machine, peers: Iterable[int]) -> Path:
+        """Writes a broker's hosts file, which its JVM reads on every lookup."""
+        proxies = {peer: self._host.links.address(str(machine.node), str(peer), "control") for peer in peers}
+        lines = ["127.0.0.1 localhost", *(f"{proxy.host} kafka-{peer}" for peer, proxy in proxies.items())]
+        hosts = machine.work / "hosts"
+        hosts.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8")
+        return hosts
+
+    def _config(self, node: int) -> dict[str, str]:
+        links = self._host.links
+        listen = links.listen(node)
+        port = listen.rpartition(":")[2]
+        defaults = {
+            "zookeeper.session.timeout.ms": str(self._settings.session_timeout_ms),
+            "listeners": f"PLAINTEXT://{listen},CLIENT://{links.listen(node, 'client')}",
+            "advertised.listeners": f"PLAINTEXT://kafka-{node}:{port},CLIENT://{links.client_address(node)}",
+            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT",
+            "inter.broker.listener.name": "PLAINTEXT",
+        }
+        return defaults | {key: property_text(value) for key, value in self._settings.config.items()}
+
+    async def not_ready_reason(self, node: int) -> str | None:
+        return None if BrokerSettings.has_started(self.nodes[node].log, 0) else "it is registered but still starting"
+
+    async def restart(self, node: int) -> None:
+        """Waits for the previous registration to expire first, because a broker exits if it finds one."""
+
+        async def registered() -> str | None:
+            owner = await self._cluster.broker_owner(node)
+            return f"session {owner:#x} owns the registration" if owner else None
+
+        if not self.nodes[node].alive:
+            timeout_s = scaled(2 * self.session_timeout_ms / 1000 + STOP_S)
+            await self._cluster.wait_until(f"node {node}'s old registration expires", registered, timeout_s=timeout_s)
+        await super().restart(node)

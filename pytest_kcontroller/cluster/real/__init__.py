@@ -1,1 +1,1 @@
-"""The backend `process`: children under a supervisor, nodes, links through proxies."""
+"""Clusters that use a real ZooKeeper, real processes and real sockets."""

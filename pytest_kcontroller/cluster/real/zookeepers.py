@@ -1,96 +1,85 @@
-"""What is done to a cluster's own ZooKeeper servers (capabilities.ZooKeepers), and how the harness itself reaches them."""
+"""Faults on a cluster's ZooKeeper servers, and the admin session, which has to survive them."""
 
 from __future__ import annotations
 
 import asyncio
-from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 
-from pytest_kcontroller.cluster.contract import NodeSession
-from pytest_kcontroller.cluster.usage_errors import session_to_close
+from pytest_kcontroller.cluster.admin.session import AdminSession
+from pytest_kcontroller.cluster.capabilities import ZooKeepers
+from pytest_kcontroller.cluster.hosts.base import Host
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.end_session import close_session
-from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.relay import Relay
-from pytest_kcontroller.infra.zookeeper.server import find_serving
+from pytest_kcontroller.infra.zookeeper.server import SUPERUSER
 
-LOOK_S, STILL_S = 0.25, 5.0
-"""Who is stopped by hand, and goes on, is no host that has failed."""
+POLL_S = 0.25
+MAX_PAUSE_S = 5.0
+"""ZooKeeper may be paused from outside for this long before that counts as a failure."""
 
 
-class OwnZooKeepers(ABC):
-    """See capabilities.ZooKeepers. The harness's session lives long, and so would wait long for a server that is paused: its
-    ways to an ensemble's are relays, which then refuse it, so that it takes another one."""
+class ZooKeeperServers(ZooKeepers):
+    """Controls the ZooKeeper servers and owns the admin session.
 
-    _ways: Mapping[int, Relay] = {}
-    _paused: frozenset[int] = frozenset()
-    """The servers that stand still because we stopped them."""
+    The session's timeout is long, so it would wait a long time for a paused server. It therefore reaches an ensemble through
+    relays. The relay of a paused server rejects connections, which makes the client try another server.
+    """
 
-    @property
-    @abstractmethod
-    def zookeeper(self) -> Ensemble:
-        """Raises EnvironmentFailure: there is none."""
+    def __init__(self, host: Host) -> None:
+        self._host = host
+        self._relays: Mapping[int, Relay] = {}
+        self._paused: set[int] = set()
+        """The servers that a fault has paused."""
+        self.admin: AdminSession | None = None
 
-    async def open_ways(self) -> str:
-        """HOST:PORT[,...] for the harness's session."""
-        if len(self.zookeeper.servers) == 1:
-            return self.zookeeper.connect_string
-        self._ways = {number: Relay(server.address) for number, server in self.zookeeper.servers.items()}
-        return ",".join([str(await way.start()) for way in self._ways.values()])
+    async def open_admin(self) -> None:
+        zookeeper = self._host.zookeeper
+        servers = zookeeper.connect_string
+        if len(zookeeper.servers) > 1:
+            self._relays = {number: Relay(server.address) for number, server in zookeeper.servers.items()}
+            servers = ",".join([str(await relay.start()) for relay in self._relays.values()])
+        self.admin = await AdminSession.open(servers, SUPERUSER)
 
-    async def close_ways(self) -> None:
-        """Idempotent."""
-        await stop_all([way.stop for way in self._ways.values()])
+    async def close_admin(self) -> None:
+        if self.admin is not None:
+            await self.admin.close()
 
-    @abstractmethod
-    def session(self, node: int) -> NodeSession | None:
-        """See contract.Sessions."""
+    async def stop_relays(self) -> None:
+        await stop_all([relay.stop for relay in self._relays.values()])
 
-    @abstractmethod
-    def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        """See contract.Sessions."""
-
-    async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
-        """See contract.Sessions."""
-        session = session_to_close(node, self.session(node), self.sessions(node), session_id)
-        server = await find_serving(self.zookeeper.addresses)
-        await close_session(server, session.session_id, session.password, timeout_s=scaled(5))
-        return session.session_id
-
-    async def zookeeper_modes(self, limit_s: float) -> Mapping[int, str | None]:
-        return await self.zookeeper.modes(limit_s)
-
-    def zookeeper_state(self, server: int) -> str | None:
-        return self.zookeeper.server(server).process_state()
-
-    async def wait_stopped(self) -> str:
-        """Until somebody else has stopped all that there is of it, and it has stood still for a while: how long."""
-        loop, limit_s = asyncio.get_running_loop(), scaled(STILL_S)
+    async def wait_paused_externally(self) -> str:
+        """Waits until all servers have been paused from outside for MAX_PAUSE_S. Returns part of a message."""
+        loop, limit_s = asyncio.get_running_loop(), scaled(MAX_PAUSE_S)
         since_s = loop.time()
         while loop.time() - since_s < limit_s:
-            await asyncio.sleep(LOOK_S)
-            if not self._stands_still:
+            await asyncio.sleep(POLL_S)
+            if self._paused or any(server.process_state() != "T" for server in self._host.zookeeper.servers.values()):
                 since_s = loop.time()
-        return f"it has stood still for {limit_s:g} s"
+        return f"it has not run for {limit_s:g} s"
 
     @property
-    def _stands_still(self) -> bool:
-        servers = self.zookeeper.servers.items()
-        return all(server.process_state() == "T" and number not in self._paused for number, server in servers)
+    def harness_sessions(self) -> tuple[int, ...]:
+        return () if self.admin is None else tuple(self.admin.ids)
+
+    async def zookeeper_modes(self, limit_s: float) -> Mapping[int, str | None]:
+        return await self._host.zookeeper.modes(limit_s)
+
+    def zookeeper_state(self, server: int) -> str | None:
+        return self._host.zookeeper.server(server).process_state()
 
     async def kill_zookeeper(self, server: int) -> None:
-        await self.zookeeper.kill(server)
+        await self._host.zookeeper.kill(server)
 
     async def pause_zookeeper(self, server: int) -> None:
-        self._paused |= {server}
-        await self.zookeeper.pause(server)
-        if server in self._ways:
-            self._ways[server].reject_connections()
+        self._host.zookeeper.server(server)  # raises UsageError for an unknown server
+        self._paused.add(server)
+        await self._host.zookeeper.pause(server)
+        if server in self._relays:
+            self._relays[server].reject_connections()
 
     async def recover_zookeeper(self, servers: Sequence[int]) -> None:
-        await self.zookeeper.heal(servers)
+        await self._host.zookeeper.heal(servers)
         self._paused -= {*servers}
         for server in servers:
-            if server in self._ways:
-                self._ways[server].heal()
+            if server in self._relays:
+                self._relays[server].heal()

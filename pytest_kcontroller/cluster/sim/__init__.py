@@ -1,1 +1,1 @@
-"""The backend `sim`: a cluster in the simulated world of pytest_kcontroller.sim."""
+"""The cluster of the `sim` backend, built on `pytest_kcontroller.sim`."""

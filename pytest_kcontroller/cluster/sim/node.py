@@ -1,4 +1,4 @@
-"""One node of the backend `sim`: its machine, and the process on it while there is one."""
+"""One node of the `sim` backend."""
 
 from __future__ import annotations
 
@@ -10,12 +10,13 @@ from typing import Any
 from pytest_kcontroller.cluster.capabilities import NodeStatus
 from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.cluster.reports import status_of
-from pytest_kcontroller.cluster.usage_errors import not_running
-from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
+from pytest_kcontroller.cluster.usage_errors import not_responding, not_running
+from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.toxics import STREAMS, Toxic
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.scheduler import SimLoop, SimRuntime
+from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.sim.link import Link
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.sim.zookeeper.link import Connection, ZkLink
@@ -24,144 +25,146 @@ SIGKILLED = -9
 
 
 class SimNode:
-    """One machine, and the process on it while there is one. A process's loop is named as its history: `node-1.2`."""
+    """A simulated machine and its current process. The process's loop is named like its history file, e.g. `node-1.2`."""
 
     def __init__(self, world: World, settings: NodeSettings, exited: Callable[[int, int], None]) -> None:
         self._world, self._settings, self._exited = world, settings, exited
         self.machine = f"node-{settings.node_id}"
         self._starts = 0
         self._loop: SimLoop | None = None
-        self._life: asyncio.Task[None] | None = None
+        self._task: asyncio.Task[None] | None = None
         self._node: Node | None = None
         self._runtime: SimRuntime | None = None
         self.status: int | None = None
         self._paused = False
         self.frozen = False
-        """At a crash point: nothing of it runs, but it has not been paused; whoever asks gets an answer."""
+        """True at a crash point. The node does not run, but unlike a paused node it still reports its status."""
         self.held: list[Link] = []
-        """On these waits what was about to leave when it was frozen."""
+        """The links that hold back what the node was about to send when it was frozen."""
         self.write_held = False
-        """Its link to ZooKeeper is held, because a write was about to leave; a fault may hold it besides."""
-        self._flying = 0
-        """How many requests were on their way before that write."""
+        """True while the ZooKeeper link holds back the write at which the node was frozen."""
+        self._in_flight = 0
+        """The number of ZooKeeper requests that were in flight before that write."""
         self._grants_before = 0
-        """How many of its link's were granted to earlier processes."""
+        """The number of session grants on the link that belong to earlier processes."""
 
     @property
     def alive(self) -> bool:
         return self._loop is not None and self._loop.alive and self.status is None
 
     @property
-    def answers(self) -> bool:
+    def responsive(self) -> bool:
         return self.alive and not self._paused
 
     @property
-    def _zookeeper_link(self) -> ZkLink:
+    def disk(self) -> SimDisk:
+        return self._world.disk(self.machine)
+
+    @property
+    def zookeeper_link(self) -> ZkLink:
         return self._world.zookeeper.link(self.machine)
 
     @property
     def session(self) -> NodeSession | None:
-        """See contract.Sessions."""
-        grants, refused = self._zookeeper_link.grants, self._zookeeper_link.rejected
-        if not self.alive or len(grants) <= self._grants_before or refused:
+        grants, rejected = self.zookeeper_link.grants, self.zookeeper_link.rejected
+        if not self.alive or len(grants) <= self._grants_before or rejected:
             return None
         return _granted(grants[-1], len(grants))
 
     @property
     def sessions(self) -> tuple[NodeSession, ...]:
-        """See contract.Sessions."""
-        newest = {made.session: (made, number) for number, made in enumerate(self._zookeeper_link.grants, start=1)}
-        return tuple(_granted(made, number) for made, number in newest.values())
+        newest = {grant.session: (grant, number) for number, grant in enumerate(self.zookeeper_link.grants, start=1)}
+        return tuple(_granted(grant, number) for grant, number in newest.values())
 
     def start(self, plugins: object) -> None:
-        self.thaw()  # what a process before was about to say, when it was killed at a crash point, never leaves
+        self.thaw()  # discards what a process that was killed at a crash point was about to send
         self._starts += 1
         self._paused = False
-        self._grants_before = len(self._zookeeper_link.grants)
+        self._grants_before = len(self.zookeeper_link.grants)
         name = self.machine if self._starts == 1 else f"{self.machine}.{self._starts}"
         self.status = None
         self._loop = loop = self._world.scheduler.process(name)
         self._runtime = self._world.runtime(loop, self.machine, session_timeout_ms=self._settings.session_timeout_ms)
         self._node = Node(self._runtime, self._settings, plugins)  # type: ignore[arg-type]
-        self._life = loop.create_task(self._node.run_recorded(self._starts, ready=lambda _: None), name="node")
-        self._life.add_done_callback(self._ended)
+        self._task = loop.create_task(self._node.run_recorded(self._starts, ready=lambda _: None), name="node")
+        self._task.add_done_callback(self._on_task_done)
 
-    def _ended(self, life: asyncio.Task[None]) -> None:
-        """The process ends with its main task, and the status that a real one has then (node/process.py)."""
-        failed = None if life.cancelled() else life.exception()
-        known = failed if isinstance(failed, KControllerError) else KControllerError
-        self._end(0 if failed is None else known.exit_status)
+    def _on_task_done(self, task: asyncio.Task[None]) -> None:
+        """Exits when the main task ends, with the status that a real node would have (node/process.py)."""
+        error = None if task.cancelled() else task.exception()
+        known = error if isinstance(error, KControllerError) else KControllerError
+        self._exit(0 if error is None else known.exit_status)
 
-    def _end(self, status: int) -> None:
+    def _exit(self, status: int) -> None:
         assert self._loop is not None
         self.status = status
         self._world.scheduler.kill(self._loop)
         self._exited(self._settings.node_id, status)
 
     def kill(self) -> int:
-        self._must_run("SIGKILL")
-        self._end(SIGKILLED)
+        self._check_running("SIGKILL")
+        self._exit(SIGKILLED)
         return SIGKILLED
 
     def terminate(self) -> None:
-        """As SIGTERM: it is told once it runs."""
-        self._must_run("SIGTERM")
-        assert self._loop is not None and self._life is not None and self._node is not None
-        self._loop.call_soon(self._node.stop, self._life)
+        """Simulates SIGTERM. A paused node handles it when it resumes."""
+        self._check_running("SIGTERM")
+        assert self._loop is not None and self._task is not None and self._node is not None
+        self._loop.call_soon(self._node.stop, self._task)
 
-    def _must_run(self, signal: str) -> None:
+    def _check_running(self, signal: str) -> None:
         if not self.alive:
-            raise not_running(self._settings.node_id, f"get {signal}")
+            raise not_running(self._settings.node_id, f"receive {signal}")
 
     def pause(self) -> None:
-        self._must_run("SIGSTOP")
+        self._check_running("SIGSTOP")
         self._paused = True
-        self._stop_or_go()
+        self._update_scheduling()
 
     def resume(self) -> None:
         self._paused = False
-        self._stop_or_go()
+        self._update_scheduling()
 
     def freeze(self, link: Link | None) -> None:
-        """At this very moment. `link`: what is said on it from now on waits; None: nothing does, or ZooKeeper's link."""
+        """Freezes the node immediately. `link`, if given, holds back the data that the node sends from now on."""
         self.frozen = True
         if link is not None:
             link.hold("upstream")
             self.held.append(link)
-        self._stop_or_go()
+        self._update_scheduling()
 
     def freeze_write(self) -> None:
-        self._flying, self.write_held = self._zookeeper_link.in_flight, True
+        self._in_flight, self.write_held = self.zookeeper_link.in_flight, True
         self.freeze(None)
 
     def thaw(self) -> None:
-        """It goes on; if it has been killed at that point, what was about to leave never does."""
+        """Lets the node continue. If it was killed while frozen, the held data is discarded."""
         self.frozen = False
         if not self.alive:
             for link in self.held:
                 link.disable()
                 link.enable()
             if self.write_held:
-                self._zookeeper_link.reset(arriving=self._flying)
-        self._stop_or_go()
+                self.zookeeper_link.reset(arriving=self._in_flight)
+        self._update_scheduling()
 
     def impair_zookeeper(self, toxic: Toxic) -> None:
-        self._zookeeper_link.impair(toxic)
-        self._stop_or_go()
+        self.zookeeper_link.impair(toxic)
+        self._update_scheduling()
 
     def restore_zookeeper(self, toxic: Toxic) -> None:
-        self._zookeeper_link.restore(toxic)
-        self._stop_or_go()
+        self.zookeeper_link.restore(toxic)
+        self._update_scheduling()
 
-    def _stop_or_go(self) -> None:
-        """A process that is paused at a crash point has not said yet what was about to leave."""
+    def _update_scheduling(self) -> None:
+        """Applies the paused and frozen flags. Held data stays held while either is set."""
         stopped = self.alive and (self._paused or self.frozen)
         if not stopped:
             for link in self.held:
                 link.release(direction="upstream")
             self.held.clear()
             self.write_held = False
-        self._zookeeper_link.hold(STREAMS if self.write_held else self._zookeeper_link.cut_directions)
+        self.zookeeper_link.hold(STREAMS if self.write_held else self.zookeeper_link.cut_directions)
         if self._loop is None or not self.alive:
             return
         if stopped:
@@ -174,32 +177,32 @@ class SimNode:
             return None
         return "T" if self._paused else "S"
 
-    def report(self, *, unheard: bool = False) -> NodeStatus | None:
-        """`unheard`: what ZooKeeper has on the way to it is pending too."""
-        if not self.answers or self._node is None:
+    def report(self, *, include_in_flight: bool = False) -> NodeStatus | None:
+        """With `include_in_flight`, undelivered ZooKeeper events count as pending."""
+        if not self.responsive or self._node is None:
             return None
         report = self._node.report()
-        if unheard:
-            report = replace(report, pending=report.pending + self._zookeeper_link.undelivered_events)
+        if include_in_flight:
+            report = replace(report, pending=report.pending + self.zookeeper_link.undelivered_events)
         return status_of(self._settings.node_id, report.to_json())
 
     def metadata(self) -> Mapping[str, Any] | None:
-        return self._node.metadata() if self.answers and self._node is not None else None
+        return self._node.metadata() if self.responsive and self._node is not None else None
 
     def metrics(self) -> Mapping[str, Any] | None:
-        return self._node.metrics() if self.answers and self._node is not None else None
+        return self._node.metrics() if self.responsive and self._node is not None else None
 
     def close_session(self) -> None:
-        """See capabilities.OwnClose: it is told once it runs."""
-        self._must_run("close its session")
+        """Tells the node to close its session. A paused node does so when it resumes."""
+        self._check_running("close its session")
         assert self._loop is not None and self._node is not None
         self._loop.call_soon(self._node.close_session)
 
     @property
     def runtime(self) -> SimRuntime:
-        """Of the process that runs. Raises EnvironmentFailure."""
-        if not self.answers or self._runtime is None:
-            raise EnvironmentFailure(f"node {self._settings.node_id} does not answer")
+        """The runtime of the current process. Raises EnvironmentFailure if the node has exited or is paused."""
+        if not self.responsive or self._runtime is None:
+            raise not_responding(self._settings.node_id)
         return self._runtime
 
 

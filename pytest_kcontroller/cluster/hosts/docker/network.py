@@ -1,8 +1,8 @@
-"""The network of one cluster, and what stands in it besides nodes and ZooKeeper: the relays and the proxies.
+"""The Docker network of one cluster, with the relay and proxy containers in it.
 
-Every address is fixed before anything starts, so all of it can start at once. Links end at the proxies' own address, a port
-for each. What the harness and clients use is published on this machine's loopback; the nodes' own links are reached at
-their address, which a machine has a route to whose engine it is.
+All addresses are fixed in advance, so the containers can start concurrently. Each link is a port on the proxy
+container. The proxy API and the client links are published on the loopback. The harness reaches other links at their
+container address, which works because it runs on the engine's host.
 """
 
 from __future__ import annotations
@@ -14,9 +14,6 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pytest_kcontroller.cluster.network.links import Link, Links
-from pytest_kcontroller.cluster.network.session_relays import MODULE
-from pytest_kcontroller.cluster.nodes.program.peers import MODULE as PEER_MODULE
-from pytest_kcontroller.cluster.nodes.program.peers import WHAT
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.network import Network
@@ -35,93 +32,101 @@ from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.model.cluster import Address
 
 PROXIES, RELAYS, PEER_RELAYS, ZOOKEEPERS, NODES = 2, 3, 4, 10, 20
-"""Numbers of addresses in the network; of several, that of the first."""
+"""Host numbers in the network. ZooKeeper servers and nodes count up from theirs."""
 API_PORT, NODE_PORT, CLIENT_PORTS, RELAY_PORTS = 8474, 9092, 9100, 9100
-"""`CLIENT_PORTS`: of the clients' link to node 0, `RELAY_PORTS`: of the relay before it; the others follow."""
-EVERYWHERE = "0.0.0.0"
-"""In its own network."""
-OWN_PYTHON = ("python3", "-m")
+"""CLIENT_PORTS and RELAY_PORTS are the ports for node 0. The other nodes follow."""
+ALL_INTERFACES = "0.0.0.0"
+PYTHON = "python3"
 TOXIPROXY = "pytest_kcontroller.infra.toxiproxy"
 
 
-def disk(node: int) -> Path:
-    """Where it is, in every container that has it."""
+def disk_mount(node: int) -> Path:
+    """Returns the mount point of the node's disk in a container."""
     return Path("/disks") / str(node)
 
 
-def chosen_here() -> ServerChoice:
-    """Which toxiproxy server proxies are on: what happens to be on this machine's path does not count. Raises UsageError;
-    NotOnThisBackend, if it is to be one that cannot be in the containers' network."""
-    choice, said = (
-        configured_server(),
-        next((name for name in (CHOICE_VARIABLE, URL_VARIABLE) if os.environ.get(name)), None),
-    )
-    if said is not None and choice.kind in ("url", "path"):
-        other = "a server of others" if choice.kind == "url" else "a program of this machine"
+def proxy_server_choice() -> ServerChoice:
+    """Returns the Toxiproxy server to run in the network, ignoring any binary on PATH.
+
+    Raises NotOnThisBackend if the user explicitly chose a URL or a local binary.
+    """
+    choice = configured_server()
+    variable = next((name for name in (CHOICE_VARIABLE, URL_VARIABLE) if os.environ.get(name)), None)
+    if variable is not None and choice.kind in ("url", "path"):
+        server = "an external Toxiproxy server" if choice.kind == "url" else "a local Toxiproxy binary"
         raise NotOnThisBackend(
-            f"the proxies of nodes in containers are in the containers' network, and not on {other}",
-            where=f"${said}",
-            hint=f"leave it out, or set ${CHOICE_VARIABLE} to container or embedded (--kc-toxiproxy)",
+            f"nodes in containers need their proxies inside the Docker network, so they cannot use {server}",
+            where=f"${variable}",
+            hint=f"unset it, or set ${CHOICE_VARIABLE} to container or embedded (--kc-toxiproxy)",
         )
     return ServerChoice("embedded") if choice.kind == "path" else choice
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Room:
-    """`image` is the nodes'; of so many nodes clients' link is `published`; `disks`: the nodes whose disk has a size of its
-    own; `work` is removed if we die."""
+class ContainerNetwork:
+    """Creates the containers of one cluster."""
 
-    network: Network
+    bridge: Network
     image: str
+    """The node image."""
     published: int
+    """The number of nodes whose client link is published."""
     disks: Sequence[int]
+    """The nodes that have a size-limited disk."""
     work: Path
-    logs: Path
+    """Removed if the harness dies."""
+    directory: Path
 
-    def spec(self, what: str, address: int, **more: object) -> ContainerSpec:
-        """Of a container in the network, that is whoever we are."""
+    def spec(self, role: str, address: int, **overrides: object) -> ContainerSpec:
+        """Returns the spec of a container in this network that runs as the current user."""
         values: dict[str, object] = {
-            "name": f"kcontroller-{what}-{session_id()}-{secrets.token_hex(4)}",
+            "name": f"kcontroller-{role}-{session_id()}-{secrets.token_hex(4)}",
             "image": self.image,
-            "network": self.network.name,
-            "ip": self.network.address(address),
+            "network": self.bridge.name,
+            "ip": self.bridge.address(address),
             "user": f"{os.getuid()}:{os.getgid()}",
             "cleanup": (str(self.work),),
         }
-        return ContainerSpec(**{**values, **more})  # type: ignore[arg-type]
+        return ContainerSpec(**{**values, **overrides})  # type: ignore[arg-type]
 
-    def places(self, count: int) -> Sequence[NetworkAddress]:
-        """Of ZooKeeper's servers."""
-        return [NetworkAddress(self.network.name, self.network.address(ZOOKEEPERS + number)) for number in range(count)]
+    def zookeeper_addresses(self, count: int) -> Sequence[NetworkAddress]:
+        return [NetworkAddress(self.bridge.name, self.bridge.address(ZOOKEEPERS + number)) for number in range(count)]
 
     def disk_volumes(self, nodes: Sequence[int]) -> Mapping[str, str]:
-        """See ContainerSpec.disks."""
-        return {f"{self.network.name}-disk-{node}": str(disk(node)) for node in nodes}
+        return {f"{self.bridge.name}-disk-{node}": str(disk_mount(node)) for node in nodes}
 
-    async def relays(self, arguments: Sequence[str], log: Path) -> SupervisedContainer:
-        """See session_relays.Run; the work directory has the file. They begin before every node and end after all, so they
-        have the nodes' disks too: else a disk would be empty when its node is started again."""
-        command = (*OWN_PYTHON, MODULE, *arguments, self.network.address(RELAYS))
+    async def spawn_session_relays(self, name: str, arguments: Sequence[str], log: Path) -> SupervisedContainer:
+        """The relays outlive every node, so they also mount the disks. Otherwise a disk would be empty after a restart."""
+        command = (PYTHON, "-m", *arguments, self.bridge.address(RELAYS))
         disks = self.disk_volumes(self.disks)
         spec = self.spec("relays", RELAYS, command=command, volumes={str(self.work): str(self.work)}, disks=disks)
-        return await SupervisedContainer.start("the relays to ZooKeeper", spec, log=log)
+        return await SupervisedContainer.start(name, spec, log=log)
 
-    async def peer_relays(self, arguments: Sequence[str], log: Path) -> SupervisedContainer:
-        """See peers.start_relays."""
-        spec = self.spec("peer-relays", PEER_RELAYS, command=(*OWN_PYTHON, PEER_MODULE, *arguments))
-        return await SupervisedContainer.start(WHAT, spec, log=log)
+    async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> SupervisedContainer:
+        spec = self.spec("peer-relays", PEER_RELAYS, command=(PYTHON, "-m", *arguments))
+        return await SupervisedContainer.start(name, spec, log=log)
 
-    async def proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
-        """And the URL of their API. Raises StartError."""
-        choice, log = chosen_here(), self.logs / "toxiproxy.log"
+    async def start_proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
+        """Returns the proxy container and the URL of its API. Raises StartError."""
+        choice, log = proxy_server_choice(), self.directory / "logs" / "toxiproxy.log"
         server: dict[str, object] = {
-            "command": (*OWN_PYTHON, TOXIPROXY, "--host", EVERYWHERE, "--port", str(API_PORT), "--seed", str(seed)),
+            "command": (
+                PYTHON,
+                "-m",
+                TOXIPROXY,
+                "--host",
+                ALL_INTERFACES,
+                "--port",
+                str(API_PORT),
+                "--seed",
+                str(seed),
+            ),
         }
         if choice.kind == "container":
             server = {
                 "image": choice.location,
                 "image_option": OPTION,
-                "command": ("-host", EVERYWHERE, "-port", str(API_PORT)),
+                "command": ("-host", ALL_INTERFACES, "-port", str(API_PORT)),
             }
         spec = self.spec(
             "proxies",
@@ -134,36 +139,36 @@ class Room:
         return process, await wait_ready(process, process.pid, process.container.address, log, spec.shell_command)
 
 
-class RoomLinks(Links):
-    """See Links: the proxies are in a container, and nodes have addresses of their own."""
+class ContainerLinks(Links):
+    """Links whose proxies run in a container and whose nodes each have their own IP address."""
 
     def __init__(
         self,
         zookeeper: Mapping[int, Sequence[Address]],
-        room: Room,
+        network: ContainerNetwork,
         process: SupervisedContainer,
         url: str,
         *,
         relayed: bool,
     ) -> None:
         super().__init__(zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed)
-        self._room, self._published = room, process.container.published
+        self._network, self._published = network, process.container.published
 
     def _reserve_all(self, node: int) -> None:
-        """Nobody else is at its address."""
+        """No port needs reserving, because each node has its own address."""
 
     def listen(self, node: int, plane: str = "control") -> str:
-        return f"{self._room.network.address(NODES + node)}:{NODE_PORT}"
+        return f"{self._network.bridge.address(NODES + node)}:{NODE_PORT}"
 
     def relay(self, node: int) -> str:
-        return f"{self._room.network.address(PEER_RELAYS)}:{RELAY_PORTS + node}"
+        return f"{self._network.bridge.address(PEER_RELAYS)}:{RELAY_PORTS + node}"
 
     def _listen_at(self, link: Link, end: Address) -> str:
         _, target, plane = link
         port = CLIENT_PORTS + int(target) if plane == "client" else 0
-        return f"{self._room.network.address(PROXIES)}:{port}"
+        return f"{self._network.bridge.address(PROXIES)}:{port}"
 
     def _reached_at(self, link: Link, listening: Address) -> Address:
-        """Clients are outside: theirs are published, but for nodes that join later."""
+        """Client links are published on the loopback, except those of nodes that join later."""
         port = self._published.get(listening.port) if link[2] == "client" else None
         return listening if port is None else Address("127.0.0.1", port)

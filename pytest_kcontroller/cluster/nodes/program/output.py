@@ -1,9 +1,8 @@
-"""What programs print, read as they print it: lines on stdout that are JSON objects become events of the history.
+"""Follows the output of programs and records each JSON object on stdout as a history event.
 
-A program writes into a file, not into a pipe: nothing that we do can hold it up, and what it has printed stays when either
-of us is killed. A thread of its own looks at the files all the time, however busy the harness's loop is. It looks at how
-long all of them are after every piece that it reads of one. So an event says between which two looks its line was printed,
-though it may be read much later: a program can print faster than anybody reads.
+A program writes to a file, not a pipe, so the harness cannot block it and the output survives a kill of either process.
+A dedicated thread polls the sizes of all files after every chunk that it reads. Each event therefore has the two poll
+times between which its line was printed, even if the program prints faster than the thread reads.
 """
 
 from __future__ import annotations
@@ -26,137 +25,145 @@ from pytest_kcontroller.model.text import int_or_none, printable
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 POLL_S = 0.005
-PIECE = 1 << 13
-"""So much is read of a file before all are looked at again: some milliseconds, if it is objects."""
+CHUNK_BYTES = 1 << 13
+"""Bytes to read from one file before polling all files again. Parsing that much JSON takes a few milliseconds."""
 SETTLE_S = 1.0
-"""Who waits for the end of a process waits so long for what it has printed."""
-AT_ONCE = 1 << 20
-LONGEST_LINE = 1 << 16
-"""A longer one is no event; it is in the log, as everything is."""
-MOST_SAID = 100_000
-MOST_PRINTED = 1 << 29
-"""Bytes of stdout and stderr, of one process."""
-SHOWN = 200
-"""Of a line that should perhaps have been an object, or is among the last."""
-LAST = 3
-"""Lines that a process printed before it ended."""
-KEPT = 1 << 20
-"""Of what is longer than that, so much stays of its beginning and of its end."""
+"""How long to wait for the remaining output after a process exits."""
+SEARCH_CHUNK_BYTES = 1 << 20
+MAX_LINE_BYTES = 1 << 16
+"""A longer line is not recorded as an event, but stays in the log."""
+MAX_EVENTS = 100_000
+MAX_OUTPUT_BYTES = 1 << 29
+"""Limit for stdout plus stderr of one process."""
+MAX_QUOTED = 200
+"""Maximum length of a line that is quoted in a message."""
+LAST_LINES = 3
+"""The number of final lines that are recorded when a process exits."""
+KEPT_BYTES = 1 << 20
+"""Bytes to keep at each end of an oversized log."""
 
 
 class Output:
-    """The output of all programs of a cluster. `failed` is called once, in that thread, with a sentence if one prints so
-    much that nobody could read it, or that it fills the disk: what it says from then on is not known."""
+    """Reads the output of all programs of a cluster.
+
+    If a program exceeds a limit, the reader thread calls `failed` once with a message and ignores that program's later
+    output.
+    """
 
     def __init__(self, history: Path, start: RunStart, failed: Callable[[str], None]) -> None:
         self._history, self._start, self._failed = history, start, failed
         self._clock = RealClock(start)
         self._streams: dict[str, _Stream] = {}
-        self._others: dict[int, _Others] = {}
+        self._non_json: dict[int, _NonJson] = {}
         self.failure = ""
-        """What `failed` was called with, once."""
+        """The message that `failed` was called with, if any."""
         self._ended = threading.Event()
         self._thread = threading.Thread(target=self._follow, name="output of programs", daemon=True)
         self._thread.start()
 
     def begin(self, node: int, name: str, stdout: Path, stderr: Path) -> None:
-        """A process is about to be started; `name` is what the files of its history and logs are called by."""
+        """Starts following a process that is about to launch. `name` is the base name of its history file."""
         stdout.touch()
         self._streams[name] = _Stream(node, name, stdout, stderr, self._history, self)
 
     async def settle(self, name: str) -> None:
-        """Its process has ended: returns when what is left has been read. If that takes long, it is known how much it is,
-        so that none of it is later than the end of the process, and it is read by and by."""
+        """Waits until the output of an exited process has been read.
+
+        After SETTLE_S it only waits for the final size, so that no event is timed after the exit. The rest is read
+        later.
+        """
         if (stream := self._streams.get(name)) is None:
             return
         loop = asyncio.get_running_loop()
-        stream.ended, ends = True, loop.time() + scaled(SETTLE_S)
-        # Looked at again and again: a thread tells no loop.
-        while not stream.closed and (loop.time() < ends or (self._thread.is_alive() and not stream.whole)):  # noqa: ASYNC110
+        stream.ended, deadline = True, loop.time() + scaled(SETTLE_S)
+        # Polls, because the reader thread does not notify the loop.
+        while not stream.closed and (loop.time() < deadline or (self._thread.is_alive() and not stream.size_final)):  # noqa: ASYNC110
             await asyncio.sleep(POLL_S)
 
     async def catch_up(self, limit_s: float) -> None:
-        """Returns when all that is printed by now has been read, or something has failed. Raises EnvironmentFailure: it
-        takes longer than that."""
+        """Waits until all output so far has been read or reading has failed. Raises EnvironmentFailure after `limit_s`."""
         loop = asyncio.get_running_loop()
-        ends = loop.time() + limit_s
+        deadline = loop.time() + limit_s
         printed = [(stream, stream.size) for stream in list(self._streams.values())]
         while not self.failure and (behind := [one for one in printed if not one[0].has_read(one[1])]):
-            if loop.time() > ends:
-                raise behind[0][0].too_much(behind[0][1], limit_s)
+            if loop.time() > deadline:
+                raise behind[0][0].backlog_error(behind[0][1], limit_s)
             await asyncio.sleep(POLL_S)
 
     def stop(self) -> None:
-        """Reads what is left. Idempotent."""
+        """Stops the thread and reads the remaining output. Idempotent."""
         self._ended.set()
         self._thread.join()
         for stream in self._streams.values():
             stream.ended = True
-        self._read_on(lambda: False)
+        self._read_available(lambda: False)
 
-    def no_object(self, node: int, line: bytes) -> None:
-        """A line that says nothing to us."""
-        if (others := self._others.get(node)) is None:
-            others = self._others[node] = _Others()
-        others.count += 1
+    def count_non_json(self, node: int, line: bytes) -> None:
+        """Counts a stdout line that is not a JSON object."""
+        if (non_json := self._non_json.get(node)) is None:
+            non_json = self._non_json[node] = _NonJson()
+        non_json.count += 1
         brace = b"{" in line
-        if others.count == 1 or (brace and not others.brace):
-            others.shown, others.brace = others.count, brace
-            others.text = printable(line[:SHOWN].decode(errors="replace").strip())
+        if non_json.count == 1 or (brace and not non_json.brace):
+            non_json.shown, non_json.brace = non_json.count, brace
+            non_json.text = printable(line[:MAX_QUOTED].decode(errors="replace").strip())
 
-    def others(self, node: int) -> str:
-        """For people: how many of those the processes of a node have printed; empty: none."""
-        if (others := self._others.get(node)) is None:
+    def non_json_summary(self, node: int) -> str:
+        """Summarises the node's non-JSON lines for a message. Returns "" if there are none."""
+        if (non_json := self._non_json.get(node)) is None:
             return ""
-        lines = "1 line was printed that is" if others.count == 1 else f"{others.count:,} lines were printed that are"
-        which = "the first" if others.shown == 1 else "the first with a brace"
-        return f"{lines} no JSON object; {which}: {others.text}"
+        lines = (
+            "1 printed line was not a JSON object"
+            if non_json.count == 1
+            else f"{non_json.count:,} printed lines were not JSON objects"
+        )
+        which = "the first" if non_json.shown == 1 else "the first with a brace"
+        return f"{lines}; {which}: {non_json.text}"
 
     def now_us(self) -> int:
         return self._clock.now_us()
 
     def run_time_us(self, at_ns: Any, until_us: int) -> int | None:
-        """Of a reading of this machine's monotonic clock in this run, until then; None: it is none."""
+        """Converts a monotonic clock reading to run time. Returns None unless it lies between the start and `until_us`."""
         if (number := int_or_none(at_ns)) is None:
             return None
         at_us = (number - self._start.monotonic_ns) // 1000
         return at_us if 0 <= at_us <= until_us else None
 
-    def fail(self, what: str) -> None:
+    def fail(self, message: str) -> None:
         if not self.failure:
-            self.failure = what
-            self._failed(what)
+            self.failure = message
+            self._failed(message)
 
     def _follow(self) -> None:
         while not self._ended.wait(POLL_S):
-            self._read_on(self._ended.is_set)
+            self._read_available(self._ended.is_set)
 
-    def _read_on(self, ended: Callable[[], bool]) -> None:
-        """Until there is no more, or nobody wants it."""
+    def _read_available(self, ended: Callable[[], bool]) -> None:
+        """Reads until there is no more output or `ended` returns True."""
         try:
-            while self._look() and not ended():
+            while self._poll() and not ended():
                 pass
-        except OSError as failed:  # the disk is full, say: who waits for what is printed waits in vain
-            self.fail(f"what the programs print cannot be recorded: {failed}")
+        except OSError as error:  # for example, a full disk; callers must not keep waiting
+            self.fail(f"cannot record the output of the programs: {error}")
 
-    def _look(self) -> bool:
-        """Reads a piece of each; whether there is more already."""
+    def _poll(self) -> bool:
+        """Reads one chunk from each stream. Returns True if more output is available."""
         streams, more = list(self._streams.items()), False
         for _, stream in streams:
             stream.mark()
         for name, stream in streams:
             if stream.read():
                 more = True
-            elif stream.whole:
+            elif stream.size_final:
                 del self._streams[name]
                 stream.close()
         return more
 
 
 @dataclass(slots=True)
-class _Others:
-    """Lines that are no objects: how many, and the one that is shown. One with a brace tells more: it should be one perhaps,
-    and stands behind a log's prefix."""
+class _NonJson:
+    """Counts non-JSON lines and keeps a sample. It prefers a line with a brace, which may be JSON behind a log prefix."""
 
     count: int = 0
     shown: int = 0
@@ -166,7 +173,7 @@ class _Others:
 
 @dataclass(slots=True)
 class _Mark:
-    """A file was so long at the first and at the last look that found it so."""
+    """A file size, with the times of the first and the last poll that saw it."""
 
     size: int
     first_us: int
@@ -174,60 +181,62 @@ class _Mark:
 
 
 class _Stream:
-    """What one process prints. Only the thread of its Output reads."""
+    """The output of one process. Only the reader thread reads it."""
 
-    def __init__(self, node: int, name: str, stdout: Path, stderr: Path, history: Path, of: Output) -> None:
-        self._node, self._name, self._of = node, name, of
+    def __init__(self, node: int, name: str, stdout: Path, stderr: Path, history: Path, output: Output) -> None:
+        self._node, self._name, self._output = node, name, output
         self._stdout, self._stderr, self._history_file = stdout, stderr, history / f"{name}.jsonl"
         self._file = stdout.open("rb", buffering=0)
         self._history: BinaryIO | None = None
         self._rest, self._skipping = b"", False
-        self._said, self._given_up, self._floods = 0, False, False
+        self._event_count, self._abandoned, self._oversized = 0, False, False
         self._offset = self._read_to = 0
-        """Of what is read, and of what is in the history."""
-        now_us = of.now_us()
-        self._looked_us = now_us
+        """`_offset` is how far the file was read, and `_read_to` how far it was recorded."""
+        now_us = output.now_us()
+        self._polled_us = now_us
         self._marks = deque([_Mark(0, now_us, now_us)])
-        """From the last one that is shorter than what is read next."""
-        self.ended = self.whole = self.closed = False
-        """Its process has ended; how much it has printed is known; all of that has been read."""
+        """Starts at the last mark before the next unread line."""
+        self.ended = self.size_final = self.closed = False
+        """In order: the process has exited; its final output size is known; all of its output was read."""
 
     @property
     def size(self) -> int:
         return self._stdout.stat().st_size
 
     def has_read(self, size: int) -> bool:
-        return self.closed or self._given_up or self._read_to >= size
+        return self.closed or self._abandoned or self._read_to >= size
 
-    def too_much(self, size: int, limit_s: float) -> EnvironmentFailure:
+    def backlog_error(self, size: int, limit_s: float) -> EnvironmentFailure:
         return EnvironmentFailure(
-            f"the program of node {self._node} prints more than can be read: of what it had printed, "
-            f"{size - self._read_to:,} bytes were not read within {limit_s:g} s",
+            f"the program of node {self._node} prints faster than its output can be read: "
+            f"{size - self._read_to:,} bytes were still unread after {limit_s:g} s",
             where=str(self._stdout),
-            hint="let it print less on stdout: what goes to stderr is kept, and nobody reads it",
+            hint="print less on stdout; stderr is kept but not parsed",
         )
 
     def mark(self) -> None:
-        """How long the file is now."""
-        if self.whole:
+        """Records the file's current size."""
+        if self.size_final:
             return
-        ended, before_us = self.ended, self._of.now_us()
+        ended, before_us = self.ended, self._output.now_us()
         size = os.fstat(self._file.fileno()).st_size
         if size > (last := self._marks[-1]).size:
-            self._marks.append(_Mark(size, self._of.now_us(), before_us))
+            self._marks.append(_Mark(size, self._output.now_us(), before_us))
         else:
             last.last_us = before_us
-        self.whole, self._looked_us = ended, before_us
+        self.size_final, self._polled_us = ended, before_us
         printed = size + (self._stderr.stat().st_size if self._stderr.exists() else 0)
-        if printed > MOST_PRINTED and not self._given_up:
-            self._floods = True
-            self._give_up(f"has printed more than {MOST_PRINTED >> 20} MiB, which fills the disk: is it in a loop?")
+        if printed > MAX_OUTPUT_BYTES and not self._abandoned:
+            self._oversized = True
+            self._abandon(
+                f"has printed more than {MAX_OUTPUT_BYTES >> 20} MiB, which could fill the disk: is it in a loop?"
+            )
 
     def read(self) -> bool:
-        """A piece of what was there at the last look; whether there is more."""
-        if self._given_up:
+        """Reads one chunk, up to the last recorded size. Returns True if more remains."""
+        if self._abandoned:
             return False
-        data = self._file.read(min(PIECE, self._marks[-1].size - self._offset)) or b""
+        data = self._file.read(min(CHUNK_BYTES, self._marks[-1].size - self._offset)) or b""
         end = self._offset - len(self._rest)
         self._offset += len(data)
         *lines, self._rest = (self._rest + data).split(b"\n")
@@ -235,7 +244,7 @@ class _Stream:
         for line in lines:
             end += len(line) + 1
             found.append(self._event(line, end))
-        if len(self._rest) > LONGEST_LINE:
+        if len(self._rest) > MAX_LINE_BYTES:
             self._rest, self._skipping = b"", True
         self._write("".join(found))
         self._forget(self._offset - len(self._rest) + 1)
@@ -244,10 +253,10 @@ class _Stream:
 
     def close(self) -> None:
         try:
-            self._write(self._event(self._rest, self._offset))  # it may have ended without an end of line
-            ended = ProgramEnded(node=self._node, last=last_words(self._stdout, self._stderr))
-            self._write(encoded(line_of(ended, self._name, min(self._said, MOST_SAID), self._looked_us)))
-            if self._floods:
+            self._write(self._event(self._rest, self._offset))  # the last line may lack a newline
+            ended = ProgramEnded(node=self._node, last=last_lines(self._stdout, self._stderr))
+            self._write(encoded(line_of(ended, self._name, min(self._event_count, MAX_EVENTS), self._polled_us)))
+            if self._oversized:
                 for path in (self._stdout, self._stderr):
                     shorten(path)
         finally:
@@ -257,31 +266,31 @@ class _Stream:
             self.closed = True
 
     def _event(self, line: bytes, end: int) -> str:
-        """The line of the history for a line of the program's that ends before `end`; empty: for none."""
+        """Returns the history line for an output line that ends at offset `end`, or "" if it is not an event."""
         skipping, self._skipping = self._skipping, False
-        if skipping or self._given_up or len(line) > LONGEST_LINE:
+        if skipping or self._abandoned or len(line) > MAX_LINE_BYTES:
             return ""
-        if (said := _object(line)) is None:
+        if (fields := _object(line)) is None:
             if line.strip():
-                self._of.no_object(self._node, line)
+                self._output.count_non_json(self._node, line)
             return ""
         self._forget(end)
         since_us, until_us = self._marks[0].last_us, self._marks[1].first_us
-        at_us = self._of.run_time_us(said.get("at_ns"), until_us)
-        event = ProgramSaid(node=self._node, said=said, since_us=since_us, at_us=at_us)
+        at_us = self._output.run_time_us(fields.get("at_ns"), until_us)
+        event = ProgramSaid(node=self._node, said=fields, since_us=since_us, at_us=at_us)
         try:
-            text = encoded(line_of(event, self._name, self._said, until_us))
-        except RecursionError:  # it could be read, and is one brace too deep to be written
-            self._of.no_object(self._node, line)
+            text = encoded(line_of(event, self._name, self._event_count, until_us))
+        except RecursionError:  # nested shallowly enough to parse, but too deeply to encode
+            self._output.count_non_json(self._node, line)
             return ""
-        self._said += 1
-        if self._said > MOST_SAID:
-            self._give_up(f"has printed more than {MOST_SAID:,} JSON objects: print those that say what it believes")
+        self._event_count += 1
+        if self._event_count > MAX_EVENTS:
+            self._abandon(f"has printed more than {MAX_EVENTS:,} JSON objects: print one only when its state changes")
             return ""
         return text
 
     def _forget(self, end: int) -> None:
-        """The looks before the last one that did not find what ends before `end`."""
+        """Drops the marks before the last one that is smaller than `end`."""
         while len(self._marks) > 1 and self._marks[1].size < end:
             self._marks.popleft()
 
@@ -291,43 +300,43 @@ class _Stream:
             self._history.write(text.encode())
             self._history.flush()
 
-    def _give_up(self, why: str) -> None:
-        self._of.fail(f"the program of node {self._node} {why}")
-        self._given_up = True
+    def _abandon(self, reason: str) -> None:
+        self._output.fail(f"the program of node {self._node} {reason}")
+        self._abandoned = True
 
 
 def written_last(*logs: Path) -> Path | None:
-    """Of these, if there is anything in one."""
+    """Returns the most recently modified non-empty log, or None."""
     written = [path for path in logs if path.exists() and path.stat().st_size]
     return max(written, key=lambda path: path.stat().st_mtime_ns, default=None)
 
 
-def last_words(*logs: Path) -> list[str]:
-    """The last lines of the one that was written last, without those that begin with white space, as in stack traces."""
+def last_lines(*logs: Path) -> list[str]:
+    """Returns the last lines of the most recent log, without indented lines such as stack frames."""
     if (log := written_last(*logs)) is None:
         return []
     with log.open("rb") as file:
-        file.seek(max(0, file.seek(0, os.SEEK_END) - LONGEST_LINE))
+        file.seek(max(0, file.seek(0, os.SEEK_END) - MAX_LINE_BYTES))
         lines = file.read().decode(errors="replace").splitlines()
-    telling = [line for line in lines if line.strip() and not line[0].isspace()]
-    return [printable(line, SHOWN) for line in telling[-LAST:]]
+    unindented = [line for line in lines if line.strip() and not line[0].isspace()]
+    return [printable(line, MAX_QUOTED) for line in unindented[-LAST_LINES:]]
 
 
 def shorten(path: Path) -> None:
-    """To its beginning and its end, if it is long; nobody writes it any more."""
+    """Cuts the middle out of a long file. No process may still be writing to it."""
     with path.open("r+b") as file:
-        left_out = file.seek(0, os.SEEK_END) - 2 * KEPT
-        if left_out <= 0:
+        omitted = file.seek(0, os.SEEK_END) - 2 * KEPT_BYTES
+        if omitted <= 0:
             return
-        file.seek(-KEPT, os.SEEK_END)
+        file.seek(-KEPT_BYTES, os.SEEK_END)
         end = file.read()
-        file.seek(KEPT)
-        file.write(b"\n... (kcontroller has left out %d bytes here) ...\n" % left_out + end)
+        file.seek(KEPT_BYTES)
+        file.write(b"\n... (kcontroller omitted %d bytes here) ...\n" % omitted + end)
         file.truncate()
 
 
 class Search:
-    """Whether a file that grows has a text: each look reads only what is new."""
+    """Searches a growing file for a string, reading only new data on each call."""
 
     def __init__(self, path: Path, text: bytes) -> None:
         self._path, self._text = path, text
@@ -339,15 +348,15 @@ class Search:
         with self._path.open("rb") as file:
             file.seek(self._offset)
             rest = b""
-            while not self._found and (data := file.read(AT_ONCE)):
+            while not self._found and (data := file.read(SEARCH_CHUNK_BYTES)):
                 self._found = self._text in rest + data
                 rest = (rest + data)[-len(self._text) :]
-            self._offset = max(0, file.tell() - len(self._text))  # its beginning may be there already
+            self._offset = max(0, file.tell() - len(self._text))  # a match may straddle two calls
         return self._found
 
 
 def _object(line: bytes) -> dict[str, Any] | None:
-    """None: it is no JSON object, or none that can be written down again (NaN, a number without end)."""
+    """Returns None unless the line is a JSON object without NaN or infinite numbers, which cannot be stored."""
     if not line.startswith(b"{"):
         return None
     try:
@@ -363,9 +372,9 @@ def _finite(text: str) -> float:
     raise ValueError(text)
 
 
-def _no_number(text: str) -> NoReturn:
+def _reject_constant(text: str) -> NoReturn:
     raise ValueError(text)
 
 
-_decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_no_number)
-"""One for all lines: to make one takes as long as a line."""
+_decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_reject_constant)
+"""Shared, because creating a decoder costs as much as parsing a line."""

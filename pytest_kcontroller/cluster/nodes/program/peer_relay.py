@@ -1,16 +1,16 @@
-"""What stands before each node of a user's program, on the links between nodes: a relay that answers us itself.
+"""A relay in front of each node of a user's program, at the end of the links between nodes.
 
-    python -m [this module] HOST:PORT=HOST:PORT ...
+    python -m [this module] LISTEN_HOST:PORT=PROGRAM_HOST:PORT ...
 
-where it listens, and where the program does, for each node. It prints `{"ready": true}` when it can be used.
+It prints `{"ready": true}` once it is listening.
 
-A fault on a link is seen by connections of ours over the same link, and a program that is not ours can be asked nothing. So
-whoever begins with WORD is answered here, as a node of ours would (faults/_probes.py), and the program hears nothing of it.
-All else is the program's, byte by byte; the end of each direction, and a reset, are passed on as they are.
+The harness verifies a link fault by probing the link, but a user's program cannot respond to probes. So the relay serves
+connections that start with PROBE_MARKER itself, as a built-in node would. It forwards all other connections unchanged,
+including half-closes and resets.
 
-A connection to the program is made when something is said that does not begin WORD, or after SILENT_S without a word.
-Before, it may be one of ours, and a program that serves one connection at a time would be held up by it. What begins like
-WORD and ends there is dropped; no text in UTF-8 does.
+The relay connects to the program once the data differs from the marker, or after SILENT_S without data. Connecting earlier
+would let probes block a program that serves one connection at a time. A connection that closes after a prefix of the
+marker is dropped; no UTF-8 text starts that way.
 """
 
 from __future__ import annotations
@@ -28,16 +28,16 @@ from pytest_kcontroller.runtime.real import SocketStream
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.server import Service, serve
 
-WORD = b"\xc0\xc1kcontroller\xc1\xc0"
+PROBE_MARKER = b"\xc0\xc1kcontroller\xc1\xc0"
 SILENT_S = 0.5
-"""Longer than most looks of ours, and short for a program whose servers speak first."""
-AT_ONCE = 1 << 16
+"""Longer than most probes take to send the marker, and short enough for protocols where the server speaks first."""
+CHUNK_BYTES = 1 << 16
 NO_LINGER = struct.pack("ii", 1, 0)
-OF_OURS = Service(handlers={})
+PROBE_SERVICE = Service(handlers={})
 
 
 class PeerRelay:
-    """Before one node."""
+    """The relay of one node."""
 
     def __init__(self, listen: Address, target: Address) -> None:
         self._listen, self._target = listen, target
@@ -47,92 +47,95 @@ class PeerRelay:
 
     async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            said = await _first(reader, SILENT_S)
-            if said == WORD:
-                await serve(SocketStream(reader, writer), OF_OURS)
-            elif said is not None:
-                await self._pass_on(said, reader, writer)
+            head = await _read_head(reader, SILENT_S)
+            if head == PROBE_MARKER:
+                await serve(SocketStream(reader, writer), PROBE_SERVICE)
+            elif head is not None:
+                await self._forward(head, reader, writer)
         except OSError:
             _reset(writer)
         finally:
             writer.close()
 
-    async def _pass_on(self, said: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _forward(self, head: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         try:
-            far_reader, far_writer = await asyncio.open_connection(self._target.host, self._target.port)
+            program_reader, program_writer = await asyncio.open_connection(self._target.host, self._target.port)
         except OSError:
-            return  # nobody listens there, which ends the connection as at a proxy
-        ways = [asyncio.ensure_future(_up(said, reader, far_writer)), asyncio.ensure_future(_pump(far_reader, writer))]
+            return  # the program is not listening: close the connection, as a proxy does
+        pumps = [
+            asyncio.ensure_future(_upstream(head, reader, program_writer)),
+            asyncio.ensure_future(_pump(program_reader, writer)),
+        ]
         try:
-            await asyncio.gather(*ways)
-        except _OursError:
-            ways[1].cancel()
-            far_writer.close()
-            await serve(SocketStream(reader, writer), OF_OURS)
+            await asyncio.gather(*pumps)
+        except _LateProbeError:
+            pumps[1].cancel()
+            program_writer.close()
+            await serve(SocketStream(reader, writer), PROBE_SERVICE)
         except OSError:
-            _reset(far_writer)
+            _reset(program_writer)
             raise
         finally:
-            for way in ways:
-                way.cancel()
-            far_writer.close()
+            for pump in pumps:
+                pump.cancel()
+            program_writer.close()
 
 
-class _OursError(Exception):
-    """Its WORD came late: on a slow link, or from somebody who had no core."""
+class _LateProbeError(Exception):
+    """The probe marker arrived after SILENT_S, because of a slow link or a busy machine."""
 
 
-async def _up(said: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    if not said:
-        if (first := await _first(reader, None)) == WORD:
-            raise _OursError
-        said = first or b""
-    writer.write(said)
+async def _upstream(head: bytes, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    if not head:
+        if (first := await _read_head(reader, None)) == PROBE_MARKER:
+            raise _LateProbeError
+        head = first or b""
+    writer.write(head)
     await _pump(reader, writer)
 
 
-async def _first(reader: asyncio.StreamReader, limit_s: float | None) -> bytes | None:
-    """What is said first: WORD, or what it does not begin with; b"" if nothing is. None: it has ended before."""
-    said = b""
+async def _read_head(reader: asyncio.StreamReader, limit_s: float | None) -> bytes | None:
+    """Returns the marker, or the first bytes that differ from it. Returns b"" on a timeout and None if the peer closes."""
+    head = b""
     try:
         async with within(limit_s) as limit:
-            while said != WORD and WORD.startswith(said):
-                if not (more := await reader.read(len(WORD) - len(said))):
+            while head != PROBE_MARKER and PROBE_MARKER.startswith(head):
+                if not (more := await reader.read(len(PROBE_MARKER) - len(head))):
                     return None
-                said += more
+                head += more
                 limit.reschedule(None)
     except TimeoutError:
         pass
-    return said
+    return head
 
 
 async def _pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    while data := await reader.read(AT_ONCE):
+    while data := await reader.read(CHUNK_BYTES):
         writer.write(data)
         await writer.drain()
     writer.write_eof()
 
 
 def _reset(writer: asyncio.StreamWriter) -> None:
-    """Whoever is at the other end learns that it broke."""
+    """Closes the connection with a TCP reset."""
     if not writer.transport.is_closing():
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
     writer.transport.abort()
 
 
-async def run(ways: Sequence[str]) -> None:
+async def run(routes: Sequence[str]) -> None:
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    for way in ways:
-        listen, _, target = way.partition("=")
+    for route in routes:
+        listen, _, target = route.partition("=")
         await PeerRelay(Address.parse(listen), Address.parse(target)).start()
     print(json.dumps({"ready": True}), flush=True)
     await stop.wait()
 
 
-def main(*ways: str) -> int:
-    asyncio.run(run(ways))
+def main(*routes: str) -> int:
+    asyncio.run(run(routes))
     return 0
 
 

@@ -1,0 +1,119 @@
+"""Starts and stops a cluster's infrastructure in Docker."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from functools import partial
+from pathlib import Path
+
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, NodeTable, gather_all
+from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, started
+from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
+from pytest_kcontroller.cluster.hosts.docker.image import node_image
+from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
+from pytest_kcontroller.cluster.hosts.docker.network import PYTHON, ContainerLinks, ContainerNetwork
+from pytest_kcontroller.cluster.hosts.local import short_temp_dir
+from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.network.session_relays import SessionRelays
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.docker.network import Network
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
+from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
+from pytest_kcontroller.infra.supervision.directories import new_directory
+from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
+from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+
+
+class DockerHost(Host):
+    """Runs everything in containers. Each cluster has its own network, so nothing is reused."""
+
+    containers = True
+    python = PYTHON
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._bridge: Network | None = None
+        self._network: ContainerNetwork | None = None
+        self._machines = NodeTable[ContainerMachine]()
+
+    @property
+    def network(self) -> ContainerNetwork:
+        return started(self._network, "network")
+
+    async def start(self, config: HostConfig) -> None:
+        settings, logs = config.settings, config.logs
+        self._work = work = new_directory(short_temp_dir())
+        building = asyncio.get_running_loop().run_in_executor(None, partial(node_image, settings.plugins))
+        try:
+            self._bridge = await Network.start(log=logs / "network.log")
+        finally:
+            image = await building
+        nodes = range(settings.nodes + MAX_ADDED_NODES)
+        self._network = network = ContainerNetwork(
+            bridge=self._bridge,
+            image=image,
+            published=settings.nodes,
+            disks=nodes if config.sized_disks else (),
+            work=work,
+            directory=config.directory,
+        )
+        places = network.zookeeper_addresses(settings.zookeeper)
+        proxies: list[tuple[SupervisedContainer, str]] = []
+
+        async def start_zookeeper() -> None:
+            self._zookeeper = await Ensemble.start(
+                settings.zookeeper,
+                settings.zookeeper_image or DEFAULT_IMAGE,
+                work / "zookeeper",
+                logs=logs,
+                cleanup=work,
+                txn_log=config.zookeeper_log,
+                places=places,
+            )
+
+        async def start_relays() -> None:
+            servers = ",".join(f"{place.ip}:{CLIENT_PORT}" for place in places)
+            spawn = network.spawn_session_relays
+            self._relays = await SessionRelays.start(nodes, servers, directory=work, logs=logs, spawn=spawn)
+
+        async def start_proxies() -> None:
+            proxies.append(await network.start_proxies(settings.seed))
+
+        try:
+            await gather_all([start_zookeeper(), start_relays(), start_proxies()])
+            _check_local(proxies[0][0])
+        except BaseException:
+            for process, _ in proxies:
+                await process.stop()
+            raise
+        ends = {node: self.relays.addresses[node] for node in range(settings.nodes)}
+        self._links = await ContainerLinks(ends, network, *proxies[0], relayed=config.relayed).create_proxies()
+        check_zookeeper_version(await self.zookeeper.version())
+
+    def machine(self, node: int) -> Machine:
+        self._machines[node] = ContainerMachine(node, self.network, self.relays.pid)
+        return self._machines[node]
+
+    async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
+        return await self.network.spawn_peer_relays(name, arguments, log)
+
+    def providers(self) -> Sequence[object]:
+        return (ContainerFaults(self.network, self._machines),)
+
+    async def stop(self, keep_log_in: Path | None) -> None:
+        try:
+            await super().stop(keep_log_in)
+        finally:
+            if self._bridge is not None:
+                await self._bridge.stop()
+
+
+def _check_local(running: SupervisedContainer) -> None:
+    """Nodes are signalled and inspected by pid. A pid from another namespace would reach an unrelated process."""
+    if not running.container.pid_is_local:
+        raise EnvironmentFailure(
+            "this backend cannot see the processes of its containers: the Docker engine is in a virtual machine or "
+            "on another host, or this program runs in a container",
+            hint="run it on the engine's Linux host (in a container: --pid=host --network=host), or use another backend",
+        )

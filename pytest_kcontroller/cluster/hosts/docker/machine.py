@@ -1,0 +1,152 @@
+"""Runs one node in Docker."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import signal
+from collections.abc import Iterable
+from dataclasses import replace
+from pathlib import Path
+
+import psutil
+
+from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
+from pytest_kcontroller.cluster.hosts.docker.network import NODES, ContainerNetwork, disk_mount
+from pytest_kcontroller.cluster.hosts.local import process_state
+from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.network.connections import process_tree
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.docker.containers import ContainerSpec
+from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
+from pytest_kcontroller.infra.supervision.processes import state_of
+
+POLL_S = 0.02
+FILL_CHUNK_BYTES = 1 << 16
+FULL_POLLS = 3
+"""A disk counts as full after this many consecutive polls found no free space."""
+
+
+class ContainerMachine(Machine):
+    """Creates a new container for each start of a node, with the same address and directories.
+
+    The harness reaches a sized disk through /proc/`relay_pid`/root, because the relay container mounts every disk for
+    the lifetime of the cluster. A user's program runs under Docker's init process, which forwards the stop signal.
+    """
+
+    def __init__(self, node: int, network: ContainerNetwork, relay_pid: int | None) -> None:
+        super().__init__(node, network.work / f"node-{node}")
+        self._network = network
+        self._container: SupervisedContainer | None = None
+        self._has_init = False
+        if node in network.disks:
+            if relay_pid is None:
+                raise EnvironmentFailure("the session relay container, which holds the nodes' disks, has exited")
+            # A subdirectory, because a disk fault renames it, and a mount point cannot be renamed.
+            self.mounted_data = disk_mount(node) / "data"
+            self.data = Path(f"/proc/{relay_pid}/root") / self.mounted_data.relative_to("/")
+
+    @property
+    def name(self) -> str:
+        """The name of the latest container."""
+        return "" if self._container is None else self._container.name
+
+    @property
+    def pid(self) -> int | None:
+        """The pid of the container's first process, or None if it has exited."""
+        return None if self._container is None or self._container.returncode is not None else self._container.pid
+
+    async def spawn(self, spec: ProcessSpec) -> Child:
+        await self.close()  # frees the address
+        self._has_init = spec.program is not None
+        self._container = await SupervisedContainer.start(
+            f"node {self.node}",
+            self._container_spec(spec),
+            log=spec.log,
+            output=spec.stdout,
+            shell_command=self.shell_command(spec),
+        )
+        return self._container
+
+    def _container_spec(self, spec: ProcessSpec) -> ContainerSpec:
+        network, work = self._network, str(self.work)
+        container = network.spec(
+            f"node-{self.node}", NODES + self.node, environment=dict(spec.env), command=tuple(spec.command)
+        )
+        if (program := spec.program) is not None:
+            container = replace(container, image=program.image, image_option="`image` of the program")
+            return replace(container, init=True, volumes={work: work}, directory=program.directory)
+        shared = (work, str(network.directory / "history"), str(network.directory / "logs"))
+        disks = network.disk_volumes([self.node])
+        return replace(container, volumes={path: path for path in shared}, directory=work, disks=disks)
+
+    def shell_command(self, spec: ProcessSpec) -> str:
+        if spec.program is None:
+            return ""  # a built-in node needs the network, which is removed with the cluster
+        return self._container_spec(replace(spec, env=spec.redacted_env)).shell_command + NO_ZOOKEEPER
+
+    def start_hint(self, spec: ProcessSpec) -> str:
+        if b"No module named" not in spec.log.read_bytes():
+            return ""
+        return (
+            f"add the plugin's dependencies to the node image with --kc-node-requirements or ${REQUIREMENTS_VARIABLE}"
+        )
+
+    def signal_tree(self, pid: int, number: signal.Signals) -> None:
+        _send(number, process_tree(pid))
+
+    def state(self, pid: int) -> str | None:
+        children = process_tree(pid)[1:2] if self._has_init else []
+        return (state_of(children[0].pid) if children else None) or process_state(pid)
+
+    async def finish_pause(self, pid: int) -> None:
+        """A process forked during the signal misses it. Rescans until every process was already stopped in the last scan."""
+        stopped = set[int]()
+        while self._has_init:
+            processes = process_tree(pid)
+            if stopped.issuperset(process.pid for process in processes):
+                return
+            running = [process for process in processes if state_of(process.pid) == "S"]
+            _send(signal.SIGSTOP, running)
+            stopped = {process.pid for process in processes if process not in running}
+            await asyncio.sleep(POLL_S)
+
+    @property
+    def _filler(self) -> Path:
+        return self.data.parent / "filler"
+
+    async def fill_disk(self) -> None:
+        """Fills the disk with a file. Repeats, because a write in progress frees the file that it replaces."""
+        full_polls = 0
+        while full_polls < FULL_POLLS:
+            full_polls = 0 if self._fill() else full_polls + 1
+            await asyncio.sleep(POLL_S)
+
+    def _fill(self) -> int:
+        """Appends to the filler file until the disk is full. Returns the number of bytes written."""
+        written = 0
+        try:
+            with self._filler.open("ab", buffering=0) as file:
+                while True:
+                    written += file.write(bytes(FILL_CHUNK_BYTES))
+        except OSError as error:
+            if error.errno == errno.ENOSPC:
+                return written
+            message = f"cannot fill the disk of node {self.node}: {error.strerror}"
+            raise EnvironmentFailure(message, where=str(self._filler)) from None
+
+    def free_disk(self) -> None:
+        if self.node in self._network.disks:
+            self._filler.unlink(missing_ok=True)
+
+    async def close(self) -> None:
+        if self._container is not None:
+            await self._container.stop()
+
+
+def _send(number: signal.Signals, processes: Iterable[psutil.Process]) -> None:
+    for process in processes:
+        with contextlib.suppress(psutil.NoSuchProcess):
+            process.send_signal(number)

@@ -1,0 +1,140 @@
+"""The local host: nodes, ZooKeeper, relays and proxies are child processes of the harness."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shlex
+import signal
+import sys
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+import psutil
+
+from pytest_kcontroller.cluster.base import MAX_ADDED_NODES
+from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Host, HostConfig, Machine, ProcessSpec
+from pytest_kcontroller.cluster.hosts.infra_pool import Infra, InfraPool, infra_environment
+from pytest_kcontroller.cluster.network.child import Child, spawn_locally
+from pytest_kcontroller.cluster.network.links import Links
+from pytest_kcontroller.cluster.network.session_relays import SessionRelays
+from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
+from pytest_kcontroller.infra.supervision.directories import new_directory, temporary_name
+from pytest_kcontroller.infra.supervision.processes import Supervised, prestart_fork_server
+from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES
+from pytest_kcontroller.plugin.manager import child_environment
+
+MIN_RELAYED_NODES = 5
+"""Relays are started for at least this many nodes, so that a larger cluster can reuse them. Each costs a port."""
+
+
+def short_temp_dir() -> Path:
+    """Returns the temporary directory, or /tmp if a node's control socket path would be too long there."""
+    default = Path(tempfile.gettempdir())
+    longest = default / temporary_name() / "node-249" / "control"
+    return default if len(os.fsencode(longest)) <= MAX_SOCKET_PATH_BYTES or not Path("/tmp").is_dir() else Path("/tmp")
+
+
+def process_state(pid: int) -> str | None:
+    """See `Machine.state`. A zombie counts as running until its exit is observed."""
+    try:
+        return "T" if psutil.Process(pid).status() == psutil.STATUS_STOPPED else "S"
+    except psutil.NoSuchProcess:
+        return None
+
+
+class LocalMachine(Machine):
+    """Runs a node as a child process that leads its own process group."""
+
+    async def spawn(self, spec: ProcessSpec) -> Child:
+        return await Supervised.start(
+            f"node {self.node}",
+            spec.command,
+            log=spec.log,
+            output=spec.stdout,
+            cwd=self.work if spec.program is None else spec.program.cwd,
+            env=child_environment() if spec.builtin else spec.env,
+            cleanup=[self.work],
+            forkable=spec.builtin,
+        )
+
+    def shell_command(self, spec: ProcessSpec) -> str:
+        command = shlex.join(spec.command)
+        if spec.program is None:
+            return command
+        variables = [f"{name}={shlex.quote(value)}" for name, value in spec.redacted_env.items()]
+        return f"cd {shlex.quote(str(spec.program.cwd))} && {' '.join([*variables, command])}{NO_ZOOKEEPER}"
+
+    def signal_tree(self, pid: int, number: signal.Signals) -> None:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(pid, number)
+
+    def state(self, pid: int) -> str | None:
+        return process_state(pid)
+
+
+class LocalHost(Host):
+    """Runs everything on this machine. With a `pool`, it reuses an earlier cluster's infrastructure if it can."""
+
+    containers = False
+    python = sys.executable
+    _config: HostConfig
+
+    def __init__(self, pool: InfraPool | None = None) -> None:
+        super().__init__()
+        self._pool = pool
+        self._infra: Infra | None = None
+        self._released = False
+
+    async def start(self, config: HostConfig) -> None:
+        self._config, settings = config, config.settings
+        prestart_fork_server()
+        if self._pool is None or (infra := await self._pool.take(settings)) is None:
+            await self._start_new(config)
+            return
+        self._infra, self._work = infra, infra.work
+        self._zookeeper, self._relays, self._links = infra.zookeeper, infra.relays, infra.links
+        await infra.links.reseed(settings.seed)
+        await infra.links.use({node: infra.relays.addresses[node] for node in range(settings.nodes)})
+
+    async def _start_new(self, config: HostConfig) -> None:
+        settings, logs, environment = config.settings, config.logs, infra_environment()
+        self._work = work = new_directory(short_temp_dir())
+        self._zookeeper = zookeeper = await Ensemble.start(
+            settings.zookeeper, settings.zookeeper_image, work / "zookeeper", logs=logs, txn_log=config.zookeeper_log
+        )
+        nodes = range(max(settings.nodes, MIN_RELAYED_NODES) + MAX_ADDED_NODES)
+        self._relays = relays = await SessionRelays.start(nodes, zookeeper.connect_string, directory=work, logs=logs)
+        ends = {node: relays.addresses[node] for node in range(settings.nodes)}
+        self._links = links = await Links.start(
+            ends, log=logs / "toxiproxy.log", seed=settings.seed, by_name=config.by_name, relayed=config.relayed
+        )
+        self._infra = Infra(settings.zookeeper_image, environment, zookeeper, relays, links, work)
+        check_zookeeper_version(await zookeeper.version())
+
+    def machine(self, node: int) -> Machine:
+        return LocalMachine(node, self.work / f"node-{node}")
+
+    async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
+        return await spawn_locally(name, arguments, log)
+
+    @property
+    def log_since(self) -> LogPosition | None:
+        return None if self._infra is None else self._infra.since
+
+    def export_txn_log(self, to: Path) -> None:
+        if not self._released:  # otherwise `stop` has exported it, and the log now belongs to another cluster
+            super().export_txn_log(to)
+
+    def export_logs(self) -> None:
+        if self._infra is not None:
+            self._infra.export_logs(self._config.logs)
+
+    async def _release(self) -> bool:
+        if self._pool is not None and self._infra is not None and await self._pool.give(self._infra, self._config.logs):
+            self._released = True
+            self._infra = self._zookeeper = self._relays = self._links = None
+        return self._released

@@ -1,0 +1,121 @@
+"""Defines `NodeKind`, which describes what the nodes of a real cluster are."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import ClassVar, Generic, TypeVar
+
+from pytest_kcontroller.cluster.base import BaseCluster, NodeTable, NodeTraits
+from pytest_kcontroller.cluster.hosts.base import Host
+from pytest_kcontroller.cluster.monitor import FailureMonitor
+from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
+from pytest_kcontroller.cluster.support import Capabilities
+from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.real import RunStart, SocketTransport
+
+N = TypeVar("N", bound=SupervisedNode)
+
+SHUTDOWN_S = 3.0
+
+
+@dataclass(frozen=True, slots=True)
+class NodeContext:
+    """The parts of a cluster that a node kind uses."""
+
+    cluster: BaseCluster
+    host: Host
+    monitor: FailureMonitor
+    run_start: RunStart
+    on_exit: Callable[[int, int], None]
+    """Called with the node id and exit status whenever a node exits."""
+    on_respawn: Callable[[int], None]
+    """Called before a crashed node is restarted automatically."""
+
+
+class NodeKind(ABC, Generic[N]):
+    """Creates and manages the nodes of one cluster. The constructor raises NotOnThisBackend for an unsupported host."""
+
+    capabilities: Capabilities
+    traits = NodeTraits()
+    by_name = False
+    relayed = False
+    """For `by_name` and `relayed`, see `Links.start`."""
+    transport: ClassVar[type[SocketTransport]] = SocketTransport
+    """Connects the harness to a node over a link between nodes."""
+
+    def __init__(self, context: NodeContext) -> None:
+        self._context, self._cluster, self._host = context, context.cluster, context.host
+        self._settings, self._directory = context.cluster.settings, context.cluster.directory
+        self.nodes = NodeTable[N]()
+
+    @abstractmethod
+    def create(self, node: int) -> N:
+        """Returns a new node without launching it."""
+
+    @abstractmethod
+    async def introduce(self, node: int) -> None:
+        """Gives the existing nodes the address of a node that is about to join."""
+
+    def providers(self) -> Sequence[object]:
+        """Returns the objects that implement this kind's capabilities."""
+        return ()
+
+    def _ids_with(self, node: int) -> list[int]:
+        return sorted({*range(self._settings.nodes), *self.nodes, node})
+
+    async def prepare(self) -> None:
+        """Runs before the host starts."""
+
+    async def start_helpers(self) -> None:
+        """Runs after the host has started, before any node is created."""
+
+    async def start_all(self) -> None:
+        """Starts all nodes concurrently. Raises the first StartError, since later ones may be its consequence."""
+        async with Nursery() as tasks:
+            for task in [tasks.start(self.restart(node), name=f"start {node}") for node in self.nodes]:
+                await task
+
+    async def launch(self, node: int) -> None:
+        process = self.nodes[node]
+        if not process.alive:
+            self._host.relays.begin(node)
+        await process.launch()
+
+    async def wait_ready(self, node: int) -> None:
+        await self.nodes[node].wait_ready(self._cluster.not_ready_reason)
+
+    async def restart(self, node: int) -> None:
+        await self.launch(node)
+        await self.wait_ready(node)
+
+    async def not_ready_reason(self, node: int) -> str | None:
+        """Checks readiness conditions other than the broker registration."""
+        return None
+
+    def check_link(self, source: str, target: str) -> None:
+        """Raises EnvironmentFailure if a fault on this link would have no effect."""
+
+    @property
+    def session_timeout_ms(self) -> int:
+        return self._settings.session_timeout_ms
+
+    @property
+    def crashed(self) -> tuple[int, ...]:
+        return ()
+
+    def non_json_stdout(self, node: int) -> str:
+        return ""
+
+    async def drain_output(self) -> None:
+        """See `Coordination.drain_output`."""
+
+    async def stop_nodes(self) -> None:
+        await stop_all([partial(node.shut_down, scaled(SHUTDOWN_S)) for node in self.nodes.values()])
+
+    async def stop_helpers(self) -> None:
+        """Stops what `prepare` and `start_helpers` started."""

@@ -1,0 +1,247 @@
+"""Manages nodes that run a user's program: placeholders, readiness, respawning and links between nodes.
+
+The harness sees such a node only from outside: its process, its ZooKeeper sessions, its znodes and its output.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+
+from pytest_kcontroller.cluster.base import NodeTraits
+from pytest_kcontroller.cluster.capabilities import PEERS
+from pytest_kcontroller.cluster.network.child import Child, describe_exit, start_module
+from pytest_kcontroller.cluster.network.connections import established, process_tree
+from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
+from pytest_kcontroller.cluster.nodes.program import peer_relay
+from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
+from pytest_kcontroller.cluster.nodes.program.output import Output
+from pytest_kcontroller.cluster.owners import ephemeral_owner
+from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.ports import Stream
+from pytest_kcontroller.runtime.real import SocketTransport
+from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.zookeeper.session import NoNodeError
+
+CONNECT_S = 1.0
+RESPAWN_S = 0.5
+"""The delay before a respawn, so that a program that always crashes does not use all the CPU."""
+DRAIN_S = 30.0
+"""Unscaled timeout for reading the output that programs have printed so far."""
+
+
+class ProbeTransport(SocketTransport):
+    """Opens connections that the peer relay serves itself instead of forwarding them to the program."""
+
+    async def connect(self, address: Address) -> Stream:
+        stream = await super().connect(address)
+        stream.write(peer_relay.PROBE_MARKER)
+        return stream
+
+
+class ProgramNodes(NodeKind[ProgramNode]):
+    """Nodes that run `ClusterSettings.program`."""
+
+    transport = ProbeTransport
+
+    def __init__(self, context: NodeContext) -> None:
+        super().__init__(context)
+        assert self._settings.program is not None
+        self._program = program = self._settings.program
+        if bool(program.image) is not self._host.containers:
+            raise NotOnThisBackend("a program with an `image` must run in Docker, and one without must run locally")
+        self.capabilities = program.capabilities
+        self.relayed = PEERS in self.capabilities
+        # Any exit status is accepted, because the program may not handle its stop signal.
+        self.traits = NodeTraits(ready_s=program.ready_s, stop_s=program.stop_s, stop_statuses=())
+        self._output: Output | None = None
+        self._peer_relays: Child | None = None
+        self._respawns: dict[int, asyncio.Task[None]] = {}
+        self._launch_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._first_exit: int | None = None
+        self._started = False
+        """True once all nodes have been ready. An earlier exit is a start error, and the node is not respawned."""
+
+    async def prepare(self) -> None:
+        loop = asyncio.get_running_loop()
+
+        def on_overflow(message: str) -> None:
+            with contextlib.suppress(RuntimeError):  # the loop may be closed
+                loop.call_soon_threadsafe(self._context.monitor.fail, message, self._directory / "logs")
+
+        self._output = Output(self._directory / "history", self._context.run_start, on_overflow)
+
+    async def start_helpers(self) -> None:
+        if not self.relayed:
+            return
+        routes = self._host.links.relays(self._host.relays.nodes)
+        log = self._directory / "logs" / "peer-relay.log"
+        self._peer_relays = await start_module(
+            self._host.spawn_peer_relays,
+            "the peer relays",
+            [peer_relay.__name__, *(f"{listen}={target}" for listen, target in routes.items())],
+            log,
+            lambda: any(line.startswith(b'{"ready"') for line in log.read_bytes().splitlines()),
+        )
+        self._context.monitor.watch("the peer relays have exited", log.name, describe_exit(self._peer_relays))
+
+    async def start_all(self) -> None:
+        """If another node exited first, reports that exit, since it is the likely cause."""
+        try:
+            await super().start_all()
+        except StartError as error:
+            if self._first_exit is not None and f"node {self._first_exit}" != error.name:
+                phase = f"it exited unexpectedly, and {error.name} is not ready: {error.phase}"
+                raise self.nodes[self._first_exit].start_error(phase, error.seconds) from None
+            raise
+        self._started = True
+
+    def create(self, node: int) -> ProgramNode:
+        assert self._output is not None
+        values, machine = self._values(node, self._ids_with(node)), self._host.machine(node)
+        return ProgramNode(self._program, values, machine, self._directory, self._on_exit, self._output)
+
+    async def introduce(self, node: int) -> None:
+        """Takes effect at each node's next start. A running program can only discover the node through ZooKeeper."""
+        for other in self.nodes.values():
+            other.values = self._values(other.node, self._ids_with(node))
+
+    def _values(self, node: int, nodes: Iterable[int]) -> Mapping[str, object]:
+        """Returns the placeholder values for `node` in a cluster of `nodes`."""
+        links, own = self._host.links, self._listen_address(node)
+        peers = {peer: own if peer == node else links.address(str(node), str(peer), "control") for peer in nodes}
+        return {
+            "zk": links.connect_string(node),
+            "id": node,
+            "port": own.port,
+            "peers": ",".join(f"{peer}={address}" for peer, address in peers.items()),
+            **{f"peer:{peer}": address for peer, address in peers.items()},
+            "dir": self._host.work / f"node-{node}",
+            "python": self._host.python,
+            "session_timeout_ms": self._settings.session_timeout_ms,
+        }
+
+    def _listen_address(self, node: int) -> Address:
+        return Address.parse(self._host.links.listen(node))
+
+    def check_link(self, source: str, target: str) -> None:
+        direct, pid = self._listen_address(int(target)), self.nodes[int(source)].pid
+        remotes: list[Address] = []
+        for process in process_tree(pid) if pid is not None else ():
+            with contextlib.suppress(EnvironmentFailure):  # it has just exited, or access is denied
+                remotes += [remote for _, remote in established(process.pid)]
+        if direct in remotes:
+            raise EnvironmentFailure(
+                f"node {source} is connected directly to node {target} at {direct}, bypassing the proxy between them",
+                hint="connect to the address that {peers} provides",
+            )
+
+    @property
+    def session_timeout_ms(self) -> int:
+        """The longest timeout that a node has negotiated. A program may request any value."""
+        timeouts = [session.timeout_ms for node in self.nodes for session in self._cluster.sessions(node)[-1:]]
+        return max(timeouts, default=self._settings.session_timeout_ms)
+
+    @property
+    def crashed(self) -> tuple[int, ...]:
+        return tuple(node for node, process in self.nodes.items() if not (process.alive or process.exit_requested))
+
+    def non_json_stdout(self, node: int) -> str:
+        return "" if self._output is None else self._output.non_json_summary(node)
+
+    async def drain_output(self) -> None:
+        assert self._output is not None
+        await self._output.catch_up(scaled(DRAIN_S))
+        if self._output.failure:  # the reader thread's callback may not have run yet
+            self._context.monitor.fail(self._output.failure, self._directory / "logs")
+        self._context.monitor.check()
+
+    async def not_ready_reason(self, node: int) -> str | None:
+        if (session := self._cluster.session(node)) is None:
+            return "it has no ZooKeeper session yet"
+        if not session.connected:
+            return "it is not connected to ZooKeeper"
+        process, ready = self.nodes[node], self._program.ready
+        argument = process.substitute(ready.argument)
+        if ready.kind == "znode":
+            return await self._check_znode(node, argument, must_own="{id}" in ready.argument)
+        if ready.kind == "port":
+            return await _check_port(self._listen_address(node))
+        if ready.kind == "log" and not process.has_printed(argument):
+            return f"it has not printed a line containing {argument!r}"
+        return None
+
+    async def _check_znode(self, node: int, path: str, *, must_own: bool) -> str | None:
+        try:
+            owner = await self._cluster.read(lambda session: ephemeral_owner(session, path))
+        except NoNodeError:
+            return f"znode {path} does not exist; {await self._cluster.describe_znodes(path)}"
+        if must_own and owner and owner not in [each.session_id for each in self._host.relays.open_sessions(node)]:
+            return f"{path} belongs to another session ({owner:#x})"
+        return None
+
+    async def launch(self, node: int) -> None:
+        """Launches the node once if a respawn and the healing of a fault coincide."""
+        lock = self._launch_locks[node]
+        concurrent = lock.locked()
+        async with lock:
+            if not (concurrent and self.nodes[node].alive):
+                await super().launch(node)
+
+    async def wait_ready(self, node: int) -> None:
+        if not (self._program.respawn and self._started):
+            await super().wait_ready(node)
+            return
+
+        async def check() -> str | None:
+            return await self.not_ready_reason(node) if self.nodes[node].alive else "it has exited and awaits a respawn"
+
+        await self._cluster.wait_until(f"node {node} is ready", check, timeout_s=scaled(self._program.ready_s))
+
+    def _on_exit(self, node: int, status: int) -> None:
+        self._context.on_exit(node, status)
+        if self._first_exit is None:
+            self._first_exit = node
+        if self._should_respawn(node):
+            self._respawns[node] = asyncio.create_task(self._respawn(node), name=f"respawn node {node}")
+
+    def _should_respawn(self, node: int) -> bool:
+        expected = self.nodes[node].exit_requested or self._context.monitor.stopping
+        return self._program.respawn and self._started and not expected
+
+    async def _respawn(self, node: int) -> None:
+        await asyncio.sleep(RESPAWN_S)
+        if self._should_respawn(node) and not self.nodes[node].alive:
+            self._context.on_respawn(node)
+            with contextlib.suppress(EnvironmentFailure):  # reported at the end of the run, when the node is not ready
+                await self.launch(node)
+
+    async def stop_nodes(self) -> None:
+        for task in self._respawns.values():
+            task.cancel()
+        await super().stop_nodes()
+
+    async def stop_helpers(self) -> None:
+        if self._output is not None:
+            self._output.stop()
+            monitor = self._context.monitor
+            if self._output.failure and monitor.failure is None:  # `fail` ignores failures during shutdown
+                monitor.failure = EnvironmentFailure(self._output.failure, where=str(self._directory / "logs"))
+        if self._peer_relays is not None:
+            await self._peer_relays.stop(scaled(2))
+
+
+async def _check_port(address: Address) -> str | None:
+    try:
+        async with within(scaled(CONNECT_S)):
+            _, writer = await asyncio.open_connection(address.host, address.port)
+    except (OSError, TimeoutError):
+        return f"nothing is listening on {address}"
+    writer.close()
+    with contextlib.suppress(OSError):
+        await writer.wait_closed()
+    return None

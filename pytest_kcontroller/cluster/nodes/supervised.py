@@ -1,0 +1,191 @@
+"""The lifecycle of one node's process: launch, readiness, signals and exit."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import signal
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+
+import psutil
+
+from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
+from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.nodes.disk import NodeDisk
+from pytest_kcontroller.cluster.usage_errors import already_running, not_running
+from pytest_kcontroller.errors import EnvironmentFailure, StartError
+from pytest_kcontroller.infra.supervision.deadline import Deadline
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.timeouts import within
+
+POLL_S = 0.02
+PAUSE_S = 2.0
+KILL_S = 10.0
+
+
+class SupervisedNode(ABC):
+    """One node, whose process runs on `machine`. Subclasses define the command.
+
+    Each start writes its own files in the run directory `run`, so the files of a killed process stay intact.
+    `on_exit` gets the node id and exit status. `start_s` is the unscaled readiness timeout.
+    """
+
+    stop_signal = signal.SIGTERM
+    """Requests a graceful stop."""
+    shutdown_signal = signal.SIGINT
+    """Stops the node at the end of a run. SIGINT skips controlled shutdown, because no node is left to take over."""
+
+    def __init__(
+        self, machine: Machine, disk: NodeDisk, run: Path, on_exit: Callable[[int, int], None], *, start_s: float
+    ) -> None:
+        self.node, self.machine, self.disk = machine.node, machine, disk
+        self._run, self._on_exit, self._start_s = run, on_exit, start_s
+        self._process: Child | None = None
+        self._watch: asyncio.Task[None] | None = None
+        self._starts = 0
+        self._launching = asyncio.Lock()
+        self._paused = False
+        self.exit_requested = False
+        """True if the harness has told the latest process to exit."""
+
+    @property
+    @abstractmethod
+    def _spec(self) -> ProcessSpec: ...
+
+    @abstractmethod
+    def _prepare(self) -> None:
+        """Writes the files that the next process reads."""
+
+    @property
+    def alive(self) -> bool:
+        return self._watch is not None and not self._watch.done()
+
+    @property
+    def pid(self) -> int | None:
+        return self._process.pid if self._process is not None and self.alive else None
+
+    def state(self) -> str | None:
+        """See `Processes.process_state`."""
+        return None if (pid := self.pid) is None else self.machine.state(pid)
+
+    @property
+    def log(self) -> Path:
+        return self._run / "logs" / f"{self._name}.log"
+
+    @property
+    def _name(self) -> str:
+        return f"node-{self.node}" if self._starts <= 1 else f"node-{self.node}.{self._starts}"
+
+    async def launch(self) -> None:
+        """Starts the process without waiting for readiness. Raises UsageError if the node is running."""
+        self.exit_requested = False
+        async with self._launching:  # of two concurrent callers, the second must see the node alive
+            if self.alive:
+                raise already_running(self.node)
+            self._starts += 1
+            self._paused = False
+            self._prepare()
+            self._process = await self.machine.spawn(self._spec)
+            self._watch = asyncio.create_task(self._watch_exit(self._process), name=f"watch node {self.node}")
+
+    async def _watch_exit(self, process: Child) -> None:
+        self._on_exit(self.node, await process.wait())
+
+    async def wait_ready(self, not_ready_reason: Callable[[int], Awaitable[str | None]]) -> None:
+        """Polls until `not_ready_reason` returns None. Raises StartError on a timeout, or as soon as the process exits."""
+        assert self._process is not None
+        deadline = Deadline(scaled(self._start_s), self._process.pid)
+        reason: str | None = "no readiness check completed"
+        await self._before_polling()
+        while self.alive:
+            if not (remaining_s := deadline.remaining_s):
+                raise self.start_error(f"{reason}{self._timeout_advice}", deadline.elapsed_s)
+            with contextlib.suppress(TimeoutError):
+                async with within(remaining_s):
+                    reason = await not_ready_reason(self.node)
+            if reason is None:
+                return
+            await asyncio.sleep(POLL_S)
+        raise self.start_error(f"it exited with status {self._process.returncode}", deadline.elapsed_s)
+
+    async def _before_polling(self) -> None:  # noqa: B027 - optional
+        """Delays readiness polling, which takes CPU time from starting nodes."""
+
+    @property
+    def _timeout_advice(self) -> str:
+        """A suffix for the readiness timeout message, starting with a semicolon."""
+        return ""
+
+    def start_error(self, phase: str, seconds: float) -> StartError:
+        command, hint = self.machine.shell_command(self._spec), self.machine.start_hint(self._spec)
+        return StartError(f"node {self.node}", phase=phase, seconds=seconds, log=self.log, command=command, hint=hint)
+
+    async def kill(self, timeout_s: float) -> int:
+        """Sends SIGKILL and returns the exit status. Raises EnvironmentFailure on a timeout."""
+        return await self._exit_by(signal.SIGKILL, timeout_s)
+
+    async def terminate(self, timeout_s: float) -> int:
+        """Like `kill`, but with `stop_signal`, which starts a controlled shutdown in a broker."""
+        return await self._exit_by(self.stop_signal, timeout_s)
+
+    def request_exit(self, number: signal.Signals) -> None:
+        """Sends the signal without waiting. Raises UsageError if the node is not running."""
+        self._signal(number)
+        self.exit_requested = True
+
+    async def pause(self) -> None:
+        """Sends SIGSTOP and waits until the process has stopped, which takes time on a busy machine."""
+        self._signal(signal.SIGSTOP)
+        self._paused = True
+        await self._wait_paused(True)
+        if (pid := self.pid) is not None:
+            with contextlib.suppress(TimeoutError):
+                async with within(scaled(PAUSE_S)):
+                    await self.machine.finish_pause(pid)
+
+    async def resume(self) -> None:
+        if self.alive:
+            self._signal(signal.SIGCONT)
+        self._paused = False
+        await self._wait_paused(False)
+
+    async def _wait_paused(self, paused: bool) -> None:
+        """Gives up silently after PAUSE_S, because another signal may have reversed this one."""
+        with contextlib.suppress(TimeoutError):
+            async with within(scaled(PAUSE_S)):
+                while self.alive and (self.state() == "T") is not paused:  # noqa: ASYNC110 - there is no event
+                    await asyncio.sleep(POLL_S)
+
+    async def shut_down(self, timeout_s: float) -> None:
+        """Resumes the process, sends `shutdown_signal`, kills it after `timeout_s`, and releases the machine."""
+        try:
+            if self.alive:
+                await self.resume()
+                await self._exit_by(self.shutdown_signal, timeout_s)
+        except EnvironmentFailure:
+            if self.alive:
+                await self.kill(max(timeout_s, scaled(KILL_S)))
+        finally:
+            await self.machine.close()
+
+    def _signal(self, number: signal.Signals) -> None:
+        if (pid := self.pid) is None:
+            raise not_running(self.node, f"receive {number.name}")
+        self._send(pid, number)
+
+    def _send(self, pid: int, number: signal.Signals) -> None:
+        with contextlib.suppress(psutil.NoSuchProcess):  # it has just exited, and the watch task will report that
+            psutil.Process(pid).send_signal(number)
+
+    async def _exit_by(self, number: signal.Signals, timeout_s: float) -> int:
+        self.request_exit(number)
+        assert self._watch is not None and self._process is not None
+        try:
+            async with within(timeout_s):
+                await asyncio.shield(self._watch)
+        except TimeoutError:
+            message = f"node {self.node} did not exit within {timeout_s:g} s after {number.name}"
+            raise EnvironmentFailure(message, where=str(self.log)) from None
+        return self._process.returncode or 0
