@@ -13,21 +13,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, cast
 
 from pytest_kcontroller.cluster import support
-from pytest_kcontroller.cluster.capabilities import (
-    CLIENTS,
-    CLOCKS,
-    CONTAINERS,
-    CRASH_POINTS,
-    HOLDS,
-    OPTIONAL,
-    REPORTS,
-    SESSION_CLOSE,
-    SIMULATOR_FAULTS,
-    SIZED_DISKS,
-    ZOOKEEPER_BYTES,
-    ZOOKEEPERS,
-    Capability,
-)
+from pytest_kcontroller.cluster.capabilities import OPTIONAL, Capability
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE

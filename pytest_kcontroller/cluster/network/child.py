@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Protocol
 
 from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.infra.proxy.server import ServerProcess
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
@@ -59,6 +60,6 @@ async def start_module(
         raise
 
 
-async def describe_exit(process: Child) -> str:
+async def describe_exit(process: Child | ServerProcess) -> str:
     """Waits for the process to exit, then returns its status as part of a message."""
     return f"exit status {await process.wait()}"

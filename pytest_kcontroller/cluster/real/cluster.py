@@ -26,7 +26,7 @@ from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
-from pytest_kcontroller.infra.zookeeper.server import four_letter_word, serving
+from pytest_kcontroller.infra.zookeeper.server import find_serving, four_letter_word
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.ports import Transport
@@ -259,7 +259,7 @@ class RealCluster(BaseCluster):
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
         session = session_to_close(node, self.session(node), self.sessions(node), session_id)
-        server = await serving(self.zookeeper.addresses)
+        server = await find_serving(self.zookeeper.addresses)
         await close_session(server, session.session_id, session.password, timeout_s=scaled(5))
         return session.session_id
 

@@ -11,7 +11,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONAL
-from pytest_kcontroller.cluster.hosts.docker.network import chosen_here
+from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.proxy.server_choice import (
     BINARY,
@@ -114,7 +114,7 @@ def test_nodes_in_containers_have_the_embedded_proxies_whatever_is_on_the_path(
     binary = tmp_path / BINARY
     binary.touch(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
-    assert (configured_server(), chosen_here()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
+    assert (configured_server(), proxy_server_choice()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
 
 
 def test_an_unknown_backend_is_a_usage_error() -> None:
