@@ -17,7 +17,7 @@ from pathlib import Path
 
 import psutil
 
-from pytest_kcontroller.cluster.nodes.builtin import short_temp_dir
+from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
 from pytest_kcontroller.infra.docker.leftovers import Leftover as LeftInEngine
 from pytest_kcontroller.infra.docker.leftovers import (

@@ -211,7 +211,7 @@ def _descriptors(name: str) -> Finding:
 
 def _temporary(name: str) -> Finding:
     """A directory, a file and a Unix socket can be made: a node's directory has all three."""
-    from pytest_kcontroller.cluster.nodes.builtin import short_temp_dir
+    from pytest_kcontroller.cluster.hosts.local import short_temp_dir
     from pytest_kcontroller.infra.supervision.directories import temporary_name
 
     place = short_temp_dir()

@@ -173,7 +173,7 @@ def _granted_ms(cluster: RealCluster) -> int:
 
 
 def _bootstrap_servers(cluster: RealCluster, tree: Tree) -> list[str]:
-    return [str(cluster.client_address(node)) for node in sorted(tree.brokers)]
+    return [str(cluster.links.client_address(node)) for node in sorted(tree.brokers)]
 
 
 def _shown(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str]:

@@ -26,7 +26,7 @@ from pytest_kcontroller import errors
 from pytest_kcontroller.cli import gc, main
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.nodes.kafka_cluster import RELEASE
+from pytest_kcontroller.cluster.nodes.kafka import RELEASE
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
 from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubs

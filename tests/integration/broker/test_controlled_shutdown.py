@@ -51,7 +51,7 @@ def in_world(directory: Path, script: Callable[[SimCluster], Awaitable[None]]) -
 async def request_shutdown(cluster: SimCluster, broker: int, *, epoch: int | None = None, to: int | None = None) -> Any:
     """Sends ControlledShutdown for `broker` to the controller, or to node `to`. Uses its current epoch by default."""
     if epoch is None:
-        status = await cluster.status(broker)
+        status = await cluster.control.status(broker)
         assert status is not None
         epoch = int(status.raw["broker_epoch"])
     controller = await cluster.controller() if to is None else to

@@ -50,7 +50,7 @@ def in_world(
             await cluster.wait_until_converged(timeout_s=10)
             await cluster.create_topic("t", assignment={0: (1, 0, 2), 1: (1, 2, 0)})
             await cluster.wait_until_converged(timeout_s=10)
-            assert {name: list(kept) for name, kept in cluster.log_dirs_of(1).items()} == {
+            assert {name: list(kept) for name, kept in cluster.disks.log_dirs_of(1).items()} == {
                 FIRST: ["t-0"],
                 SECOND: ["t-1"],
             }
@@ -101,15 +101,15 @@ def violated(history: History) -> dict[str, Any]:
 def test_leader_moves_off_failed_directory_of_live_broker(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         session = cluster.session(1)
-        cluster.fail_log_dir(1, FIRST)
+        cluster.disks.fail_log_dir(1, FIRST)
         await assert_stable(cluster, T0, 0, {0, 2})
         await assert_stable(cluster, T1, 1, {0, 1, 2})
-        metadata = await cluster.metadata(2)
+        metadata = await cluster.control.metadata(2)
         assert metadata is not None
         assert [metadata["partitions"][f"t-{n}"]["offline_replicas"] for n in (0, 1)] == [[1], []]
         await cluster.create_topic("later", assignment={0: (1, 2)})
         await wait_led(cluster, TopicPartition("later", 0), 1, {1, 2})
-        assert list(cluster.log_dirs_of(1)[SECOND]) == ["t-1", "later-0"]
+        assert list(cluster.disks.log_dirs_of(1)[SECOND]) == ["t-1", "later-0"]
         assert cluster.session(1) == session
 
     history = in_world(tmp_path, script)
@@ -119,8 +119,8 @@ def test_leader_moves_off_failed_directory_of_live_broker(tmp_path: Path) -> Non
 
 def test_a_follower_in_a_failed_directory_leaves_the_isr_and_stays_out(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        (name,) = [name for name, kept in cluster.log_dirs_of(2).items() if "t-0" in kept]
-        cluster.fail_log_dir(2, name)
+        (name,) = [name for name, kept in cluster.disks.log_dirs_of(2).items() if "t-0" in kept]
+        cluster.disks.fail_log_dir(2, name)
         await assert_stable(cluster, T0, 1, {1, 0})
 
     assert violated(in_world(tmp_path, script)) == {}
@@ -128,13 +128,13 @@ def test_a_follower_in_a_failed_directory_leaves_the_isr_and_stays_out(tmp_path:
 
 def test_restart_keeps_healthy_directories_and_repair_restores_all(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        cluster.fail_log_dir(1, FIRST)
+        cluster.disks.fail_log_dir(1, FIRST)
         await wait_led(cluster, T0, 0, {0, 2})
         await cluster.stop_node(1)
         await cluster.restart(1)
         await assert_stable(cluster, T0, 0, {0, 2})
         await wait_led(cluster, T1, 2, {0, 1, 2})
-        cluster.repair_log_dir(1, FIRST)
+        cluster.disks.repair_log_dir(1, FIRST)
         await cluster.stop_node(1)
         await cluster.restart(1)
         await wait_led(cluster, T0, 0, {0, 1, 2})
@@ -152,8 +152,8 @@ def test_replica_can_be_reassigned_back_after_its_old_directory_failed(tmp_path:
         await wait_led(cluster, T0, 0, {0, 2})
         await cluster.restart(1)
         await cluster.wait_until_converged(timeout_s=10)
-        assert list(cluster.log_dirs_of(1)[FIRST]) == ["t-0"]
-        cluster.fail_log_dir(1, FIRST)
+        assert list(cluster.disks.log_dirs_of(1)[FIRST]) == ["t-0"]
+        cluster.disks.fail_log_dir(1, FIRST)
         await cluster.create_topic("finds-it", assignment={0: (1,)})
         await Reassign(topic="t", partition=0, replicas=(0, 1)).execute(cluster)
         await wait_led(cluster, T0, 0, {0, 1})
@@ -166,7 +166,7 @@ def test_replica_can_be_reassigned_back_after_its_old_directory_failed(tmp_path:
 
 def test_new_controller_learns_of_failed_directory(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        cluster.fail_log_dir(1, FIRST)
+        cluster.disks.fail_log_dir(1, FIRST)
         await wait_led(cluster, T0, 0, {0, 2})
         old = await cluster.controller()
         assert old is not None
@@ -185,14 +185,14 @@ def test_halts_when_last_directory_fails_or_disk_is_full(tmp_path: Path) -> None
 
     async def script(cluster: SimCluster) -> None:
         for name in (FIRST, SECOND):
-            cluster.fail_log_dir(1, name)
-        await cluster.fill_disk(2)
+            cluster.disks.fail_log_dir(1, name)
+        await cluster.disks.fill_disk(2)
         for node in (1, 2):
             await wait_for_exit(cluster, node)
         assert sorted(exits) == [(1, 1), (2, 1)]
-        cluster.wipe(1)
-        assert cluster.files(1) == {}
-        cluster.free_disk(2)
+        cluster.disks.wipe(1)
+        assert cluster.disks.files(1) == {}
+        cluster.disks.free_disk(2)
         for node in (1, 2):
             await cluster.restart(node)
         await cluster.wait_until_converged(timeout_s=10)
@@ -214,20 +214,20 @@ def test_halts_on_last_failure_while_first_notification_is_blocked(tmp_path: Pat
 
     async def script(cluster: SimCluster) -> None:
         async def found() -> str | None:
-            kept = cluster.log_dirs_of(1)[SECOND]
+            kept = cluster.disks.log_dirs_of(1)[SECOND]
             return None if "elsewhere-0" in kept else str(kept)
 
         for stream in STREAMS:
             await cluster.impair("1", "zookeeper", "zk", cut(stream))
-        cluster.fail_log_dir(1, FIRST)
+        cluster.disks.fail_log_dir(1, FIRST)
         await cluster.create_topic("elsewhere", assignment={0: (0, 1, 2)})
         await cluster.wait_until("the first one is found to have failed", found, timeout_s=5)
-        cluster.fail_log_dir(1, SECOND)
+        cluster.disks.fail_log_dir(1, SECOND)
         await cluster.create_topic("nowhere", assignment={0: (0, 1, 2)})
         await wait_for_exit(cluster, 1)
         assert exits == [(1, 1)]
         for name in (FIRST, SECOND):
-            cluster.repair_log_dir(1, name)
+            cluster.disks.repair_log_dir(1, name)
         for stream in STREAMS:
             await cluster.restore("1", "zookeeper", "zk", cut(stream))
         await cluster.restart(1)

@@ -144,7 +144,7 @@ def test_of_one_that_records_nothing_it_is_seen_at_the_end_of_the_fault(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     halts_with_one_left(monkeypatch)
-    monkeypatch.setattr(SimCluster, "offers", tuple(one for one in SimCluster.offers if one is not REPORTS))
+    monkeypatch.setattr(SimCluster, "capabilities", tuple(one for one in SimCluster.capabilities if one is not REPORTS))
     assert play(tmp_path, FAULT.replace("leader-of:orders-0", "node:1")) == 6
     assert "not-lasting: node 1 has halted, although log-dir-1 has not failed" in capsys.readouterr().out
 
@@ -183,7 +183,7 @@ duration_s = 3
 def test_one_that_names_no_directory_is_given_time_to_tell_of_each(
     at: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(SimCluster, "offers", tuple(one for one in SimCluster.offers if one is not REPORTS))
+    monkeypatch.setattr(SimCluster, "capabilities", tuple(one for one in SimCluster.capabilities if one is not REPORTS))
     campaign = CAMPAIGN.replace("log_dirs = 2", "log_dirs = 3").replace("300", "2000")
     play(tmp_path, TWO_OF_THREE.replace("at_s = 1.4", at), campaign=campaign)
     seen, said = evidence(history_of(tmp_path)), capsys.readouterr().out

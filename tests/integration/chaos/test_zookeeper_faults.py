@@ -79,7 +79,7 @@ def test_a_write_does_not_wait_for_the_healing(kcluster: KCluster, monkeypatch: 
     """Who heals is who waits."""
     kcluster.create_topic("orders")
     kcluster.wait_until_converged()
-    monkeypatch.setattr("pytest_kcontroller.cluster.base.ANSWER_S", 1.0)
+    monkeypatch.setattr("pytest_kcontroller.cluster.base.ZOOKEEPER_S", 1.0)
     with kcluster.chaos.fault("zookeeper_restart"):
         said = r"ZooKeeper has not answered for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
         with pytest.raises(EnvironmentFailure, match=said):

@@ -107,7 +107,7 @@ async def knows_a_topic_over_a_slow_link(cluster: SimCluster, world: World) -> b
     await cluster.slow(str(await cluster.controller()), str(second), "control", delay_ms=600)
     await cluster.create_topic("t", assignment={0: (first, second)})
     await world.clock.sleep_us(5_000_000)
-    return '"t-0"' in json.dumps(await cluster.metadata(second))
+    return '"t-0"' in json.dumps(await cluster.control.metadata(second))
 
 
 async def seconds_until_start_fails(cluster: SimCluster, world: World) -> float:
@@ -123,7 +123,7 @@ async def seconds_until_a_full_disk_is_noticed(cluster: SimCluster, world: World
     """Returns the time from a node's registration on a full disk, which needs no space, until it halts."""
     first, _ = await two_followers(cluster)
     await cluster.kill(first)
-    await cluster.fill_disk(first)
+    await cluster.disks.fill_disk(first)
     await cluster.restart(first)
     began_us = world.clock.now_us()
 

@@ -15,6 +15,7 @@ import pytest
 
 from pytest_kcontroller.cluster.admin.session import AdminSession
 from pytest_kcontroller.cluster.admin.topics import write_topic
+from pytest_kcontroller.cluster.hosts.local import LocalMachine
 from pytest_kcontroller.cluster.nodes.builtin import BuiltinNode
 from pytest_kcontroller.cluster.tree import Tree, read_tree
 from pytest_kcontroller.infra.timing import scaled
@@ -43,9 +44,9 @@ class World:
     async def start(self, node: int, **settings: Any) -> BuiltinNode:
         process = BuiltinNode(
             NodeSettings(node_id=node, zookeeper=str(self.zookeeper.address), session_timeout_ms=3000, **settings),
+            LocalMachine(node, self._directory / f"n{node}"),
             self._directory,
-            self._directory / f"n{node}",
-            lambda *_: None,
+            on_exit=lambda *_: None,
         )
         self.nodes[node] = process
         await process.launch()
@@ -268,7 +269,7 @@ def test_stopping_whole_cluster_skips_controlled_shutdown(tmp_path: Path) -> Non
         for node in (0, 1):
             await w.start(node)
         for process in w.nodes.values():
-            await process.end(scaled(10))
+            await process.shut_down(scaled(10))
 
     run_script(tmp_path, script)
     histories = [file.read_text() for file in (tmp_path / "history").glob("node-*.jsonl")]

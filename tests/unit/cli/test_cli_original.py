@@ -16,7 +16,7 @@ from pytest_kcontroller.cli._original import original_run
 from pytest_kcontroller.cli._results import run_line
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.image import BASE, base
-from pytest_kcontroller.cluster.nodes.kafka_cluster import selected_release
+from pytest_kcontroller.cluster.nodes.kafka import selected_release
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 
 QUIET = """

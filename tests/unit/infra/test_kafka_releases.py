@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.nodes.kafka_cluster import KafkaCluster
+from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.releases import TABLE, artifacts, check_log_dirs, check_release, pom
@@ -39,7 +40,7 @@ def test_several_log_directories_are_refused_where_a_broker_halts_with_the_first
 ) -> None:
     monkeypatch.setenv(RELEASE_VARIABLE, version)
     with pytest.raises(NotOnThisBackend, match=rf"Kafka {version} halt .*\n  -> choose a release from 1\.0 on"):
-        asyncio.run(KafkaCluster.start(ClusterSettings(nodes=1, log_dirs=2), tmp_path))
+        asyncio.run(RealCluster.start(ClusterSettings(nodes=1, log_dirs=2), tmp_path, kind=KafkaNodes))
     assert not any(tmp_path.iterdir())
     check_log_dirs(version, 1)
     check_log_dirs("1.0.2", 2)

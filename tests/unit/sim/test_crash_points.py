@@ -31,10 +31,10 @@ class Playing:
     async def reach(self, point: str, count: int) -> None:
         self.node = await self.cluster.wait_for_controller(timeout_s=5)
         await self.cluster.wait_until_converged(timeout_s=5)
-        status = await self.cluster.status(self.node)
+        status = await self.cluster.control.status(self.node)
         assert status is not None
         self.session = status.session
-        reaching = asyncio.create_task(self.cluster.reach(self.cluster.nodes, point, count))
+        reaching = asyncio.create_task(self.cluster.crash_points.reach(self.cluster.nodes, point, count))
         await asyncio.sleep(0)
         await self.cluster.create_topic("t", partitions=3, replication_factor=3)
         assert await reaching == self.node
@@ -68,7 +68,7 @@ def test_a_kill_at_the_second_write_comes_before_or_after_its_effect(tmp_path: P
     async def work(playing: Playing) -> None:
         await playing.reach(point, 2)
         await playing.cluster.kill(playing.node)
-        await playing.cluster.thaw(playing.node)
+        await playing.cluster.crash_points.thaw(playing.node)
         await playing.cluster.wait_for_controller(other_than=playing.node, timeout_s=5)
         assert len(playing.writes()) == effects
 
@@ -80,16 +80,16 @@ def test_a_rare_write_is_one_that_hardly_came_before(tmp_path: Path) -> None:
         cluster = playing.cluster
         await cluster.create_topic("s")
         await cluster.wait_until_converged(timeout_s=5)
-        reaching = asyncio.create_task(cluster.reach(cluster.nodes, "rare-written", 1))
+        reaching = asyncio.create_task(cluster.crash_points.reach(cluster.nodes, "rare-written", 1))
         await asyncio.sleep(0)
         await cluster.create_topic("t")
         await cluster.wait_until_converged(timeout_s=5)
         assert not reaching.done(), "the same has been written for s"
         await cluster.admin.submit(Create("/admin/delete_topics/s"))
         assert await reaching == await cluster.controller()
-        await cluster.thaw(await reaching)
-        reaching = asyncio.create_task(cluster.reach(cluster.nodes, "rare-write", 1))
-        await cluster.thaw(await reaching)
+        await cluster.crash_points.thaw(await reaching)
+        reaching = asyncio.create_task(cluster.crash_points.reach(cluster.nodes, "rare-write", 1))
+        await cluster.crash_points.thaw(await reaching)
         await cluster.wait_until_converged(timeout_s=5)
 
     play(tmp_path, work)
@@ -99,7 +99,7 @@ def test_a_pause_before_a_write_keeps_it_back_until_the_node_goes_on(tmp_path: P
     async def work(playing: Playing) -> None:
         await playing.reach("write", 1)
         await playing.cluster.pause(playing.node)
-        await playing.cluster.thaw(playing.node)
+        await playing.cluster.crash_points.thaw(playing.node)
         await asyncio.sleep(0.3)
         assert playing.writes() == []
         await playing.cluster.resume(playing.node)
@@ -114,7 +114,7 @@ def test_a_write_that_was_kept_back_past_the_session_never_has_an_effect(tmp_pat
     async def work(playing: Playing) -> None:
         await playing.reach("write", 1)
         await playing.cluster.pause(playing.node)
-        await playing.cluster.thaw(playing.node)
+        await playing.cluster.crash_points.thaw(playing.node)
         await playing.cluster.wait_for_controller(other_than=playing.node, timeout_s=5)
         await playing.cluster.resume(playing.node)
         await playing.cluster.wait_until_converged(timeout_s=5)
@@ -128,7 +128,7 @@ def test_a_kill_at_a_request_keeps_it_from_everybody(tmp_path: Path) -> None:
         await playing.reach("request", 1)
         assert playing.writes()
         await playing.cluster.kill(playing.node)
-        await playing.cluster.thaw(playing.node)
+        await playing.cluster.crash_points.thaw(playing.node)
         await asyncio.sleep(SESSION_MS / 2000)
         assert playing.roles() == [], "nobody has another controller yet"
         await playing.cluster.restart(playing.node)
@@ -142,12 +142,12 @@ def test_after_a_thaw_without_a_fault_nothing_was_lost(tmp_path: Path) -> None:
     async def work(playing: Playing) -> None:
         for number, point in enumerate(("write", "written", "request")):
             await playing.cluster.wait_until_converged(timeout_s=5)
-            reaching = asyncio.create_task(playing.cluster.reach(playing.cluster.nodes, point, 1))
+            reaching = asyncio.create_task(playing.cluster.crash_points.reach(playing.cluster.nodes, point, 1))
             await asyncio.sleep(0)
             await playing.cluster.create_topic(f"t{number}")
             node = await reaching
             assert playing.cluster.process_state(node) == "S", "whoever asks is told that nobody has paused it"
-            await playing.cluster.thaw(node)
+            await playing.cluster.crash_points.thaw(node)
         await playing.cluster.wait_until_converged(timeout_s=5)
 
     play(tmp_path, work)
@@ -158,7 +158,7 @@ def test_the_harness_itself_is_never_at_a_point_and_waiting_can_be_given_up(tmp_
         await playing.cluster.wait_until_converged(timeout_s=5)
         with pytest.raises(TimeoutError):
             async with within(1):
-                reaching = asyncio.create_task(playing.cluster.reach(playing.cluster.nodes, "write", 1))
+                reaching = asyncio.create_task(playing.cluster.crash_points.reach(playing.cluster.nodes, "write", 1))
                 await playing.cluster.admin.submit(SetData("/brokers", b""))
                 await reaching
         await playing.cluster.create_topic("t")
