@@ -1,1 +1,1 @@
-"""The simulated world: what a node may touch, in virtual time (ARCHITECTURE.md, Runtime)."""
+"""The simulated network, disks and ZooKeeper that nodes use in virtual time. See ARCHITECTURE.md."""

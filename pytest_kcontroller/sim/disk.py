@@ -1,9 +1,7 @@
-"""The simulated disk of one node. It outlives the node's processes, and can break the promise of `write`.
+"""The simulated disk of one node. It outlives the node's processes.
 
-A good disk keeps what `write` was told. A disk that *caches* says so too, but keeps the newest writes in a cache until
-`sync`: a power failure loses them, or tears the last one. Who calls the faults kills the process at the same instant.
-One that is *full* takes no write, one that has *failed* gives nothing back either, nor does a directory of it that has,
-until each is mended: then all that it had is there.
+A full disk rejects writes. A failed disk or directory rejects reads too, and keeps its content until it is repaired. A
+power failure can lose or tear a write that was acknowledged; the caller kills the process at the same instant.
 """
 
 from __future__ import annotations
@@ -15,148 +13,89 @@ from pytest_kcontroller.runtime.ports import Rng
 
 
 class SimDisk:
-    """See ports.Disk."""
+    """Implements ports.Disk in memory, with injectable faults."""
 
     def __init__(self, rng: Rng, name: str) -> None:
-        """What is lost and where a write is torn comes from the stream `disk/<name>`."""
+        """The random stream `disk/<name>` decides which write is lost and where it is torn."""
         self._random = rng.stream(f"disk/{name}")
-        self._synced: dict[str, bytes] = {}
-        self._cached: list[tuple[str, bytes]] = []
-        self._caching = False
+        self._files: dict[str, bytes] = {}
         self._replaced: dict[str, bytes | None] = {}
-        """Name -> what was there before the last write to it that a good disk was told, of those that changed its length: a
-        file that is written anew and again as it was has lost nothing that could be seen."""
+        """The content of each file before its last write that changed its length. Other writes are not worth losing."""
         self._full = False
         self._failed: tuple[str, ...] = ()
-        """What the names begin with that have failed."""
+        """The name prefixes of the failed directories."""
 
     @property
     def files(self) -> dict[str, int]:
-        """Name -> bytes, of what is durable."""
-        return {name: len(self._synced[name]) for name in sorted(self._synced)}
+        """The size of each file in bytes."""
+        return {name: len(self._files[name]) for name in sorted(self._files)}
 
     def read_durable(self, name: str) -> bytes | None:
-        """What is durable, or will be there again."""
-        return self._synced.get(name)
+        """Returns a file's content even if the disk has failed."""
+        return self._files.get(name)
 
     def wipe(self) -> None:
-        """As a new disk."""
-        self._synced.clear()
-        self._cached.clear()
+        """Resets the disk to an empty, healthy one."""
+        self._files.clear()
         self._replaced.clear()
         self.repair()
 
     def fill(self) -> None:
-        """From now on there is no room for any write; what is there can be read."""
+        """Makes all writes fail with ENOSPC. Reads still work."""
         self._full = True
 
     def free(self) -> None:
-        """There is room again."""
+        """Reverts `fill`."""
         self._full = False
 
     def fail_directory(self, name: str) -> None:
-        """From now on nothing can be read or written below it; the whole disk has no name."""
-        self._failed += (_below(name),)
+        """Makes all reads and writes under this directory fail with EIO. The empty name is the whole disk."""
+        self._failed += (_prefix(name),)
 
     def repair_directory(self, name: str) -> None:
-        self._failed = tuple(failed for failed in self._failed if failed != _below(name))
+        self._failed = tuple(failed for failed in self._failed if failed != _prefix(name))
 
     def has_failed(self, name: str) -> bool:
-        """Whether nothing can be read below this directory."""
-        return _below(name).startswith(self._failed)
+        return _prefix(name).startswith(self._failed)
 
     def repair(self) -> None:
-        """Whatever is wrong with it."""
+        """Reverts all faults."""
         self._full, self._failed = False, ()
 
     def lose_last_write(self, *, torn: bool) -> str | None:
-        """A power failure on a disk that had lied: the last write to one of its files, which is drawn, had not become
-        durable, or `torn`, only its first bytes.
+        """Simulates a power failure that loses the last write to a random file. If `torn`, a prefix of it survives.
 
-        Returns its name; None: there was none.
+        Returns the name of the file, or None if there was no write to lose.
         """
         if not self._replaced:
             return None
         name = self._random.choice(sorted(self._replaced))
-        before, data = self._replaced.pop(name), self._synced[name]
+        before, data = self._replaced.pop(name), self._files[name]
         if torn:
-            self._synced[name] = data[: self._random.randrange(len(data))] if data else b""
+            self._files[name] = data[: self._random.randrange(len(data))] if data else b""
         elif before is None:
-            self._synced.pop(name, None)
+            self._files.pop(name, None)
         else:
-            self._synced[name] = before
+            self._files[name] = before
         return name
-
-    def _error_at(self, name: str) -> int | None:
-        if name.startswith(self._failed):
-            return errno.EIO
-        return errno.ENOSPC if self._full else None
-
-    def _refuse(self, name: str, *errors: int) -> None:
-        if (error := self._error_at(name)) in errors and error is not None:
-            raise OSError(error, os.strerror(error), name)
 
     def read(self, name: str) -> bytes | None:
-        self._refuse(name, errno.EIO)
-        for written, data in reversed(self._cached):
-            if written == name:
-                return data
-        return self._synced.get(name)
+        self._check_not_failed(name)
+        return self._files.get(name)
 
     def write(self, name: str, data: bytes) -> None:
-        self._refuse(name, errno.EIO, errno.ENOSPC)
-        if self._caching:
-            self._cached.append((name, bytes(data)))
-        else:
-            before = self._synced.get(name)
-            if before is None or len(before) != len(data):
-                self._replaced[name] = before
-            self._synced[name] = bytes(data)
+        self._check_not_failed(name)
+        if self._full:
+            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), name)
+        before = self._files.get(name)
+        if before is None or len(before) != len(data):
+            self._replaced[name] = before
+        self._files[name] = bytes(data)
 
-    @property
-    def unsynced(self) -> tuple[str, ...]:
-        """The names of the cached writes, oldest first; a name comes once for each of its writes."""
-        return tuple(name for name, _ in self._cached)
-
-    def cache(self) -> None:
-        """From now on, a write is only in the cache."""
-        self._caching = True
-
-    def sync(self) -> None:
-        """What is cached becomes durable, and the disk is a good one again."""
-        self._caching = False
-        self._keep(len(self._cached))
-
-    def lose_unsynced(self) -> tuple[str, ...]:
-        """A power failure: some of the oldest cached writes had become durable, at least the newest is lost.
-
-        Returns the names of the lost writes, oldest first; nothing cached: nothing lost.
-        """
-        if not self._cached:
-            return ()
-        self._keep(self._random.randrange(len(self._cached)))
-        lost = self.unsynced
-        self._cached.clear()
-        return lost
-
-    def tear(self) -> str | None:
-        """A power failure in the newest cached write: the older ones are durable, of it only the first bytes.
-
-        Returns its name, or None if nothing is cached.
-        """
-        if not self._cached:
-            return None
-        name, data = self._cached.pop()
-        self._keep(len(self._cached))
-        self._synced[name] = data[: self._random.randrange(len(data))] if data else b""
-        return name
-
-    def _keep(self, count: int) -> None:
-        for name, data in self._cached[:count]:
-            self._synced[name] = data
-        del self._cached[:count]
+    def _check_not_failed(self, name: str) -> None:
+        if name.startswith(self._failed):
+            raise OSError(errno.EIO, os.strerror(errno.EIO), name)
 
 
-def _below(directory: str) -> str:
-    """What the names begin with of all that is in it."""
+def _prefix(directory: str) -> str:
     return f"{directory}/" if directory else ""

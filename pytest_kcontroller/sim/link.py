@@ -1,9 +1,9 @@
-"""Links of the simulated network: what happens to a thing that is said, between its saying and its arrival.
+"""Links of the simulated network: what happens to data between sending and arrival.
 
-    source --- upstream way ---> target        each way: hold -> toxics (sim/toxics.py) -> delay -> cut -> arrival
-    source <-- downstream way -- target
+    source --- upstream ---> target        each direction: hold -> toxics (sim/toxics.py) -> delay -> cut -> arrival
+    source <-- downstream -- target
 
-Things said over one channel arrive in their order, whatever the faults; channels of a way do not wait for each other.
+Each channel delivers in order, whatever the faults. Channels that share a direction are independent of each other.
 """
 
 from __future__ import annotations
@@ -19,51 +19,51 @@ from pytest_kcontroller.runtime.scheduler import SimHandle, SimLoop
 from pytest_kcontroller.sim.toxics import Shaping
 
 MIN_DELAY_US, MAX_DELAY_US = 50, 500
-"""How long a thing is on its way if no fault says otherwise; drawn evenly."""
+"""The range of the uniformly distributed delay of a healthy link."""
 
-Thing = bytes | Callable[[], None]
-"""Bytes, or a call that is made at arrival (a connection's opening, its end)."""
+Packet = bytes | Callable[[], None]
+"""Data, or a callback that runs on arrival (a connection's open or close)."""
 
 
-class Way:
-    """One direction of a link. Faults are set by Link."""
+class LinkDirection:
+    """One direction of a Link, with its current faults."""
 
     def __init__(self, loop: SimLoop, rng: Rng, name: str) -> None:
-        """`loop` runs the arrivals; the delays come from the stream `name`, one draw for each thing sent."""
+        """`loop` runs the arrivals. Each packet draws its delay from the random stream `name`."""
         self.loop, self.scheduler, self.context = loop, loop.scheduler, Context()
-        self.least_us, self.most_us = MIN_DELAY_US, MAX_DELAY_US
+        self.min_delay_us, self.max_delay_us = MIN_DELAY_US, MAX_DELAY_US
         self.held = self.is_cut = self.resets = False
         self.toxics: dict[str, Toxic] = {}
-        """By type; `shaping` is there while some of them look at the bytes."""
+        """The toxics by type. `shaping` is set while any of them operates on the bytes."""
         self.shaping: Shaping | None = None
         self._draw = rng.stream(name).random
         self._cuts = rng.stream(f"{name}/slices")
-        self._holding: deque[tuple[Channel, Thing]] = deque()
-        self._stopped: list[Channel] = []
+        self._holding: deque[tuple[Channel, Packet]] = deque()
+        self._postponed: list[Channel] = []
 
     def delay_us(self) -> int:
-        return self.least_us + int(self._draw() * (self.most_us - self.least_us + 1))
+        return self.min_delay_us + int(self._draw() * (self.max_delay_us - self.min_delay_us + 1))
 
     def impair(self, toxic: Toxic) -> None:
         self.toxics[toxic.type] = toxic
-        self._take_up(toxic.type)
+        self._apply_toxic(toxic.type)
 
     def restore(self, kind: str) -> bool:
-        """Takes back the toxic of this type; whether there was one."""
+        """Removes the toxic of this type, and returns whether there was one."""
         if self.toxics.pop(kind, None) is None:
             return False
-        self._take_up(kind)
+        self._apply_toxic(kind)
         return True
 
-    def _take_up(self, kind: str) -> None:
-        """What is in force follows from the toxics."""
+    def _apply_toxic(self, kind: str) -> None:
+        """Updates the derived state after the toxic of this type was added or removed."""
         toxic = self.toxics.get(kind)
-        given = {} if toxic is None else toxic.attributes
+        attributes = {} if toxic is None else toxic.attributes
         if kind == LATENCY:
-            late, jitter = given.get("latency", 0), given.get("jitter", 0)
-            self.least_us, self.most_us = (
-                MIN_DELAY_US + max(0, late - jitter) * 1000,
-                MAX_DELAY_US + (late + jitter) * 1000,
+            latency_ms, jitter = attributes.get("latency", 0), attributes.get("jitter", 0)
+            self.min_delay_us, self.max_delay_us = (
+                MIN_DELAY_US + max(0, latency_ms - jitter) * 1000,
+                MAX_DELAY_US + (latency_ms + jitter) * 1000,
             )
         elif kind == RESET_PEER:
             self.resets = toxic is not None
@@ -71,238 +71,244 @@ class Way:
             if toxic is not None and toxic.is_cut:
                 self.is_cut = True
             elif self.is_cut:
-                self.mend()
+                self.end_cut()
         self.shaping = Shaping.of(self.toxics.values(), self._cuts)
 
-    def keep(self, channel: Channel, thing: Thing) -> None:
-        """Said while the way is held."""
-        self._holding.append((channel, thing))
+    def hold_packet(self, channel: Channel, packet: Packet) -> None:
+        """Queues a packet that was sent while this direction is held."""
+        self._holding.append((channel, packet))
 
-    def stop(self, channel: Channel) -> None:
-        """One arrival of `channel` came while the way was cut: it is due again when the cut is healed."""
-        self._stopped.append(channel)
+    def postpone(self, channel: Channel) -> None:
+        """Postpones an arrival of `channel` that came during a cut until the cut is healed."""
+        self._postponed.append(channel)
 
     def release(self, count: int | None) -> int:
-        let_go = len(self._holding) if count is None else min(count, len(self._holding))
-        for _ in range(let_go):
-            channel, thing = self._holding.popleft()
-            channel.send(thing)
-        return let_go
+        released = len(self._holding) if count is None else min(count, len(self._holding))
+        for _ in range(released):
+            channel, packet = self._holding.popleft()
+            channel.transmit(packet)
+        return released
 
-    def mend(self) -> None:
-        self.is_cut, stopped, self._stopped = False, self._stopped, []
-        for channel in stopped:
-            channel.plan_arrival()
+    def end_cut(self) -> None:
+        self.is_cut, postponed, self._postponed = False, self._postponed, []
+        for channel in postponed:
+            channel.schedule_arrival()
 
     @property
     def holding(self) -> int:
-        """How many things are held."""
+        """The number of held packets."""
         return len(self._holding)
 
 
 class Channel:
-    """What one end of a connection says to the other, in order."""
+    """The ordered packets that one end of a connection sends to the other."""
 
-    def __init__(self, way: Way, receive: Callable[[bytes], None], break_off: Callable[[str], None]) -> None:
-        """`break_off` ends the connection for both of its ends."""
-        self._way, self._receive, self._break_off = way, receive, break_off
-        self._on_the_way: deque[Thing] = deque()
+    def __init__(self, side: LinkDirection, receive: Callable[[bytes], None], break_off: Callable[[str], None]) -> None:
+        """`break_off` closes both ends of the connection."""
+        self._direction, self._receive, self._break_off = side, receive, break_off
+        self._in_flight: deque[Packet] = deque()
         self._last_due_us = 0
         self._dropped = False
-        self._passed, self._free_us, self._heard_us = 0, 0, 0
-        """For Shaping: bytes so far; when a narrow line has carried them; when something was said last."""
-        # One handle for all arrivals: which thing an arrival is for is decided by the order in which they were said.
-        self._arrival = SimHandle(self._arrive, (), way.loop, way.context)
+        self._passed, self._free_us, self._last_send_us = 0, 0, 0
+        """For Shaping: the bytes passed so far, when the limited bandwidth is free again, and the time of the last
+        send.
+        """
+        # One handle serves all arrivals: each delivers the oldest packet in flight.
+        self._arrival = SimHandle(self._arrive, (), side.loop, side.context)
 
-    def say(self, thing: Thing) -> None:
-        if self._way.held:
-            self._way.keep(self, thing)
+    def send(self, packet: Packet) -> None:
+        if self._direction.held:
+            self._direction.hold_packet(self, packet)
         else:
-            self.send(thing)
+            self.transmit(packet)
 
-    def send(self, thing: Thing) -> None:
-        """Passes by a hold."""
-        if self._way.shaping is not None:
-            self._shape(self._way.shaping, thing)
+    def transmit(self, packet: Packet) -> None:
+        """Sends a packet, bypassing any hold."""
+        if self._direction.shaping is not None:
+            self._shape(self._direction.shaping, packet)
             return
-        self._on_the_way.append(thing)
-        self.plan_arrival()
+        self._in_flight.append(packet)
+        self.schedule_arrival()
 
-    def _shape(self, shaping: Shaping, thing: Thing) -> None:
-        """See Shaping. Of what is no bytes only the end is late (`end`)."""
-        now_us = self._way.scheduler.now_us
-        if not isinstance(thing, bytes):
-            self._on_the_way.append(thing)
-            self.plan_arrival()
-            self.watch_silence()
+    def _shape(self, shaping: Shaping, packet: Packet) -> None:
+        """Sends a packet through the byte-level toxics. Callbacks pass unchanged; `send_close` delays a close."""
+        now_us = self._direction.scheduler.now_us
+        if not isinstance(packet, bytes):
+            self._in_flight.append(packet)
+            self.schedule_arrival()
+            self.restart_silence_timer()
             return
         if shaping.silence_us is not None:
-            self.watch_silence()
+            self.restart_silence_timer()
             return
-        thing, is_last = shaping.limited(thing, self._passed)
-        self._passed += len(thing)
+        packet, is_last = shaping.limited(packet, self._passed)
+        self._passed += len(packet)
         at_us = max(now_us, self._free_us)
-        for piece in shaping.pieces(thing):
-            at_us += shaping.carrying_us(piece)
-            self._on_the_way.append(piece)
-            self.plan_arrival(at_us - now_us)
+        for data in shaping.slices(packet):
+            at_us += shaping.transfer_us(data)
+            self._in_flight.append(data)
+            self.schedule_arrival(at_us - now_us)
             at_us += shaping.pause_us
         self._free_us = at_us
         if is_last:
-            self._on_the_way.append(lambda: self._break_off("the network ended it"))
-            self.plan_arrival(at_us - now_us)
+            self._in_flight.append(lambda: self._break_off("closed by a network fault"))
+            self.schedule_arrival(at_us - now_us)
 
-    def say_end(self, tell: Callable[[], None]) -> None:
-        shaping = self._way.shaping
-        if shaping is None or not shaping.close_late_us:
-            self.say(tell)
+    def send_close(self, notify_peer: Callable[[], None]) -> None:
+        shaping = self._direction.shaping
+        if shaping is None or not shaping.close_delay_us:
+            self.send(notify_peer)
             return
-        way = self._way
-        due_us = way.scheduler.now_us + shaping.close_late_us
-        way.scheduler.schedule(way.loop, due_us, SimHandle(self.say, (tell,), way.loop, way.context))
+        side = self._direction
+        due_us = side.scheduler.now_us + shaping.close_delay_us
+        side.scheduler.schedule(side.loop, due_us, SimHandle(self.send, (notify_peer,), side.loop, side.context))
 
-    def watch_silence(self) -> None:
-        """From now on: after so much of it the connection is closed."""
-        way = self._way
-        if way.shaping is None or way.shaping.silence_us is None:
+    def restart_silence_timer(self) -> None:
+        """Restarts the timer of the `timeout` toxic, which closes the connection after a period of silence."""
+        side = self._direction
+        if side.shaping is None or side.shaping.silence_us is None:
             return
-        self._heard_us = way.scheduler.now_us
-        due_us = self._heard_us + way.shaping.silence_us
-        way.scheduler.schedule(way.loop, due_us, SimHandle(self._end_silence, (), way.loop, way.context))
+        self._last_send_us = side.scheduler.now_us
+        due_us = self._last_send_us + side.shaping.silence_us
+        side.scheduler.schedule(side.loop, due_us, SimHandle(self._on_silence_timer, (), side.loop, side.context))
 
-    def _end_silence(self) -> None:
-        shaping = self._way.shaping
+    def _on_silence_timer(self) -> None:
+        shaping = self._direction.shaping
         if shaping is None or shaping.silence_us is None or self._dropped:
             return
-        if self._way.scheduler.now_us - self._heard_us >= shaping.silence_us:
-            self._break_off("the network ended it")
+        if self._direction.scheduler.now_us - self._last_send_us >= shaping.silence_us:
+            self._break_off("closed by a network fault")
 
-    def plan_arrival(self, after_us: int = 0) -> None:
-        way = self._way
-        due_us = way.scheduler.now_us + after_us + way.delay_us()
+    def schedule_arrival(self, after_us: int = 0) -> None:
+        side = self._direction
+        due_us = side.scheduler.now_us + after_us + side.delay_us()
         if due_us < self._last_due_us:
             due_us = self._last_due_us
         self._last_due_us = due_us
-        way.scheduler.schedule(way.loop, due_us, self._arrival)
+        side.scheduler.schedule(side.loop, due_us, self._arrival)
 
     def drop(self) -> None:
-        """What is on its way is lost, and whatever is said later."""
+        """Discards the packets in flight and all later ones."""
         self._dropped = True
-        self._on_the_way.clear()
+        self._in_flight.clear()
 
     def _arrive(self) -> None:
-        if self._way.is_cut:
-            self._way.stop(self)
+        if self._direction.is_cut:
+            self._direction.postpone(self)
             return
         if self._dropped:
             return
-        thing = self._on_the_way.popleft()
-        if isinstance(thing, bytes):
-            self._receive(thing)
+        packet = self._in_flight.popleft()
+        if isinstance(packet, bytes):
+            self._receive(packet)
         else:
-            thing()
+            packet()
 
 
-class Wire(Protocol):
-    """What a link needs of an open connection."""
+class OpenConnection(Protocol):
+    """The interface of an open connection that a Link needs."""
 
     upstream: Channel
     downstream: Channel
 
     def break_off(self, why: str) -> None:
-        """For both ends at once."""
+        """Closes both ends at once."""
         ...
 
 
 class Link:
-    """From one process (the one that connects) to another, by their names; outlives both. All faults may be repeated."""
+    """The link from a connecting process to a listening one, by name. It outlives both. Its faults are idempotent."""
 
     def __init__(self, source: str, target: str, loop: SimLoop, rng: Rng) -> None:
         self.source, self.target = source, target
-        self.upstream = Way(loop, rng, f"net/{source}-{target}/upstream")
-        self.downstream = Way(loop, rng, f"net/{source}-{target}/downstream")
+        self.upstream = LinkDirection(loop, rng, f"net/{source}-{target}/upstream")
+        self.downstream = LinkDirection(loop, rng, f"net/{source}-{target}/downstream")
         self.enabled = True
         self.requests = 0
-        """How many writes the source has made, over all connections."""
-        self.open: dict[Wire, None] = {}
+        """The number of writes by the source, over all connections."""
+        self.open: dict[OpenConnection, None] = {}
         """The open connections, oldest first."""
 
     def __str__(self) -> str:
         return f"{self.source} -> {self.target}"
 
-    def _ways(self, direction: Direction) -> tuple[Way, ...]:
+    def _sides(self, direction: Direction) -> tuple[LinkDirection, ...]:
         if direction == "both":
             return (self.upstream, self.downstream)
         return (self.upstream,) if direction == "upstream" else (self.downstream,)
 
     @property
     def toxics(self) -> tuple[Toxic, ...]:
-        """What `impair` set, upstream first."""
-        return tuple(toxic for way in self._ways("both") for toxic in way.toxics.values())
+        """The active toxics, upstream first."""
+        return tuple(toxic for side in self._sides("both") for toxic in side.toxics.values())
 
     def impair(self, toxic: Toxic) -> None:
-        """From now on, in the toxic's direction; in the place of another of its type. `reset_peer` has no time-out."""
-        way = self._ways(toxic.stream)[0]
-        way.impair(toxic)
-        for wire in list(self.open):
-            (wire.upstream if way is self.upstream else wire.downstream).watch_silence()
+        """Adds a toxic, replacing one of the same type and direction. `reset_peer` ignores its timeout."""
+        side = self._sides(toxic.stream)[0]
+        side.impair(toxic)
+        for connection in list(self.open):
+            (connection.upstream if side is self.upstream else connection.downstream).restart_silence_timer()
 
     def restore(self, toxic: Toxic) -> None:
-        """Takes it back. Connections whose bytes were dropped are closed, as toxiproxy does."""
-        way = self._ways(toxic.stream)[0]
-        dropped = way.shaping is not None and way.shaping.silence_us is not None
-        if way.restore(toxic.type) and dropped and toxic.type == TIMEOUT:
+        """Removes a toxic. Like toxiproxy, closes the connections whose bytes it dropped."""
+        side = self._sides(toxic.stream)[0]
+        dropped = side.shaping is not None and side.shaping.silence_us is not None
+        if side.restore(toxic.type) and dropped and toxic.type == TIMEOUT:
             self._break_all()
 
-    def slow(self, least_us: int, most_us: int, direction: Direction = "both") -> None:
-        """What is said from now on takes from `least_us` to `most_us`."""
-        if not 0 <= least_us <= most_us:
-            raise ValueError(f"a delay from {least_us} to {most_us} microseconds cannot be")
-        for way in self._ways(direction):
-            way.least_us, way.most_us = least_us, most_us
+    def slow(self, min_us: int, max_us: int, direction: Direction = "both") -> None:
+        """Sets the delay range of packets sent from now on."""
+        if not 0 <= min_us <= max_us:
+            raise ValueError(f"invalid delay range: {min_us} to {max_us} microseconds")
+        for side in self._sides(direction):
+            side.min_delay_us, side.max_delay_us = min_us, max_us
 
     def cut(self, direction: Direction = "both") -> None:
-        """Nothing arrives any more, also what is on its way already; connections stay, new ones wait. `heal` lets all
-        of it arrive, since TCP sends again what was lost: there toxiproxy closes the connections."""
+        """Stops all arrivals, including packets in flight. Connections stay open, and new ones wait.
+
+        `heal` delivers everything, as TCP retransmission would. Toxiproxy closes the connections instead.
+        """
         for toxic in cut_toxics(direction):
             self.impair(toxic)
 
     def hold(self, direction: Direction = "both") -> None:
-        """What is said from now on is kept until `release`; what is on its way still arrives."""
-        for way in self._ways(direction):
-            way.held = True
+        """Queues packets sent from now on until `release`. Packets in flight still arrive."""
+        for side in self._sides(direction):
+            side.held = True
 
     def release(self, count: int | None = None, direction: Direction = "both") -> int:
-        """Lets the `count` oldest held things go, in each direction named, and the hold stays; without a count all of
-        them, and the hold ends. Returns how many. A thing is a connection's opening, a write, or an end."""
+        """Releases held packets (opens, writes and closes), and returns how many.
+
+        With `count`, releases that many per direction, oldest first, and keeps the hold. Without it, ends the hold.
+        """
         if count is None:
-            for way in self._ways(direction):
-                way.held = False
-        return sum(way.release(count) for way in self._ways(direction))
+            for side in self._sides(direction):
+                side.held = False
+        return sum(side.release(count) for side in self._sides(direction))
 
     def reset(self, direction: Direction = "both") -> None:
-        """A connection breaks for both ends as soon as bytes are said in a direction named, until `heal`."""
+        """Resets a connection as soon as it sends data in this direction, until `heal`."""
         for stream in streams_of(direction):
             self.impair(Toxic(RESET_PEER, stream))
 
     def disable(self) -> None:
-        """Open connections break at once, what is on its way is lost; new ones are refused, until `enable` or `heal`."""
+        """Breaks all open connections, losing packets in flight, and refuses new ones until `enable` or `heal`."""
         self.enabled = False
         self._break_all()
 
     def _break_all(self) -> None:
-        for wire in list(self.open):
-            wire.break_off("the network broke it")
+        for connection in list(self.open):
+            connection.break_off("broken by a network fault")
 
     def enable(self) -> None:
-        """Takes `disable` back."""
         self.enabled = True
 
     def heal(self) -> None:
-        """Takes every fault back."""
+        """Reverts all faults."""
         self.enabled = True
-        for way in self._ways("both"):
-            way.least_us, way.most_us = MIN_DELAY_US, MAX_DELAY_US  # what a cut stopped is not late any more
+        for side in self._sides("both"):
+            # first, so that packets stopped by a cut arrive without extra delay
+            side.min_delay_us, side.max_delay_us = MIN_DELAY_US, MAX_DELAY_US
         for toxic in self.toxics:
             self.restore(toxic)
         self.release()

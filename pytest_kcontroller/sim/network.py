@@ -1,8 +1,8 @@
-"""The simulated network: streams of real bytes between simulated processes, in virtual time.
+"""The simulated network: byte streams between simulated processes, in virtual time.
 
-`SimNetwork` is the wires and everybody's kernel: connections are accepted and bytes arrive while a process is paused, and
-wait for it. A killed process's kernel ends its connections: what was written still arrives, then the peer's stream ends.
-Buffers have no end: `drain` never waits.
+`SimNetwork` also acts as every process's kernel. It accepts connections and buffers data while a process is paused.
+When a process is killed, its written data still arrives, and then the peer sees the close. Buffers are unbounded, so
+`drain` never waits.
 """
 
 from __future__ import annotations
@@ -21,15 +21,16 @@ from pytest_kcontroller.sim.link import Channel, Link
 PROCESS = "network"
 """The name of the simulated process that runs the arrivals."""
 FIRST_FREE_PORT = 32768
-"""Port 0 asks for the next one from here on, as on Linux; none is given twice."""
+"""Port 0 gets the next port from here on, as on Linux. No port is allocated twice."""
 
 
 class SimNetwork:
-    """The network of one world. `link(source, target)` is where its faults are."""
+    """The network of one World. Faults are injected on `link(source, target)`."""
 
     def __init__(self, scheduler: Scheduler, rng: Rng) -> None:
         self.on_send: Callable[[Link, int], None] | None = None
-        """Called before the link's n-th request (from 1) leaves its source, which may be killed, paused or held by it."""
+        """Called just before the link's n-th request (from 1) is sent. The callback may kill, pause or hold the source.
+        """
         self._loop, self._rng = scheduler.process(PROCESS), rng
         self._loop.set_exception_handler(_raise)
         self._links: dict[tuple[str, str], Link] = {}
@@ -38,22 +39,24 @@ class SimNetwork:
         self._next_port = FIRST_FREE_PORT
 
     def transport(self, loop: SimLoop, machine: str | None = None) -> SimTransport:
-        """What the process of `loop` gets. It ends with that process; its links are those of `machine` (or its name)."""
+        """Returns the transport of the process that runs `loop`. It uses the links of `machine` (default: the loop's
+        name).
+        """
         return SimTransport(self, loop, machine or loop.name)
 
     def link(self, source: str, target: str) -> Link:
-        """By the names of the two processes; whoever connects is the source."""
+        """Returns the link between two named processes. The source is the side that connects."""
         if (link := self._links.get((source, target))) is None:
             link = self._links[source, target] = Link(source, target, self._loop, self._rng)
         return link
 
     @property
     def links(self) -> tuple[Link, ...]:
-        """Every link that was used or asked for, in that order."""
+        """All links, in order of creation."""
         return tuple(self._links.values())
 
     def link_to(self, source: str, address: Address) -> Link:
-        """To whoever listens or listened last at `address`; to the address itself if nobody ever did."""
+        """Returns the link to the current or last listener at `address`, or to the bare address if it never had one."""
         return self.link(source, self._owners.get(address, str(address)))
 
     def bind(self, listening: SimListening, address: Address, owner: str) -> Address:
@@ -79,12 +82,12 @@ class SimNetwork:
 
 
 class SimTransport:
-    """The network as one process sees it. See ports.Transport."""
+    """Implements ports.Transport for one simulated process. Its streams close when the process is killed."""
 
     def __init__(self, network: SimNetwork, loop: SimLoop, machine: str) -> None:
         self.network, self.loop, self.machine = network, loop, machine
         self.streams: dict[SimStream, None] = {}
-        """Open ends, oldest first."""
+        """The open streams, oldest first."""
         self.listenings: dict[SimListening, None] = {}
         loop.when_killed.append(self._killed)
 
@@ -93,9 +96,9 @@ class SimTransport:
         try:
             await connection.opened
         except asyncio.CancelledError:
-            connection.near.close()
+            connection.client.close()
             raise
-        return connection.near
+        return connection.client
 
     async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
         return SimListening(self, address, serve)
@@ -108,7 +111,7 @@ class SimTransport:
 
 
 class SimListening:
-    """See ports.Listening."""
+    """A simulated server socket. Implements ports.Listening."""
 
     def __init__(self, transport: SimTransport, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> None:
         self.transport = transport
@@ -122,7 +125,7 @@ class SimListening:
         return self._address
 
     def accept(self, stream: SimStream) -> None:
-        """The kernel has accepted: the process serves it as soon as it runs."""
+        """Takes a connection that the kernel has accepted. The process serves it as soon as it runs."""
         self._accepted[stream] = None
         self.transport.loop.create_task(self._serve_one(stream), name=f"serving {stream.peer}")
 
@@ -131,7 +134,7 @@ class SimListening:
             await self._serve(stream)
         except ConnectionClosedError:
             return
-        except Exception as failure:  # noqa: BLE001 - told as asyncio's servers tell it
+        except Exception as failure:  # noqa: BLE001  # reported as asyncio's servers do
             context = {"message": f"serving {stream.peer} failed", "exception": failure}
             self.transport.loop.call_exception_handler(context)
         finally:
@@ -139,7 +142,7 @@ class SimListening:
             stream.close()
 
     def stop(self) -> None:
-        """Accepts nobody any more. Idempotent."""
+        """Stops accepting connections. Idempotent."""
         if self in self.transport.listenings:
             del self.transport.listenings[self]
             self.transport.network.unbind(self._address)
@@ -151,26 +154,26 @@ class SimListening:
 
 
 class _Connection:
-    """The two ends of one connection and what is on its way between them. The far end exists from its acceptance on."""
+    """One connection: both ends and the packets in flight. The server end exists once the connection is accepted."""
 
     def __init__(self, transport: SimTransport, address: Address, link: Link) -> None:
         self.link, self._network, self._address = link, transport.network, address
-        self.upstream = Channel(link.upstream, self._to_far, self.break_off)
-        self.downstream = Channel(link.downstream, self._to_near, self.break_off)
-        self.near = SimStream(self, transport, str(address), self.upstream)
-        self.far: SimStream | None = None
+        self.upstream = Channel(link.upstream, self._to_server, self.break_off)
+        self.downstream = Channel(link.downstream, self._to_client, self.break_off)
+        self.client = SimStream(self, transport, str(address), self.upstream)
+        self.server: SimStream | None = None
         self.opened: asyncio.Future[None] = transport.loop.create_future()
         link.open[self] = None
-        self.upstream.say(self._reach_target)
+        self.upstream.send(self._reach_target)
 
     def _reach_target(self) -> None:
         listening = self._network.listening(self._address)
         if listening is None or not self.link.enabled:
-            self.downstream.say(self._refuse)
+            self.downstream.send(self._refuse)
             return
-        self.far = SimStream(self, listening.transport, self.link.source, self.downstream)
-        self.downstream.say(self._open)
-        listening.accept(self.far)
+        self.server = SimStream(self, listening.transport, self.link.source, self.downstream)
+        self.downstream.send(self._open)
+        listening.accept(self.server)
 
     def _open(self) -> None:
         if not self.opened.done():
@@ -179,43 +182,43 @@ class _Connection:
     def _refuse(self) -> None:
         self.break_off("connection refused")
 
-    def _to_far(self, data: bytes) -> None:
-        if self.far is not None:
-            self.far.receive(data)
+    def _to_server(self, data: bytes) -> None:
+        if self.server is not None:
+            self.server.receive(data)
 
-    def _to_near(self, data: bytes) -> None:
-        self.near.receive(data)
+    def _to_client(self, data: bytes) -> None:
+        self.client.receive(data)
 
-    def hear_end(self, of: SimStream) -> None:
-        """`of` was closed, and its peer learns of it."""
-        peer = self.far if of is self.near else self.near
+    def deliver_close(self, closed: SimStream) -> None:
+        """Delivers the close of `closed` to its peer."""
+        peer = self.server if closed is self.client else self.client
         if peer is not None:
-            peer.end("the other end closed it")
+            peer.end("closed by the peer")
         self.link.open.pop(self, None)
 
-    def break_off(self, why: str) -> None:
-        """For both ends at once; what is on its way is lost."""
+    def break_off(self, reason: str) -> None:
+        """Closes both ends at once, and discards the packets in flight."""
         self.upstream.drop()
         self.downstream.drop()
-        self.near.end(why)
-        if self.far is not None:
-            self.far.end(why)
+        self.client.end(reason)
+        if self.server is not None:
+            self.server.end(reason)
         if not self.opened.done():
-            self.opened.set_exception(ConnectionClosedError(f"no connection to {self._address}: {why}"))
+            self.opened.set_exception(ConnectionClosedError(f"no connection to {self._address}: {reason}"))
         self.link.open.pop(self, None)
 
 
 class SimStream:
-    """One end of a connection. See ports.Stream."""
+    """One end of a connection. Implements ports.Stream."""
 
     def __init__(self, connection: _Connection, transport: SimTransport, peer: str, out: Channel) -> None:
         self._connection, self._transport, self._peer, self._out = connection, transport, peer, out
         self._is_source = out is connection.upstream
-        self._way = connection.link.upstream if self._is_source else connection.link.downstream
+        self._direction = connection.link.upstream if self._is_source else connection.link.downstream
         self._buffer = bytearray()
         self._ended: str | None = None
         self._arrived: asyncio.Future[None] | None = None
-        """While somebody reads: done when there is as much as is wanted, or the end."""
+        """Set while a task reads. Completes when enough data has arrived or the stream has ended."""
         self._wanted = 0
         transport.streams[self] = None
 
@@ -245,13 +248,12 @@ class SimStream:
             link, network = self._connection.link, self._transport.network
             link.requests += 1
             if network.on_send is not None:
-                network.on_send(
-                    link, link.requests
-                )  # if it ends this stream, these bytes come behind the end: to nobody
-        if self._way.resets:
+                # If the callback closes this stream, the bytes below follow the close and are discarded.
+                network.on_send(link, link.requests)
+        if self._direction.resets:
             self._connection.break_off("connection reset")
             return
-        self._out.say(bytes(data))
+        self._out.send(bytes(data))
 
     async def drain(self) -> None:
         if self._ended is not None:
@@ -259,9 +261,9 @@ class SimStream:
 
     def close(self) -> None:
         if self._ended is None:
-            self.end("it was closed here")
+            self.end("closed locally")
             self._buffer.clear()
-            self._out.say_end(self._tell_peer)
+            self._out.send_close(self._notify_peer)
 
     def receive(self, data: bytes) -> None:
         if self._ended is None:
@@ -269,15 +271,15 @@ class SimStream:
             if len(self._buffer) >= self._wanted:
                 self._wake()
 
-    def end(self, why: str) -> None:
-        """What has arrived can still be read."""
+    def end(self, reason: str) -> None:
+        """Marks the stream as ended. Buffered data can still be read."""
         if self._ended is None:
-            self._ended = why
+            self._ended = reason
             del self._transport.streams[self]
             self._wake()
 
-    def _tell_peer(self) -> None:
-        self._connection.hear_end(self)
+    def _notify_peer(self) -> None:
+        self._connection.deliver_close(self)
 
     def _wake(self) -> None:
         if self._arrived is not None and not self._arrived.done():
@@ -288,5 +290,5 @@ class SimStream:
 
 
 def _raise(_: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """An arrival fails only by a fault of ours: it ends the run, where asyncio would log it and go on."""
+    """An exception during an arrival is a simulator bug, so it fails the run instead of being logged."""
     raise context["exception"]

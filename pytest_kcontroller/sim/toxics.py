@@ -1,7 +1,7 @@
-"""Toxics that look at the bytes of a simulated connection: what of a chunk passes, in which pieces, how late.
+"""The toxics that operate on the bytes of a simulated connection: they drop, limit, slice and throttle data.
 
-As toxiproxy's (model/toxics.py), in a fixed order: a time-out drops, a limit ends, a slicer cuts, a bandwidth carries. What
-only is late or cut is a Way's own affair (sim/link.py).
+They imitate toxiproxy (model/toxics.py), in the fixed order timeout, limit_data, slicer, bandwidth. Latency and cuts
+are handled by LinkDirection (sim/link.py).
 """
 
 from __future__ import annotations
@@ -16,47 +16,47 @@ from pytest_kcontroller.model.toxics import BANDWIDTH, LIMIT_DATA, SLICER, SLOW_
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Shaping:
-    """What the toxics of one direction do together; a connection's own counts are its Channel's."""
+    """The combined byte-level toxics of one direction. Per-connection counters are in Channel."""
 
     cuts: Random
     silence_us: int | None = None
-    """Bytes are dropped, and the connection is closed after so long."""
+    """If set, data is dropped, and the connection is closed after this much silence."""
     limit: int | None = None
     rate: int | None = None
-    """Thousands of bytes a second."""
+    """In thousands of bytes per second."""
     average: int | None = None
     variation: int = 0
     pause_us: int = 0
-    """After each piece."""
-    close_late_us: int = 0
+    """The pause after each slice."""
+    close_delay_us: int = 0
 
     @classmethod
     def of(cls, toxics: Iterable[Toxic], cuts: Random) -> Self | None:
-        """None: none of them looks at bytes. `cuts` draws where a slicer cuts."""
-        there = {toxic.type: toxic.attributes for toxic in toxics if not toxic.is_cut}
-        if not there.keys() & {BANDWIDTH, LIMIT_DATA, SLICER, SLOW_CLOSE, TIMEOUT}:
+        """Returns None if no toxic operates on bytes. `cuts` randomises the slice boundaries."""
+        attributes = {toxic.type: toxic.attributes for toxic in toxics if not toxic.is_cut}
+        if not attributes.keys() & {BANDWIDTH, LIMIT_DATA, SLICER, SLOW_CLOSE, TIMEOUT}:
             return None
-        slicer, late = there.get(SLICER, {}), there.get(SLOW_CLOSE, {})
+        slicer, slow_close = attributes.get(SLICER, {}), attributes.get(SLOW_CLOSE, {})
         return cls(
             cuts=cuts,
-            silence_us=there[TIMEOUT]["timeout"] * 1000 if TIMEOUT in there else None,
-            limit=there[LIMIT_DATA]["bytes"] if LIMIT_DATA in there else None,
-            rate=there[BANDWIDTH]["rate"] if BANDWIDTH in there else None,
+            silence_us=attributes[TIMEOUT]["timeout"] * 1000 if TIMEOUT in attributes else None,
+            limit=attributes[LIMIT_DATA]["bytes"] if LIMIT_DATA in attributes else None,
+            rate=attributes[BANDWIDTH]["rate"] if BANDWIDTH in attributes else None,
             average=slicer.get("average_size"),
             variation=slicer.get("size_variation", 0),
             pause_us=slicer.get("delay", 0),
-            close_late_us=late.get("delay", 0) * 1000,
+            close_delay_us=slow_close.get("delay", 0) * 1000,
         )
 
     def limited(self, data: bytes, passed: int) -> tuple[bytes, bool]:
-        """What passes of `data` when so many bytes have, and whether the connection ends behind it."""
+        """Returns the part of `data` that fits after `passed` bytes, and whether the limit is then reached."""
         if self.limit is None:
             return data, False
-        left = max(0, self.limit - passed)
-        return data[:left], len(data) >= left
+        remaining = max(0, self.limit - passed)
+        return data[:remaining], len(data) >= remaining
 
-    def pieces(self, data: bytes) -> Iterator[bytes]:
-        """At most `average` and `variation` bytes each; without a slicer all of it."""
+    def slices(self, data: bytes) -> Iterator[bytes]:
+        """Splits `data` into slices of at most `average + variation` bytes. Without a slicer, yields it whole."""
         if self.average is None:
             if data:
                 yield data
@@ -72,6 +72,5 @@ class Shaping:
                     yield data[begin : begin + length]
                 begin = max(begin, ends.pop())
 
-    def carrying_us(self, piece: bytes) -> int:
-        """How long it takes to carry it."""
-        return 0 if self.rate is None else len(piece) * 1000 // self.rate
+    def transfer_us(self, data: bytes) -> int:
+        return 0 if self.rate is None else len(data) * 1000 // self.rate

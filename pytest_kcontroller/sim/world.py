@@ -1,4 +1,4 @@
-"""One simulated world: a scheduler, a network, a ZooKeeper and the history that all of its processes share."""
+"""A simulated world: a scheduler, a network, a ZooKeeper server, disks and one shared history."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from pytest_kcontroller.sim.zookeeper.session import SimConnector
 
 
 class World:
-    """Everything in it is a function of `seed` and of what is done to it."""
+    """A simulated world. Its behaviour is determined by `seed` and the operations applied to it."""
 
     def __init__(self, scheduler: Scheduler, seed: int) -> None:
         self.scheduler, self.seed = scheduler, seed
         self.events: list[dict[str, Any]] = []
-        """The history in the order in which it happened."""
+        """The history of all processes, in order of occurrence."""
         rng = NamedRng(seed)
         self.zookeeper = SimZooKeeper(scheduler, rng)
         self.network = SimNetwork(scheduler, rng)
@@ -27,13 +27,13 @@ class World:
         self._rng = rng
 
     def disk(self, name: str) -> SimDisk:
-        """What the machine of this name keeps, whichever process runs on it."""
+        """Returns the disk of the named machine. It survives process restarts."""
         if (disk := self._disks.get(name)) is None:
             disk = self._disks[name] = SimDisk(self._rng, name)
         return disk
 
     def runtime(self, loop: SimLoop, machine: str, *, session_timeout_ms: int) -> SimRuntime:
-        """What a process on `machine` may touch; its links are the machine's."""
+        """Returns the runtime of a process on `machine`, with that machine's links and disk."""
         return SimRuntime(
             loop,
             self.seed,

@@ -1,16 +1,16 @@
-"""Kafka's wire protocol between controller and brokers, in Kafka's own bytes.
+"""Kafka's wire protocol, byte-compatible with Kafka.
 
-schemas     the messages as data: two files for each API
-generate    makes classes with their layouts of them
-messages    what it made, and the table of APIs
-message     what all messages have in common
-primitives  Kafka's primitive types as bytes
-codec       bodies as bytes
-headers     what stands before a body
-topic_ids   as text and as bytes
+schemas     message definitions in Kafka's JSON format, two files per API
+generate    compiles the schemas into `messages`
+messages    the generated classes and codecs, and the table of APIs
+message     base classes of messages
+primitives  encoders and decoders of Kafka's primitive types
+codec       encodes and decodes message bodies
+headers     request and response headers
+topic_ids   converts topic ids between their znode and wire forms
 errors      error codes
 frames      length-prefixed frames on a stream
-client      one request in flight to one address
-refusals    answers that say no more than an error
-server      decodes requests, calls handlers, answers
+client      a client with one request in flight
+rejections  responses that carry only an error
+server      decodes requests, calls handlers and sends responses
 """

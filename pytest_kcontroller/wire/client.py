@@ -1,4 +1,4 @@
-"""Requests to one address, one at a time."""
+"""A Kafka protocol client that sends one request at a time to one address."""
 
 from __future__ import annotations
 
@@ -21,26 +21,26 @@ _UNSUPPORTED = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
 
 
 class RequestClient:
-    """A connection to `address`, made at the first request and again after it broke; one request in flight.
+    """A connection to `address` with one request in flight. It connects on the first request and after a failure.
 
-    Whatever interrupts a request (an error, a timeout, being cancelled) closes the connection, so that a late answer can
-    never be taken for the answer to the next request.
+    An error, timeout or cancellation closes the connection, so that a late response is never taken for that of the next
+    request.
     """
 
     def __init__(self, transport: Transport, address: Address, *, client_id: str = "kcontroller") -> None:
         self.address = address
         self._transport, self._client_id = transport, client_id.encode()
         self._stream: Stream | None = None
-        self._turn = asyncio.Lock()
+        self._lock = asyncio.Lock()
         self._correlation_id = 0
 
     async def request(self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None) -> R:
-        """Sends `message` in a `version` of the schemas (None: the newest) and returns the response.
+        """Sends `message` in `version` (default: the newest) and returns the response.
 
-        Raises ConnectionClosedError if there is no connection, it breaks, or no answer comes within `timeout_us`
-        (microseconds; None: waits for ever). Then the request may or may not have been carried out.
+        Raises ConnectionClosedError if the connection fails or no response arrives within `timeout_us` (None: no
+        timeout). The request may then have been applied or not.
         """
-        async with self._turn:
+        async with self._lock:
             try:
                 async with within(None if timeout_us is None else timeout_us / 1e6):
                     return await self._exchange(message, version)
@@ -64,17 +64,19 @@ class RequestClient:
         stream.write(framed_request(api.key, version, self._correlation_id, self._client_id, body, tagged=tagged))
         await stream.drain()
         payload = await read_frame(stream)
-        answered = int.from_bytes(payload[:4], "big")
-        if answered != self._correlation_id:
-            raise ConnectionClosedError(f"{self.address} answered request {answered} instead of {self._correlation_id}")
+        correlation_id = int.from_bytes(payload[:4], "big")
+        if correlation_id != self._correlation_id:
+            raise ConnectionClosedError(
+                f"{self.address} answered request {correlation_id} instead of {self._correlation_id}"
+            )
         try:
             at = response_body(payload, tagged=tagged and api.key != ApiKey.API_VERSIONS)
             if api.key == ApiKey.API_VERSIONS and payload.startswith(_UNSUPPORTED, at):
-                version = 0  # such an answer is in version 0 (KIP-511)
-            answer: Response = decode(api.response, payload, version, at)
-        except MalformedMessageError as bad:
-            raise ConnectionClosedError(f"{self.address} sent no {api.response.__name__}: {bad}") from bad
-        return cast(R, answer)
+                version = 0  # this response is always in version 0 (KIP-511)
+            response: Response = decode(api.response, payload, version, at)
+        except MalformedMessageError as error:
+            raise ConnectionClosedError(f"{self.address} sent a malformed {api.response.__name__}: {error}") from error
+        return cast(R, response)
 
     def close(self) -> None:
         """Closes the connection; the next request opens a new one."""

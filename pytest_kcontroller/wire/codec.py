@@ -1,7 +1,7 @@
-"""Bodies of messages to bytes and back. The layouts are compiled from the schemas (wire/generate).
+"""Encodes and decodes message bodies with the layouts that wire/generate compiles from the schemas.
 
-The UpdateMetadata requests of one batch differ in nothing but the broker epoch, which has a fixed place. So where many
-brokers share a Python process (simulated time), such a body is read once for all of them.
+The UpdateMetadata requests of one batch differ only in the broker epoch, which has a fixed offset. Simulated brokers
+share a Python process, so such a body is decoded once for all of them.
 """
 
 from __future__ import annotations
@@ -21,29 +21,30 @@ M = TypeVar("M", bound=Message)
 
 _EPOCH = struct.Struct(">q")
 _EPOCH_AT = 4 + 1 + 4
-"""In an UpdateMetadata's body of the newest version: behind the controller's id, isKRaftController and the controller's
-epoch."""
+"""The offset of the broker epoch in the newest UpdateMetadata: after controller id, isKRaftController and controller
+epoch.
+"""
 _NEWEST_UPDATE = max(UpdateMetadataRequest.LAYOUTS)
 _EPOCH_END = _EPOCH_AT + _EPOCH.size
-_SHARED = 32
-_SHARED_BYTES = 64 * 1024
-"""So many decoded requests are remembered, and none that is longer: it would be memory for nothing in a real broker."""
+_CACHE_SIZE = 32
+_MAX_CACHED_BYTES = 64 * 1024
+"""The size of the decode cache, and the largest cached body. Larger ones would only waste a real broker's memory."""
 
 _NEWEST: dict[type[Entry], Callable[[Any, Write], None]] = {}
-"""Its encoder. To find the newest version anew for each entry would cost a tenth of its bytes."""
+"""The newest encoder of each entry type. Finding it per entry would add a tenth to the cost of encoding."""
 
 
 def encode(message: Message, version: int) -> bytes:
-    """The body. `version` is one that is spoken."""
+    """Encodes a message body. `version` must be a supported version."""
     parts: list[bytes] = []
     type(message).LAYOUTS[version].encode(message, parts.append)
     return b"".join(parts)
 
 
 def encode_once(entry: E) -> E:
-    """Gives `entry` its bytes, which are spliced into all requests that hold it. It must not be changed any more.
+    """Caches the entry's encoding for all requests that contain it. The entry must not be changed afterwards.
 
-    Requests are sent in the newest version; in any other the bytes are not used.
+    The cached bytes are used only for the newest version, which is the default for requests.
     """
     parts: list[bytes] = []
     (_NEWEST.get(type(entry)) or _newest(type(entry)))(entry, parts.append)
@@ -57,17 +58,17 @@ def _newest(kind: type[Entry]) -> Callable[[Any, Write], None]:
 
 
 def decode(kind: type[M], data: bytes, version: int, at: int = 0) -> M:
-    """The message whose body begins at `at`. Raises MalformedMessageError.
+    """Decodes the body that starts at offset `at`. Raises MalformedMessageError.
 
-    What follows a body is not looked at, as in Kafka. Parts of what is returned may be shared: do not change it.
+    Trailing bytes are ignored, as in Kafka. Parts of the result may be shared, so do not modify it.
     """
     try:
         shared = kind is UpdateMetadataRequest and version == _NEWEST_UPDATE
-        if shared and _EPOCH_END <= len(data) - at <= _SHARED_BYTES:
+        if shared and _EPOCH_END <= len(data) - at <= _MAX_CACHED_BYTES:
             return cast(M, _decode_update_metadata(data[at:]))
         return kind.LAYOUTS[version].decode(data, at)[0]  # type: ignore[no-any-return]
-    except (IndexError, struct.error, ValueError) as bad:
-        raise MalformedMessageError(f"no {kind.__name__} version {version}: {bad}") from bad
+    except (IndexError, struct.error, ValueError) as error:
+        raise MalformedMessageError(f"invalid {kind.__name__} version {version}: {error}") from error
 
 
 def _decode_update_metadata(body: bytes) -> UpdateMetadataRequest:
@@ -75,7 +76,7 @@ def _decode_update_metadata(body: bytes) -> UpdateMetadataRequest:
     return replace(shared, broker_epoch=_EPOCH.unpack_from(body, _EPOCH_AT)[0])
 
 
-@lru_cache(maxsize=_SHARED)
+@lru_cache(maxsize=_CACHE_SIZE)
 def _decode_shared(body: bytes) -> UpdateMetadataRequest:
     request: UpdateMetadataRequest
     request, _ = UpdateMetadataRequest.LAYOUTS[_NEWEST_UPDATE].decode(body, 0)

@@ -1,4 +1,4 @@
-"""Error codes that cross the wire (Kafka 3.9, org.apache.kafka.common.protocol.Errors; only those that we use)."""
+"""The Kafka error codes that this project uses (org.apache.kafka.common.protocol.Errors, 3.9)."""
 
 from __future__ import annotations
 
@@ -45,11 +45,11 @@ class ErrorCode(IntEnum):
 
 @dataclass(frozen=True, slots=True)
 class ApiError:
-    """An error and what is said of it (Kafka: org.apache.kafka.common.requests.ApiError)."""
+    """An error code with an optional message (org.apache.kafka.common.requests.ApiError)."""
 
     error: ErrorCode = ErrorCode.NONE
     message: str | None = None
 
 
 class MalformedMessageError(ValueError):
-    """Bytes that are not the message that they should be."""
+    """The bytes are not a valid encoding of the expected message."""

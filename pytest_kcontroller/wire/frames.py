@@ -1,4 +1,4 @@
-"""Frames: a message on a stream is its length in 4 bytes, big endian, and its bytes."""
+"""Message framing: each message on a stream is prefixed with its length as a 4-byte big-endian integer."""
 
 from __future__ import annotations
 
@@ -11,11 +11,9 @@ MAX_FRAME = 100 * 1024 * 1024
 
 
 async def read_frame(stream: Stream) -> bytes:
-    """Raises ConnectionClosedError at the end of the stream, and for a length that cannot be one (it is closed then)."""
+    """Reads one frame. Raises ConnectionClosedError at the end of the stream, or closes it and raises on a bad length."""
     (length,) = struct.unpack(">i", await stream.read_exactly(4))
     if not 0 <= length <= MAX_FRAME:
         stream.close()
-        raise ConnectionClosedError(
-            f"{stream.peer} announces a frame of {length} bytes: it does not speak this protocol"
-        )
+        raise ConnectionClosedError(f"{stream.peer} sent the invalid frame length {length}: not the Kafka protocol")
     return await stream.read_exactly(length)

@@ -1,7 +1,7 @@
-"""Headers as bytes.
+"""Request and response headers.
 
-Source: RequestHeader.json (versions 1 and 2) and ResponseHeader.json (versions 0 and 1) of Kafka 3.9. Those of flexible
-versions end with tagged fields: we write none, and skip those of others.
+Source: RequestHeader.json (versions 1 and 2) and ResponseHeader.json (versions 0 and 1) of Kafka 3.9. Flexible headers
+end with tagged fields, which this module skips and never writes.
 """
 
 from __future__ import annotations
@@ -27,30 +27,30 @@ def framed_request(
 
 
 def framed_response(correlation_id: int, body: bytes, *, tagged: bool = True) -> bytes:
-    """Not `tagged`: the header has no tagged fields (an ApiVersions response, in every version: KIP-511)."""
+    """Frames a response. `tagged` must be false for ApiVersions, whose header never has tagged fields (KIP-511)."""
     end = NO_TAGS if tagged else b""
     return b"".join((_RESPONSE.pack(_RESPONSE.size - 4 + len(end) + len(body), correlation_id), end, body))
 
 
 def request_body(payload: bytes, *, tagged: bool = True, client_id: bool = True) -> int:
-    """Where the body begins. Raises MalformedMessageError if there is no whole header.
+    """Returns the offset of a request's body. Raises MalformedMessageError if the header is incomplete.
 
-    Not `client_id`: the header has none (ControlledShutdown in version 0, Kafka 0.8).
+    `client_id` is false for the one header without that field: ControlledShutdown version 0 (Kafka 0.8).
     """
     if not client_id:
         return _CLIENT_ID_AT
     try:
         (length,) = _LENGTH.unpack_from(payload, _CLIENT_ID_AT)
-    except struct.error as bad:
-        raise MalformedMessageError(f"half a header: {bad}") from None
+    except struct.error as error:
+        raise MalformedMessageError(f"truncated header: {error}") from None
     if not -1 <= length <= len(payload):
-        raise MalformedMessageError(f"a client id of {length} bytes")
+        raise MalformedMessageError(f"invalid client id length {length}")
     at = _CLIENT_ID_AT + _LENGTH.size + max(0, length)
     return _after_tags(payload, at) if tagged else at
 
 
 def response_body(payload: bytes, *, tagged: bool = True) -> int:
-    """As request_body."""
+    """Returns the offset of a response's body. Raises MalformedMessageError if the header is incomplete."""
     return _after_tags(payload, _CORRELATION_ID_END) if tagged else _CORRELATION_ID_END
 
 
@@ -58,4 +58,4 @@ def _after_tags(payload: bytes, at: int) -> int:
     try:
         return at + 1 if payload[at] == 0 else skip_tagged_fields(payload, at)
     except IndexError:
-        raise MalformedMessageError("half a header: its tagged fields are missing") from None
+        raise MalformedMessageError("truncated header: the tagged fields are missing") from None

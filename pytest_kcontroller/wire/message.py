@@ -1,7 +1,7 @@
-"""What all messages have in common, those in `messages` and the structs inside them.
+"""The base classes of the generated messages and of the structs inside them.
 
-A message is a dataclass whose fields are those of its schema, in snake case. Arrays of numbers are tuples, arrays of structs
-are lists, a uuid is its 16 bytes. A version that lacks a field leaves it out, and reading that version gives its default.
+A message is a dataclass with the fields of its schema, in snake case. Arrays of numbers are tuples, arrays of structs
+are lists, and a uuid is 16 bytes. A field that a version lacks is not encoded, and decodes to its default.
 """
 
 from __future__ import annotations
@@ -14,10 +14,10 @@ Write = Callable[[bytes], None]
 
 
 class Layout(NamedTuple):
-    """How a struct is bytes in one version: `encode` gives them to `write` in pieces.
+    """The encoder and decoder of a struct in one version. `encode` passes the bytes to `write` in parts.
 
-    `decode` reads from an offset on and returns the struct and the offset behind it. It raises MalformedMessageError,
-    IndexError, struct.error or UnicodeDecodeError for bytes that are no such struct.
+    `decode` reads from an offset, and returns the struct and the next offset. On invalid bytes it raises
+    MalformedMessageError, IndexError, struct.error or UnicodeDecodeError.
     """
 
     encode: Callable[[Any, Write], None]
@@ -25,7 +25,7 @@ class Layout(NamedTuple):
 
 
 class Struct:
-    """Something with a layout in each version that is spoken."""
+    """A message or nested struct, with a layout for each supported version."""
 
     __slots__ = ()
     LAYOUTS: ClassVar[Mapping[int, Layout]]
@@ -33,7 +33,7 @@ class Struct:
 
 @dataclass(slots=True, kw_only=True)
 class Entry(Struct):
-    """A struct inside a message. `encoded`: its bytes in the newest version, if codec.encode_once made them."""
+    """A struct inside a message. `encoded` caches its bytes in the newest version; see `codec.encode_once`."""
 
     encoded: bytes | None = field(default=None, init=False, repr=False, compare=False)
 
@@ -57,14 +57,14 @@ NEWEST = 2**15 - 1
 
 @dataclass(slots=True, kw_only=True)
 class Request(Message, Generic[R_co]):
-    """A request that is answered by an `R_co`. `version`: in which it came; one that was not read is in the newest."""
+    """A request whose response is an `R_co`. `version` is the version that it was received in, or NEWEST."""
 
     version: int = field(default=NEWEST, init=False, repr=False, compare=False)
 
 
 @dataclass(frozen=True, slots=True)
 class Api:
-    """One API: its messages and the versions that we speak. From version `flexible_from` on headers have tagged fields."""
+    """A Kafka API with its messages and supported versions. Headers have tagged fields from `flexible_from` on."""
 
     key: int
     name: str

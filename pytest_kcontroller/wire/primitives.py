@@ -1,9 +1,10 @@
-"""Kafka's primitive types as bytes, for the layouts of messages.
+"""Encoders and decoders of Kafka's primitive types, used by the generated layouts. Source: Kafka's protocol guide.
 
-Source: Kafka's protocol guide. A reader takes the bytes and an offset, and returns the value and the offset behind it. What
-it raises is in message.Layout; no length is believed before the bytes are there.
+A reader takes the bytes and an offset, and returns the value and the next offset; message.Layout lists its exceptions.
+Every length is checked against the available bytes.
 
-Flexible versions (KIP-482) write lengths plus one as varints, 0 is null, and end each struct with tagged fields.
+Flexible versions (KIP-482) write each length plus one as a varint, with 0 for null, and end each struct with tagged
+fields. Functions with `plain` in their name are for the other versions.
 """
 
 from __future__ import annotations
@@ -22,20 +23,20 @@ Read = Callable[[bytes, int], tuple[T, int]]
 
 NULL = b"\0"
 NULL_STRING, NULL_LENGTH = b"\xff\xff", b"\xff\xff\xff\xff"
-"""In versions that are not flexible: of a string; of bytes and arrays."""
+"""Null in non-flexible versions: for a string, and for bytes and arrays."""
 NO_TAGS = b"\0"
 _SHORT_VARINTS = tuple(bytes([n]) for n in range(0x80))
 _VARINT_BITS = 35
-"""Five bytes of seven bits: what a 32-bit number takes at most."""
+"""A 32-bit number takes at most five bytes of seven bits."""
 _SHORT_ARRAY = 16
-_ARRAYS = 16_384
-"""So many different arrays are remembered, for each type of numbers and message."""
+_ARRAY_CACHE_SIZE = 16_384
+"""The number of encoded arrays that each `Numbers` instance caches."""
 _LENGTH = Struct(">i")
 _STRING_LENGTH = Struct(">h")
 
 
 def varint(number: int) -> bytes:
-    """An unsigned varint."""
+    """Encodes an unsigned varint."""
     if number < 0x80:
         return _SHORT_VARINTS[number]
     octets = bytearray()
@@ -52,38 +53,38 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
         value |= (octet & 0x7F) << shift
         at, shift = at + 1, shift + 7
         if shift >= _VARINT_BITS:
-            raise MalformedMessageError(f"a varint of more than 5 bytes at {at - 5}")
+            raise MalformedMessageError(f"varint longer than 5 bytes at offset {at - 5}")
     return value | octet << shift, at + 1
 
 
 def _read_length(data: bytes, at: int) -> tuple[int, int]:
-    """A compact length, which is not null."""
+    """Reads a compact length that must not be null."""
     length, at = read_varint(data, at)
     if length == 0:
-        raise MalformedMessageError(f"null at {at - 1}, where there must be a value")
+        raise MalformedMessageError(f"unexpected null at offset {at - 1}")
     return length - 1, at
 
 
-def _taken(data: bytes, at: int, length: int) -> bytes:
+def _slice(data: bytes, at: int, length: int) -> bytes:
     if not 0 <= length <= len(data) - at:
-        raise MalformedMessageError(f"{length} bytes announced at {at}, {len(data) - at} are left")
+        raise MalformedMessageError(f"expected {length} bytes at offset {at}, but {len(data) - at} remain")
     return data[at : at + length]
 
 
 def read_nullable(read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
-    """Anything with a compact length, or null."""
+    """Reads null, or a value with a compact length."""
     return (None, at + 1) if data[at] == 0 else read(data, at)
 
 
 def required(value: T | None) -> T:
-    """Raises ValueError for null, where this version of a message cannot say it."""
+    """Returns `value`. Raises ValueError for None, which this version of the message cannot encode."""
     if value is None:
-        raise ValueError("null, in a version of a message that has none there")
+        raise ValueError("this version of the message does not allow null in this field")
     return value
 
 
 def read_plain_nullable(null: bytes, read: Read[T], data: bytes, at: int) -> tuple[T | None, int]:
-    """The same in versions that are not flexible, where the length -1 is null."""
+    """Reads null (length -1) or a value in a non-flexible version."""
     return (None, at + len(null)) if data.startswith(null, at) else read(data, at)
 
 
@@ -97,7 +98,7 @@ def string(text: str) -> bytes:
 
 def read_string(data: bytes, at: int) -> tuple[str, int]:
     length, at = _read_length(data, at)
-    return _taken(data, at, length).decode(), at + length
+    return _slice(data, at, length).decode(), at + length
 
 
 def octets(value: bytes) -> bytes:
@@ -106,11 +107,10 @@ def octets(value: bytes) -> bytes:
 
 def read_octets(data: bytes, at: int) -> tuple[bytes, int]:
     length, at = _read_length(data, at)
-    return _taken(data, at, length), at + length
+    return _slice(data, at, length), at + length
 
 
 def plain_string(text: str) -> bytes:
-    """As versions that are not flexible have it."""
     octets = text.encode()
     return _STRING_LENGTH.pack(len(octets)) + octets
 
@@ -118,7 +118,7 @@ def plain_string(text: str) -> bytes:
 def read_plain_string(data: bytes, at: int) -> tuple[str, int]:
     (length,) = _STRING_LENGTH.unpack_from(data, at)
     at += _STRING_LENGTH.size
-    return _taken(data, at, length).decode(), at + length
+    return _slice(data, at, length).decode(), at + length
 
 
 def plain_octets(value: bytes) -> bytes:
@@ -128,25 +128,24 @@ def plain_octets(value: bytes) -> bytes:
 def read_plain_octets(data: bytes, at: int) -> tuple[bytes, int]:
     (length,) = _LENGTH.unpack_from(data, at)
     at += _LENGTH.size
-    return _taken(data, at, length), at + length
+    return _slice(data, at, length), at + length
 
 
 # --- arrays
 
 
 class Numbers:
-    """Arrays of numbers of one type, which are packed at once. `code` is that of the struct module; `plain`: as versions
-    have it that are not flexible.
+    """The codec for arrays of one numeric type. `code` is the type's format character in the `struct` module.
 
-    Tuples: the same few lists of replicas are many partitions' own, so the bytes of an array are remembered.
+    Arrays are tuples so that their encodings can be cached: many partitions share the same few replica lists.
     """
 
     def __init__(self, code: str) -> None:
         self._code, self._size = code, Struct(f">{code}").size
         self._pack = tuple(Struct(f">B{n}{code}").pack for n in range(_SHORT_ARRAY))
         self._unpack = tuple(Struct(f">{n}{code}").unpack_from for n in range(_SHORT_ARRAY))
-        self.encode = lru_cache(maxsize=_ARRAYS)(self._encode)
-        self.plain_encode = lru_cache(maxsize=_ARRAYS)(self._plain_encode)
+        self.encode = lru_cache(maxsize=_ARRAY_CACHE_SIZE)(self._encode)
+        self.plain_encode = lru_cache(maxsize=_ARRAY_CACHE_SIZE)(self._plain_encode)
 
     def _encode(self, numbers: tuple[Any, ...]) -> bytes:
         if (length := len(numbers)) < _SHORT_ARRAY:
@@ -168,12 +167,12 @@ class Numbers:
         return self._unpacked(length, data, at + _LENGTH.size)
 
     def _unpacked(self, length: int, data: bytes, at: int) -> tuple[tuple[Any, ...], int]:
-        octets = _taken(data, at, length * self._size)
+        octets = _slice(data, at, length * self._size)
         return Struct(f">{length}{self._code}").unpack(octets), at + len(octets)
 
 
 def write_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
-    """Structs in the newest version: the bytes of those that were encoded beforehand are used."""
+    """Writes structs in the newest version, using their cached encodings where present."""
     write(varint(len(items) + 1))
     for item in items:
         if item.encoded is None:
@@ -183,14 +182,14 @@ def write_array(items: Sequence[E], encode: Callable[[E, Write], None], write: W
 
 
 def write_older_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
-    """Structs in any other flexible version."""
+    """Writes structs in an older flexible version."""
     write(varint(len(items) + 1))
     for item in items:
         encode(item, write)
 
 
 def write_plain_array(items: Sequence[E], encode: Callable[[E, Write], None], write: Write) -> None:
-    """Structs in a version that is not flexible."""
+    """Writes structs in a non-flexible version."""
     write(_LENGTH.pack(len(items)))
     for item in items:
         encode(item, write)
@@ -215,8 +214,8 @@ def read_plain_array(read: Read[T], data: bytes, at: int) -> tuple[list[T], int]
 
 
 def _read_items(read: Read[T], data: bytes, at: int, length: int) -> tuple[list[T], int]:
-    if not 0 <= length <= len(data) - at:  # each takes a byte at least
-        raise MalformedMessageError(f"{length} structs announced at {at}, {len(data) - at} bytes are left")
+    if not 0 <= length <= len(data) - at:  # each item takes at least one byte
+        raise MalformedMessageError(f"expected {length} array items at offset {at}, but {len(data) - at} bytes remain")
     items: list[T] = []
     for _ in range(length):
         item, at = read(data, at)
@@ -228,7 +227,7 @@ def _read_items(read: Read[T], data: bytes, at: int, length: int) -> tuple[list[
 
 
 def tagged_fields(fields: Mapping[int, bytes]) -> bytes:
-    """By tag, in ascending order."""
+    """Encodes tagged fields. `fields` must be in ascending tag order."""
     parts = [varint(len(fields))]
     for tag, value in fields.items():
         parts += (varint(tag), varint(len(value)), value)
@@ -241,18 +240,18 @@ def read_tagged_fields(data: bytes, at: int) -> tuple[dict[int, bytes], int]:
     for _ in range(count):
         tag, at = read_varint(data, at)
         length, at = read_varint(data, at)
-        fields[tag] = _taken(data, at, length)
+        fields[tag] = _slice(data, at, length)
         at += length
     return fields, at
 
 
 def skip_tagged_fields(data: bytes, at: int) -> int:
-    """The offset behind them, where none is known."""
+    """Returns the offset after the tagged fields."""
     return read_tagged_fields(data, at)[1]
 
 
 def joined(write_all: Callable[[Write], None]) -> bytes:
-    """What `write_all` writes, as one."""
+    """Returns everything that `write_all` writes as one bytes object."""
     parts: list[bytes] = []
     write_all(parts.append)
     return b"".join(parts)

@@ -1,4 +1,4 @@
-"""The serving side of one connection: requests are decoded, handled and answered in order, one after the other."""
+"""The server side of a connection: decodes, handles and answers requests one at a time, in order."""
 
 from __future__ import annotations
 
@@ -17,26 +17,26 @@ from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersion, ApiVersio
 from pytest_kcontroller.wire.rejections import error_response, nearest_version
 
 Handler = Callable[[Any], Awaitable[Response]]
-"""From a decoded request to its response. It answers errors in the response; an exception closes the connection."""
+"""Maps a decoded request to its response. Errors belong in the response; an exception closes the connection."""
 
 _START = struct.Struct(">hhi")
-"""Of every request: its API key, its version, its correlation id."""
+"""The start of every request: API key, version and correlation id."""
 
 
 class RequestRejectedError(Exception):
-    """A request that we do not speak; says in one sentence why."""
+    """The request is malformed or not supported. The message describes it."""
 
 
 def _ignore(*_: object) -> None:
-    """Nobody wants to know."""
+    """The default callback."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Service:
-    """What is served on a connection. `handlers`: API key -> handler; ApiVersions is answered without one.
+    """The APIs that a connection serves. `handlers` maps API keys to handlers; ApiVersions needs none.
 
-    `oldest`: API key -> the oldest version that is served, where not all are that the schemas have. `received` is told of
-    each request and its version before it is handled, `refused` gets a sentence about one that is not served.
+    `min_versions` restricts an API to newer versions than its schema has. `on_request` is called with each request and
+    its version before it is handled. `on_rejected` is called with a description of a request that is not served.
     """
 
     handlers: Mapping[int, Handler]
@@ -44,43 +44,43 @@ class Service:
     on_request: Callable[[Request[Response], int], None] = _ignore
     on_rejected: Callable[[str], None] = _ignore
 
-    def oldest_of(self, api: Api) -> int:
+    def min_version_of(self, api: Api) -> int:
         return max(api.min_version, self.min_versions.get(api.key, 0))
 
 
 async def serve(stream: Stream, service: Service) -> None:
-    """Serves `stream` until it ends.
+    """Serves `stream` until it is closed.
 
-    A version that is not served is answered UNSUPPORTED_VERSION, in the one that is most like it (Kafka's brokers close the
-    connection). What is no request, or one of an API that is not served, closes it here too. Raises whatever a handler
-    raises, after closing; ConnectionClosedError just closes.
+    An unsupported version gets UNSUPPORTED_VERSION in the nearest supported version; Kafka would close the connection.
+    A malformed request or an unsupported API closes the connection, as in Kafka. So does an exception in a handler,
+    which is re-raised unless it is a ConnectionClosedError.
     """
     try:
         while True:
             payload = await read_frame(stream)
-            stream.write(await _answer(payload, service))
+            stream.write(await _respond(payload, service))
             await stream.drain()
     except ConnectionClosedError:
         return
-    except RequestRejectedError as why:
-        service.on_rejected(f"{stream.peer} sent {why}")
+    except RequestRejectedError as reason:
+        service.on_rejected(f"{stream.peer} sent {reason}")
     finally:
         stream.close()
 
 
-async def _answer(payload: bytes, service: Service) -> bytes:
-    """The framed response. Raises RefusedError."""
+async def _respond(payload: bytes, service: Service) -> bytes:
+    """Returns the framed response to a request. Raises RequestRejectedError."""
     if len(payload) < _START.size:
         raise RequestRejectedError(f"a request of {len(payload)} bytes, which is too short for a header")
     key, version, correlation_id = _START.unpack_from(payload)
     api = APIS.get(key)
     if api is None or version < 0 or (key not in service.handlers and key != ApiKey.API_VERSIONS):
-        raise RequestRejectedError(f"a request of API {key} version {version}, which is not served here")
+        raise RequestRejectedError(f"an unsupported request (API {key}, version {version})")
     if key == ApiKey.API_VERSIONS:
         versions, version = _api_versions(api, payload, version, service)
         return framed_response(correlation_id, encode(versions, version), tagged=False)
     tagged = version >= api.flexible_from
-    if not service.oldest_of(api) <= version <= api.max_version:
+    if not service.min_version_of(api) <= version <= api.max_version:
         response, version = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION), nearest_version(api, version)
     else:
         request = _request(api, payload, version)
@@ -94,21 +94,23 @@ def _request(api: Api, payload: bytes, version: int) -> Request[Response]:
     try:
         at = request_body(payload, tagged=version >= api.flexible_from, client_id=client_id)
         request = decode(api.request, payload, version, at)
-    except MalformedMessageError as bad:
-        raise RequestRejectedError(f"bytes that are no {api.name} version {version}: {bad}") from bad
+    except MalformedMessageError as error:
+        raise RequestRejectedError(f"a malformed {api.name} request in version {version}: {error}") from error
     request.version = version
     return request
 
 
 def _api_versions(api: Api, payload: bytes, version: int, service: Service) -> tuple[ApiVersionsResponse, int]:
-    """The answer and its version: 0 for one that we do not speak, so that any client learns what is spoken (KIP-511)."""
+    """Returns the ApiVersions response and its version. An unsupported version gets version 0, which all clients read
+    (KIP-511).
+    """
     error = ErrorCode.NONE
     if api.min_version <= version <= api.max_version:
         _request(api, payload, version)
     else:
         error, version = ErrorCode.UNSUPPORTED_VERSION, 0
     served = [
-        ApiVersion(api_key=key, min_version=service.oldest_of(each), max_version=each.max_version)
+        ApiVersion(api_key=key, min_version=service.min_version_of(each), max_version=each.max_version)
         for key, each in sorted(APIS.items())
         if key in service.handlers or each is api
     ]

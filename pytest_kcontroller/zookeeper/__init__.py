@@ -1,1 +1,1 @@
-"""The port to ZooKeeper (session), what is built on it (store), and the paths and JSON of Kafka's znodes."""
+"""The ZooKeeper client interface (session), batched and fenced access on top of it (store), and Kafka's znode formats."""

@@ -13,10 +13,10 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, json_bytes, j
 CONFIG = "/config"
 CONFIG_CHANGES = f"{CONFIG}/changes"
 CONFIG_CHANGE_PREFIX = f"{CONFIG_CHANGES}/config_change_"
-"""Of a notification, which ZooKeeper numbers."""
+"""The path prefix of a notification. ZooKeeper appends a sequence number."""
 TOPIC_CONFIGS, BROKER_CONFIGS = "topics", "brokers"
 DEFAULT = "<default>"
-"""The name under which all brokers have their common configuration."""
+"""The entity name of the configuration that all brokers share."""
 
 
 def config_path(kind: str, name: str) -> str:
@@ -28,28 +28,28 @@ def encode_config(values: Mapping[str, str]) -> bytes:
 
 
 def decode_config(data: bytes, path: str) -> dict[str, str]:
-    """Name -> value, as texts; empty without data. Raises CorruptZnodeError."""
+    """Returns the settings as strings; none for an empty znode. Raises CorruptZnodeError."""
     if not data:
         return {}
     value = json_object(data, path)
     values = value.get("config", {})
     if value.get("version") != 1 or not isinstance(values, dict):
-        raise CorruptZnodeError(path, data, "is no configuration of version 1")
+        raise CorruptZnodeError(path, data, "is not a version 1 configuration")
     return {str(name): text if isinstance(text, str) else json.dumps(text) for name, text in values.items()}
 
 
 def parse_bool(text: str) -> bool | None:
-    """What Kafka reads as true or false; None: it is neither (ConfigDef.parseType)."""
+    """Parses a boolean as Kafka does (ConfigDef.parseType). Returns None for any other text."""
     return {"true": True, "false": False}.get(text.strip().lower())
 
 
 def encode_config_change(kind: str, name: str) -> bytes:
-    """A notification, version 2 as since Kafka 0.10.1."""
+    """Encodes a change notification in version 2 (Kafka 0.10.1+)."""
     return json_bytes({"version": 2, "entity_path": f"{kind}/{name}"})
 
 
 def decode_config_change(data: bytes, path: str) -> tuple[str, str]:
-    """(kind, name) of what has changed, from a notification of version 1 or 2. Raises CorruptZnodeError."""
+    """Returns the (kind, name) of the changed entity from a version 1 or 2 notification. Raises CorruptZnodeError."""
     value = json_object(data, path)
     if value.get("version") == 1:
         kind, name = value.get("entity_type"), value.get("entity_name")
@@ -62,5 +62,5 @@ def decode_config_change(data: bytes, path: str) -> tuple[str, str]:
         or not kind
         or not name
     ):
-        raise CorruptZnodeError(path, data, "is no notification of a changed configuration")
+        raise CorruptZnodeError(path, data, "is not a configuration change notification")
     return kind, name

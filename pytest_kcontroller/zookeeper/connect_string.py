@@ -1,4 +1,4 @@
-"""Where a ZooKeeper is, as one types it: `HOST:PORT[,HOST:PORT...][/chroot]`."""
+"""ZooKeeper connect strings: `HOST:PORT[,HOST:PORT...][/chroot]`."""
 
 from __future__ import annotations
 
@@ -9,19 +9,19 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.text import printable
 
 RESERVED = "zookeeper"
-"""The znode that a server keeps for itself."""
+"""The top-level znode that ZooKeeper reserves."""
 
 
 @dataclass(frozen=True, slots=True)
 class ConnectString:
-    """`chroot` is empty, or a path without a slash at its end."""
+    """A parsed connect string. `chroot` is empty or a path without a trailing slash."""
 
     servers: tuple[Address, ...]
     chroot: str = ""
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Raises ValueError, which says what is wrong."""
+        """Raises ValueError with the reason if `text` is invalid."""
         hosts, slash, path = text.partition("/")
         servers = tuple(Address.parse(host) for host in hosts.split(","))
         names = path.split("/") if path else []
@@ -29,19 +29,19 @@ class ConnectString:
             return cls(servers)
         for name in names:
             if not name or name in (".", "..") or printable(name) != name:
-                raise ValueError(f"the path {slash + path!r} has no znode {name!r}")
+                raise ValueError(f"the path {slash + path!r} has an invalid component {name!r}")
         if names and names[0] == RESERVED:
-            raise ValueError(f"/{RESERVED} is the server's own")
+            raise ValueError(f"/{RESERVED} is reserved by ZooKeeper")
         return cls(servers, "".join(f"/{name}" for name in names))
 
     @property
     def hosts(self) -> str:
-        """Without the chroot."""
+        """The server list without the chroot."""
         return ",".join(map(str, self.servers))
 
     @property
     def prefixes(self) -> list[str]:
-        """The znodes that the chroot needs, the first one at the root."""
+        """The chroot and its ancestors, outermost first."""
         parts = self.chroot.split("/")
         return ["/".join(parts[:length]) for length in range(2, len(parts) + 1)]
 

@@ -1,4 +1,4 @@
-"""The requests and answers of session.py in kazoo's terms, with the chroot put on and taken off; and MultiRead."""
+"""Converts the requests and results of session.py to and from kazoo's types, applies the chroot, and adds MultiRead."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ _ERRORS: dict[int, type[ZkError]] = {
         port.SessionExpiredError,
     )
 }
-# What kazoo says when *we* have closed the client, and the code of an operation before the failed one of a multi.
+# kazoo raises -116 after the client was closed locally. In a multi, operations before the failed one have code 0.
 _ERRORS |= {-116: port.SessionExpiredError, 0: port.RolledBackError}
 
 
 class _MultiRead:
-    """Opcode 22 (ZooKeeper 3.6+), which kazoo lacks. Paths are complete: kazoo adds the chroot for its own requests only."""
+    """Opcode 22 (ZooKeeper 3.6+), which kazoo lacks. Paths must include the chroot, since kazoo does not add it here."""
 
     type = 22
 
@@ -71,7 +71,7 @@ class _MultiRead:
 
 
 def encode_request(request: port.Request, chroot: str, on_watch: Callable[..., None]) -> Any:
-    """kazoo's request. Its field `watcher` is both the flag on the wire and what is called."""
+    """Returns the kazoo request. Its `watcher` field is both the watch flag on the wire and the callback."""
     match request:
         case port.Exists(path, watch):
             return jute.Exists(_full(chroot, path), on_watch if watch else None)
@@ -104,7 +104,7 @@ def _encode_read(read: port.ReadOp, chroot: str) -> Any:
     return kind(_full(chroot, read.path), None)
 
 
-def decode_answer(request: port.Request, value: Any, client: KazooClient) -> object:
+def decode_response(request: port.Request, value: Any, client: KazooClient) -> object:
     match request:
         case port.Create():
             return port.Created(client.unchroot(value))
@@ -126,7 +126,7 @@ def decode_answer(request: port.Request, value: Any, client: KazooClient) -> obj
 
 
 def _decode_op(op: port.WriteOp, result: Any) -> object:
-    """kazoo has taken the chroot out of created paths."""
+    """kazoo has already stripped the chroot from created paths."""
     if isinstance(result, BaseException):
         return translate_error(result, op.path)
     if isinstance(op, port.Create):

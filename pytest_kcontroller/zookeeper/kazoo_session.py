@@ -1,15 +1,15 @@
-"""ZkSession on kazoo.
+"""Implements ZkSession with kazoo, correcting three of kazoo's behaviours.
 
-kazoo reads the socket in one thread and hands replies and watch events to two other threads, so that a reply can overtake
-the watch event that ZooKeeper sent before it. Here the reading thread itself posts everything into one FIFO in the order of
-the wire, which the loop empties one by one: replies through `_Reply`, watch events through `_Handler`, states through the
-listener (kazoo calls it in the reading thread).
+Ordering: kazoo reads the socket in one thread and passes replies and watch events to two others, so a reply can
+overtake an earlier watch event. Here the reader thread posts everything to one FIFO in wire order, which the loop
+drains one item at a time: replies through `_Reply`, watch events through `_Handler`, and states through kazoo's
+listener.
 
-kazoo opens a new session by itself after an expiry; a request could then land in a session that nobody asked for. Here the
-client is stopped in the very callback that reports the expiry, so one KazooSession is one session for ever.
+Expiry: kazoo opens a new session after an expiry, so a request could run in an unintended session. Here the callback
+that reports the expiry stops the client, so a KazooSession is always exactly one session.
 
-When the connection is lost, the state comes first and then the failures of the requests that it took (those in the queue
-too, as ZooKeeper's own client does: a later request must not be done while an earlier one is lost).
+Connection loss: the state change is reported first, then the pending requests fail. Queued requests fail too, as in
+ZooKeeper's Java client, so that a later request is never applied after an earlier one was lost.
 """
 
 from __future__ import annotations
@@ -34,12 +34,12 @@ from kazoo.retry import KazooRetry
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.zookeeper import session as port
 from pytest_kcontroller.zookeeper.connect_string import ConnectString
-from pytest_kcontroller.zookeeper.kazoo_codec import decode_answer, encode_request, translate_error
+from pytest_kcontroller.zookeeper.kazoo_codec import decode_response, encode_request, translate_error
 from pytest_kcontroller.zookeeper.request_size import MAX_REQUEST_BYTES, path_of, size_of
 from pytest_kcontroller.zookeeper.session import SessionState, StateEvent, WatchEvent, WatchKind
 
 _log = logging.getLogger(__name__)
-logging.getLogger("kazoo").addHandler(logging.NullHandler())  # else Python prints each of its warnings to stderr
+logging.getLogger("kazoo").addHandler(logging.NullHandler())  # or Python prints kazoo's warnings to stderr
 
 _KINDS = {
     EventType.CREATED: WatchKind.CREATED,
@@ -50,8 +50,11 @@ _KINDS = {
 
 
 class KazooConnector:
-    """Opens sessions at `hosts` (HOST:PORT[,HOST:PORT][/chroot]), asking for `timeout_ms`; `create_chroot`: if need be.
-    `close_grace_s`: instead of CLOSE_GRACE_S, in seconds. `user`: USER:PASSWORD of the scheme `digest`; None: nobody's."""
+    """Opens sessions at `hosts` (HOST:PORT[,HOST:PORT][/chroot]), requesting the session timeout `timeout_ms`.
+
+    `create_chroot` creates a missing chroot. `user` is USER:PASSWORD for the `digest` scheme, or None for no
+    authentication.
+    """
 
     def __init__(
         self,
@@ -66,9 +69,9 @@ class KazooConnector:
         self._close_grace_s, self._user = close_grace_s, user
 
     async def open(self, listener: port.Listener) -> KazooSession:
-        """See ZkConnector. `listener` gets no event for the connection that this call waits for."""
+        """Opens a session. `listener` gets no event for the initial connection."""
         if self._makes_chroot:
-            await self._make_chroot()
+            await self._ensure_chroot()
             self._makes_chroot = False
         session = KazooSession(self._hosts, self._timeout_ms, self._close_grace_s, listener, self._user)
         try:
@@ -78,32 +81,30 @@ class KazooConnector:
             raise
         return session
 
-    async def _make_chroot(self) -> None:
-        """As Kafka's brokers do (KafkaZkClient.createChrootIfNecessary). Raises EnvironmentFailure: the server refuses."""
-        where = ConnectString.parse(self._hosts)
-        if not where.chroot:
+    async def _ensure_chroot(self) -> None:
+        """Creates the chroot like KafkaZkClient.createChrootIfNecessary. Raises EnvironmentFailure on a server error."""
+        address = ConnectString.parse(self._hosts)
+        if not address.chroot:
             return
-        session = KazooSession(where.hosts, self._timeout_ms, self._close_grace_s, _ignore, self._user)
+        session = KazooSession(address.hosts, self._timeout_ms, self._close_grace_s, lambda _: None, self._user)
         try:
             await session.connected()
-            for path in where.prefixes:
+            for path in address.prefixes:
                 if await session.submit(port.Exists(path)) is not None:
-                    continue  # to create it is refused where the parent may only be read
+                    continue  # a create would be rejected under a read-only parent
                 with contextlib.suppress(port.NodeExistsError):
                     await session.submit(port.Create(path))
             await session.close()
-        except port.ZkError as refused:
-            raise EnvironmentFailure(f"the path {where.chroot} cannot be made: {refused}", where=where.hosts) from None
+        except port.ZkError as error:
+            raise EnvironmentFailure(
+                f"cannot create the chroot {address.chroot}: {error}", where=address.hosts
+            ) from None
         finally:
             session.abandon()
 
 
-def _ignore(event: port.SessionEvent) -> None:
-    """Of a session that only makes a path."""
-
-
 class KazooSession:
-    """See ZkSession."""
+    """Implements ZkSession with a dedicated kazoo client."""
 
     def __init__(
         self, hosts: str, timeout_ms: int, close_grace_s: float, listener: port.Listener, user: str | None = None
@@ -112,7 +113,7 @@ class KazooSession:
         self._close_grace_s, self._listener = close_grace_s, listener
         self._state: SessionState | None = None
         self._closing = False
-        self._give_up: asyncio.TimerHandle | None = None
+        self._close_timer: asyncio.TimerHandle | None = None
         self._inbox: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()
         self._draining, self._posting = False, threading.Lock()
         self._outstanding: dict[int, _Reply] = {}
@@ -131,12 +132,12 @@ class KazooSession:
             connection_retry=KazooRetry(max_tries=-1, delay=0.05, backoff=1.5, max_delay=0.2, max_jitter=0.2),
         )
         self._chroot = self._client.chroot
-        self._connection = _Connection(self._client, self._end_of_thread)
+        self._connection = _Connection(self._client, self._on_thread_exit)
         self._client._connection = self._connection
         self._client.add_listener(self._on_state)
         self._client.start_async()
 
-    # --- the port
+    # --- ZkSession
 
     @property
     def session_id(self) -> int:
@@ -167,23 +168,22 @@ class KazooSession:
         self._submitted += 1
         reply = _Reply(self, self._submitted, request, future)
         self._outstanding[self._submitted] = reply
-        # KazooClient._call without its checks: whatever a thread that is ending leaves in the queue, _conclude fails.
+        # KazooClient._call without its checks. _finish fails whatever an exiting reader thread leaves in the queue.
         self._client._queue.append((encode_request(request, self._chroot, self._on_watch), reply))
         self._connection.wake()
         return future
 
     async def close(self) -> None:
-        """See ZkSession."""
         self.abandon()
         await asyncio.shield(self._ended)
 
-    # --- its life
+    # --- lifecycle
 
     async def connected(self) -> None:
         await self._first
 
     def abandon(self) -> None:
-        """Closes in the background. What KazooClient.stop does, without its wait for the reading thread."""
+        """Closes the session in the background, like KazooClient.stop without waiting for the reader thread."""
         if self._closing:
             return
         self._closing = True
@@ -191,19 +191,21 @@ class KazooSession:
         self._client._queue.append((jute.CloseInstance, None))
         self._connection.wake()
         if not self._ended.done():
-            self._give_up = self._loop.call_later(self._close_grace_s, self._hang_up)
+            self._close_timer = self._loop.call_later(self._close_grace_s, self._hang_up)
 
     def _hang_up(self) -> None:
-        """The reading thread may still wait for a host that does not answer; nothing that it says counts any more."""
+        """Ends the session locally. The reader thread may still wait for an unresponsive host, but is ignored from now
+        on.
+        """
         self._connection.hang_up()
-        self._conclude()
+        self._finish()
 
     def _on_loss(self) -> None:
-        """In the reading thread, before the requests that were on the way are failed."""
+        """Runs in the reader thread, before the requests in flight are failed."""
         self._post(self._change, SessionState.SUSPENDED)
 
     def _on_state(self, state: str) -> None:
-        """In the reading thread."""
+        """Runs in the reader thread."""
         if state == KazooState.CONNECTED:
             self._post(self._change, SessionState.CONNECTED)
         elif self._client._state == KeeperState.EXPIRED_SESSION:
@@ -220,26 +222,26 @@ class KazooSession:
             return
         self._listener(StateEvent(state))
 
-    def _end_of_thread(self) -> None:
-        """In the reading thread, as its last act."""
+    def _on_thread_exit(self) -> None:
+        """Runs last in the reader thread."""
         self._client.close()
-        self._post(self._conclude)
+        self._post(self._finish)
 
-    def _conclude(self) -> None:
-        if self._give_up is not None:
-            self._give_up.cancel()
+    def _finish(self) -> None:
+        if self._close_timer is not None:
+            self._close_timer.cancel()
         try:
             self._change(SessionState.CLOSED)
-        finally:  # the listener may raise, and somebody waits
+        finally:  # even if the listener raises, waiters must be released
             for number in list(self._outstanding):
                 self._outstanding[number].fail(port.SessionExpiredError())
             if not self._ended.done():
                 self._ended.set_result(None)
 
-    # --- what the reading thread posts
+    # --- handover from the reader thread
 
     def _post(self, call: Callable[..., object], *args: object) -> None:
-        """In the reading thread."""
+        """Queues a call for the event loop. Runs in the reader thread."""
         with self._posting:
             self._inbox.append((call, args))
             if self._draining:
@@ -248,11 +250,14 @@ class KazooSession:
         try:
             self._loop.call_soon_threadsafe(self._drain)
         except RuntimeError:
-            _log.debug("the loop is closed: nobody waits for %r any more", call)
+            _log.debug("the loop is closed: dropping %r", call)
 
     def _drain(self) -> None:
-        """Delivers one thing. Whoever awaits it runs before the next: two replies completed in one turn of the loop would
-        let the reader of the first see the second before a watch event that came between them."""
+        """Delivers one item per loop iteration, so that its waiter runs before the next item.
+
+        If two replies completed in one iteration, a task could see the second before a watch event that came between
+        them.
+        """
         call, args = self._inbox.popleft()
         try:
             call(*args)
@@ -264,14 +269,14 @@ class KazooSession:
 
     def _on_watch(self, event: WatchedEvent) -> None:
         if event is self._last_watch:
-            return  # kazoo tells the data and the child watches of a deleted znode one after the other
+            return  # kazoo reports a deletion twice, to the data watch and to the child watch
         self._last_watch = event
         if (kind := _KINDS.get(event.type)) is not None:  # NONE: kazoo has forgotten its watches
             self._listener(WatchEvent(kind, event.path))
 
 
 class _Handler(SequentialThreadingHandler):
-    """Starts no threads for callbacks: a watch event is posted by the thread that read it."""
+    """A kazoo handler without callback threads: the reader thread posts each watch event itself."""
 
     def __init__(self, post: Callable[..., None]) -> None:
         super().__init__()
@@ -288,45 +293,46 @@ class _Handler(SequentialThreadingHandler):
 
 
 class _Client(KazooClient):
-    """Tells of a loss, then fails the requests that were on the way or queued when it happened, and only those.
+    """Reports a connection loss first, then fails exactly the requests that were in flight or queued at that moment.
 
-    kazoo tells afterwards, and empties its queue while the loop fills it again in answer to the first failures.
+    Plain kazoo reports the loss last, and also fails the retries that the loop queues in response to the first
+    failures.
     """
 
-    def __init__(self, lost: Callable[[], None], **settings: Any) -> None:
-        self._tell_loss = lost
+    def __init__(self, on_loss: Callable[[], None], **settings: Any) -> None:
+        self._on_loss = on_loss
         super().__init__(**settings)
 
     def _notify_pending(self, state: str) -> None:
         if state != KeeperState.CONNECTING:
             super()._notify_pending(state)
             return
-        taken = []
+        replies = []
         for queue in (self._pending, self._queue):
             while queue:
-                taken.append(queue.popleft()[1])
-        self._tell_loss()
-        for reply in taken:
+                replies.append(queue.popleft()[1])
+        self._on_loss()
+        for reply in replies:
             if reply is not None:
                 reply.set_exception(ConnectionLoss())
 
 
 class _Connection(ConnectionHandler):
-    """Keeps what the handshake says (kazoo shows the time-out that was asked for) and tells when its thread ends.
+    """Records the negotiated session timeout (kazoo exposes only the requested one), and reports when its thread exits.
 
-    kazoo wakes its thread by one byte per request through a blocking pipe. While there is no connection nobody reads it, and
-    after some 280 requests the loop would stand still. Here there is at most one byte in the pipe: one is there if and only
-    if `_awake`, and as long as the queue is not empty.
+    kazoo wakes its thread by writing one byte per request to a blocking pipe. Nothing reads the pipe while
+    disconnected, so the loop would block after about 280 requests. Here the pipe holds at most one byte: exactly when
+    `_awake` is set, which it is while the queue is not empty.
     """
 
-    def __init__(self, client: KazooClient, ended: Callable[[], None]) -> None:
+    def __init__(self, client: KazooClient, on_exit: Callable[[], None]) -> None:
         super().__init__(client, client._conn_retry.copy(), logger=client.logger)
         self.session_id, self.password, self.timeout_ms = 0, b"", 0
-        self._tell_end = ended
+        self._on_exit = on_exit
         self._awake, self._waking = False, threading.Lock()
 
     def wake(self) -> None:
-        """In the loop, after a request was queued."""
+        """Wakes the reader thread. Runs in the loop, after a request was queued."""
         with self._waking:
             if not self._awake:
                 self._put_byte()
@@ -346,34 +352,34 @@ class _Connection(ConnectionHandler):
             pipe.send(b"\0")
             self._awake = True
         except OSError:
-            _log.debug("the connection ends at this moment")
+            _log.debug("the connection is closing")
 
     def hang_up(self) -> None:
-        """In the loop: ends whatever the reading thread waits for on its socket."""
+        """Interrupts the reader thread's wait on its socket. Runs in the loop."""
         if (connection := self._socket) is None:
-            _log.debug("there is no connection to end")
+            _log.debug("no connection to shut down")
             return
         try:
             connection.shutdown(socket.SHUT_RDWR)
         except OSError:
-            _log.debug("the connection has ended by itself")
+            _log.debug("the connection is already closed")
 
     def _invoke(self, timeout: float, request: Any, xid: int | None = None) -> Any:
-        answer = super()._invoke(timeout, request, xid)
-        if isinstance(request, jute.Connect) and answer[0].time_out > 0:
-            handshake = answer[0]
+        response = super()._invoke(timeout, request, xid)
+        if isinstance(request, jute.Connect) and response[0].time_out > 0:
+            handshake = response[0]
             self.session_id, self.password, self.timeout_ms = handshake.session_id, handshake.passwd, handshake.time_out
-        return answer
+        return response
 
     def zk_loop(self) -> None:
         try:
             super().zk_loop()
         finally:
-            self._tell_end()
+            self._on_exit()
 
 
 class _Reply:
-    """What kazoo completes in its reading thread; the future is completed in the loop."""
+    """Stands in for kazoo's async result. The reader thread sets it, and the future is completed in the loop."""
 
     __slots__ = ("_future", "_number", "_request", "_session")
 
@@ -392,13 +398,13 @@ class _Reply:
         self._session._last_zxid = zxid
         self._session._outstanding.pop(self._number, None)
         if not self._future.done():
-            self._future.set_result(decode_answer(self._request, value, self._session._client))
+            self._future.set_result(decode_response(self._request, value, self._session._client))
 
     def fail(self, error: BaseException) -> None:
         self._session._outstanding.pop(self._number, None)
         if not self._future.done():
             self._future.set_exception(error)
-            self._future.exception()  # nobody need ask: asyncio would log each request that a lost session takes along
+            self._future.exception()  # marks it as retrieved, or asyncio would log every request of a lost session
 
 
 def _failed(future: asyncio.Future[object], error: port.ZkError) -> asyncio.Future[object]:

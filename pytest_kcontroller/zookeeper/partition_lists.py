@@ -1,4 +1,4 @@
-"""Znodes that name partitions: preferred elections that a tool asks for, and ISR changes that a leader tells of.
+"""Znodes that list partitions: preferred replica election requests and ISR change notifications.
 
 Sources: kafka.zk.PreferredReplicaElectionZNode, IsrChangeNotificationSequenceZNode (3.9).
 """
@@ -18,13 +18,13 @@ def encode_partitions(tps: Iterable[TopicPartition]) -> bytes:
 
 
 def decode_partitions(data: bytes, path: str) -> tuple[TopicPartition, ...]:
-    """Each once, in the order in which they were named. Raises CorruptZnodeError."""
+    """Returns the listed partitions in order, without duplicates. Raises CorruptZnodeError."""
     entries = json_object(data, path)
     try:
         named = [(entry["topic"], entry["partition"]) for entry in entries["partitions"]]
-    except (KeyError, TypeError) as bad:
-        raise CorruptZnodeError(path, data, f"names no partitions ({bad!r})") from None
+    except (KeyError, TypeError) as error:
+        raise CorruptZnodeError(path, data, f"has no valid partition list ({error!r})") from None
     for topic, partition in named:
         if not isinstance(topic, str) or type(partition) is not int:
-            raise CorruptZnodeError(path, data, f"{topic!r}-{partition!r} is no partition")
+            raise CorruptZnodeError(path, data, f"{topic!r}-{partition!r} is not a valid partition")
     return tuple(dict.fromkeys(TopicPartition(topic, partition) for topic, partition in named))

@@ -1,4 +1,4 @@
-"""Znodes are deleted with all that is below them, behind the fence (kafka.zk.KafkaZkClient.deleteRecursive, 3.9)."""
+"""Fenced recursive deletion of znodes (kafka.zk.KafkaZkClient.deleteRecursive, 3.9)."""
 
 from __future__ import annotations
 
@@ -9,8 +9,10 @@ from pytest_kcontroller.zookeeper.store import Fence, Store, Written
 
 
 async def delete_recursively(store: Store, paths: Sequence[str], *, fence: Fence) -> None:
-    """In multis of many znodes. It is no transaction as a whole: what was begun and fenced, somebody else goes on with. One
-    that is not there is no mistake, and what is made below meanwhile goes too. Raises FencedError."""
+    """Deletes `paths` and their descendants, including those created meanwhile. Missing paths are ignored.
+
+    The deletion uses several multis and is not atomic. If it raises FencedError, the next controller finishes it.
+    """
     while True:
         levels = await _levels(store, paths)
         if not levels:
@@ -21,7 +23,7 @@ async def delete_recursively(store: Store, paths: Sequence[str], *, fence: Fence
 
 
 async def _levels(store: Store, paths: Sequence[str]) -> list[list[str]]:
-    """Those of `paths` that are there, their children, the children of these, ..."""
+    """Returns the existing znodes of the subtrees at `paths`, grouped by depth."""
     levels: list[list[str]] = []
     while paths:
         found: list[str] = []

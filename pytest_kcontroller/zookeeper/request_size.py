@@ -1,14 +1,14 @@
-"""How large a request is, and which path its failure names: the same for every adapter of the port."""
+"""The size of a request and the path that its errors name. Shared by the kazoo and simulated sessions."""
 
 from __future__ import annotations
 
 from pytest_kcontroller.zookeeper import session as port
 
 MAX_REQUEST_BYTES = 1_048_575
-"""ZooKeeper's own limit, with headers (jute.maxbuffer); it closes the connection over a larger request."""
+"""ZooKeeper's limit including headers (jute.maxbuffer). The server closes the connection on a larger request."""
 
 _HEADERS_BYTES = 100
-"""More than what an operation takes besides its path and data."""
+"""An upper bound of an operation's size without its path and data."""
 
 
 def path_of(request: port.Request) -> str:
@@ -22,7 +22,7 @@ def path_of(request: port.Request) -> str:
 
 
 def size_of(request: port.Request, chroot: str) -> int:
-    """An upper bound of its bytes on the wire."""
+    """Returns an upper bound of the request's size on the wire, in bytes."""
     match request:
         case port.Multi(ops):
             return sum(op_size(op) + len(chroot) for op in ops)
@@ -35,6 +35,6 @@ def size_of(request: port.Request, chroot: str) -> int:
 
 
 def op_size(op: port.WriteOp) -> int:
-    """An upper bound of an operation's bytes inside a multi, without a chroot."""
+    """Returns an upper bound of an operation's size inside a multi, without the chroot."""
     data = len(op.data) if isinstance(op, port.Create | port.SetData) else 0
     return len(op.path.encode()) + data + _HEADERS_BYTES

@@ -1,12 +1,13 @@
-"""ZkSession: the port to ZooKeeper that a node sees. Two adapters exist: kazoo, and the simulated ZooKeeper.
+"""The ZooKeeper client interface of a node, with its requests, results and errors. Both kazoo and the simulator
+implement it.
 
-One object is one ZooKeeper session, from its handshake to its end. It never turns into another session: after EXPIRED
-or CLOSED every request fails, and a new session is a new object, opened by whoever processed the end of the old one.
+A ZkSession is exactly one ZooKeeper session. After EXPIRED or CLOSED every request fails, and the owner must open a new
+ZkSession.
 
-**One FIFO.** Replies, watch events and state changes reach the loop in the order in which ZooKeeper (or the loss of the
-connection) produced them: each is delivered by one `loop.call_soon`, a reply by completing its future, the others by
-calling the listener, and the next one only after that (so whoever awaits the future has run before). Code that awaits the
-future itself sees exactly that order, also of replies that it asked for together.
+**Ordering.** Replies, watch events and state changes reach the loop in the order in which ZooKeeper, or a connection
+loss, produced them. Each is delivered by its own `loop.call_soon`: a reply completes its future, and an event calls the
+listener. A task that awaits a future directly runs before the next delivery, so it sees exactly that order, even for
+pipelined requests.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ ANY_VERSION = -1
 
 @value(frozen=True, slots=True)
 class Create:
-    """-> Created. Fails with NodeExistsError, NoNodeError (no parent)."""
+    """Creates a znode and returns Created. Fails with NodeExistsError, or NoNodeError if the parent is missing."""
 
     path: str
     data: bytes = b""
@@ -37,7 +38,7 @@ class Create:
 
 @value(frozen=True, slots=True)
 class SetData:
-    """-> Stat. Fails with NoNodeError, BadVersionError."""
+    """Replaces a znode's data and returns its Stat. Fails with NoNodeError or BadVersionError."""
 
     path: str
     data: bytes
@@ -46,7 +47,7 @@ class SetData:
 
 @value(frozen=True, slots=True)
 class Delete:
-    """-> None. Fails with NoNodeError, BadVersionError, NotEmptyError."""
+    """Deletes a znode and returns None. Fails with NoNodeError, BadVersionError or NotEmptyError."""
 
     path: str
     version: int = ANY_VERSION
@@ -54,7 +55,7 @@ class Delete:
 
 @value(frozen=True, slots=True)
 class Check:
-    """-> None; only inside a Multi. Fails with NoNodeError, BadVersionError."""
+    """Checks a znode's version inside a Multi and returns None. Fails with NoNodeError or BadVersionError."""
 
     path: str
     version: int
@@ -62,7 +63,7 @@ class Check:
 
 @value(frozen=True, slots=True)
 class Exists:
-    """-> Stat, or None if there is no such znode. The watch fires on creation, change and deletion."""
+    """Returns a znode's Stat, or None if it does not exist. The watch fires on creation, change and deletion."""
 
     path: str
     watch: bool = False
@@ -70,7 +71,7 @@ class Exists:
 
 @value(frozen=True, slots=True)
 class GetData:
-    """-> Node. Fails with NoNodeError (then no watch is set). The watch fires on change and deletion."""
+    """Returns a Node. Fails with NoNodeError, and then sets no watch. The watch fires on change and deletion."""
 
     path: str
     watch: bool = False
@@ -78,7 +79,7 @@ class GetData:
 
 @value(frozen=True, slots=True)
 class GetChildren:
-    """-> Children, names sorted. Fails with NoNodeError. The watch fires when a child comes or goes, and on deletion."""
+    """Returns Children. Fails with NoNodeError. The watch fires when a child is added or removed, and on deletion."""
 
     path: str
     watch: bool = False
@@ -90,9 +91,9 @@ ReadOp = GetData | GetChildren
 
 @value(frozen=True, slots=True)
 class Multi:
-    """-> tuple with one result per operation, all applied or none.
+    """Applies operations atomically, and returns a tuple with one result for each.
 
-    If one fails, the tuple has ZkError values: the failing operation's own, RolledBackError before and after it.
+    If one operation fails, the tuple holds its ZkError, and RolledBackError for all the others.
     """
 
     ops: tuple[WriteOp, ...]
@@ -100,7 +101,7 @@ class Multi:
 
 @value(frozen=True, slots=True)
 class MultiRead:
-    """-> tuple with a Node, Children or ZkError per read (opcode 22, ZooKeeper 3.6+). Sets no watches."""
+    """Returns a tuple with a Node, Children or ZkError per read (opcode 22, ZooKeeper 3.6+). Sets no watches."""
 
     reads: tuple[ReadOp, ...]
 
@@ -128,13 +129,15 @@ class Stat:
 
 @value(frozen=True, slots=True)
 class Node:
+    """A znode's data and metadata."""
+
     data: bytes
     stat: Stat
 
 
 @value(frozen=True, slots=True)
 class Children:
-    """Names, sorted. A GetChildren inside MultiRead has no stat."""
+    """The sorted names of a znode's children. `stat` is None inside a MultiRead."""
 
     names: tuple[str, ...]
     stat: Stat | None = None
@@ -142,15 +145,16 @@ class Children:
 
 @value(frozen=True, slots=True)
 class Created:
-    """The path as made (a sequence's number is in it). Its stat as of then is told by the simulated server alone: ZooKeeper
-    does with another request (create2), which no node sends."""
+    """The created path, including any sequence number. Only the simulator fills `stat`; real sessions do not use
+    create2.
+    """
 
     path: str
     stat: Stat | None = field(default=None, compare=False)
 
 
 class ZkError(Exception):
-    """A request's failure; `code` is ZooKeeper's (KeeperException.Code)."""
+    """A failed request. `code` is ZooKeeper's error code (KeeperException.Code)."""
 
     code: ClassVar[int] = 0
 
@@ -166,7 +170,7 @@ class RolledBackError(ZkError):
 
 
 class ConnectionLossError(ZkError):
-    """The connection went away; the request may or may not have been applied."""
+    """The connection was lost. The request may or may not have been applied."""
 
     code = -4
 
@@ -192,20 +196,22 @@ class NotEmptyError(ZkError):
 
 
 class SessionExpiredError(ZkError):
-    """This session has ended, by expiry or by being closed; nothing more can be done in it."""
+    """The session has expired or was closed, and accepts no more requests."""
 
     code = -112
 
 
 class RequestTooBigError(ZkError):
-    """The request would exceed ZooKeeper's packet limit (jute.maxbuffer, 1 MiB): it was not sent, since the server would
-    answer by closing the connection, and a resend would do so for ever."""
+    """The request exceeds ZooKeeper's packet limit (jute.maxbuffer, 1 MiB) and was not sent.
+
+    The server would close the connection, and do so again on every retry.
+    """
 
     code = -5
 
 
 class UnexpectedZkError(ZkError):
-    """Any other code; `code` is set on the instance."""
+    """A ZooKeeper error that has no class here. `zk_code` holds its code."""
 
     def __init__(self, code: int, path: str = "") -> None:
         super().__init__(path)
@@ -224,7 +230,7 @@ class WatchKind(StrEnum):
 
 @value(frozen=True, slots=True)
 class WatchEvent:
-    """A one-shot watch fired. A deletion fires data and child watches of a path once together."""
+    """A one-shot watch fired. A deletion gives one event for both the data watch and the child watch of a path."""
 
     kind: WatchKind
     path: str
@@ -233,7 +239,7 @@ class WatchEvent:
 class SessionState(StrEnum):
     CONNECTED = "connected"
     SUSPENDED = "suspended"
-    """Not connected; the server may or may not have given the session up. All watches are gone (kazoo forgets them)."""
+    """Disconnected; the server may or may not have expired the session. All watches are lost, as in kazoo."""
     EXPIRED = "expired"
     CLOSED = "closed"
 
@@ -248,11 +254,13 @@ Listener = Callable[[SessionEvent], None]
 
 
 CLOSE_GRACE_S = 1.0
-"""A closing session that gets no answer (a cut link, a paused server) is given up after this; ZooKeeper expires it later."""
+"""How long `close` waits for a response (the link may be cut, or the server paused). ZooKeeper expires the session
+later.
+"""
 
 
 class ZkSession(Protocol):
-    """One session."""
+    """A single ZooKeeper session."""
 
     @property
     def session_id(self) -> int: ...
@@ -262,7 +270,7 @@ class ZkSession(Protocol):
 
     @property
     def timeout_ms(self) -> int:
-        """As negotiated with the server, not as asked for."""
+        """The session timeout that the server granted."""
         ...
 
     @property
@@ -270,31 +278,32 @@ class ZkSession(Protocol):
 
     @property
     def last_zxid(self) -> int:
-        """Every transaction up to this one had been done when the newest reply that was delivered was made; 0: none yet."""
+        """The server's last zxid as of the most recently delivered reply; 0 before the first reply."""
         ...
 
     def submit(self, request: Request) -> asyncio.Future[object]:
-        """Sends one request, pipelined behind the earlier ones.
+        """Sends a request, pipelined behind the earlier ones.
 
-        The future gets the result that the request's class names, or a ZkError. While SUSPENDED a request waits for the
-        reconnection; it fails with ConnectionLossError if it was on the wire when the connection broke.
+        The future gets the result that the request's class documents, or a ZkError. While SUSPENDED, a request waits
+        for the reconnection. It fails with ConnectionLossError if it was in flight when the connection broke.
         """
         ...
 
     async def close(self) -> None:
-        """Closes the session in ZooKeeper (its ephemerals go at once); the listener gets CLOSED. Idempotent. Without an
-        answer CLOSED comes after CLOSE_GRACE_S, or what the connector was given instead, and ZooKeeper expires the session
-        later."""
+        """Closes the session, which deletes its ephemerals at once, and reports CLOSED to the listener. Idempotent.
+
+        If the server does not respond, CLOSED is reported after the connector's grace period (default CLOSE_GRACE_S).
+        """
         ...
 
     def abandon(self) -> None:
-        """`close` in the background."""
+        """Closes the session in the background."""
         ...
 
 
 class ZkConnector(Protocol):
-    """Opens sessions: what a runtime gives to a node."""
+    """Opens ZooKeeper sessions. A runtime provides one to its node."""
 
     async def open(self, listener: Listener) -> ZkSession:
-        """A new, connected session. Tries until one is there; cancel it to give up."""
+        """Returns a new, connected session. Retries until it succeeds or is cancelled."""
         ...

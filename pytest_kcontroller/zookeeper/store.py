@@ -1,12 +1,12 @@
-"""Store: what controller and broker do with a session. Batches, chunks, fencing, resend after loss, read-back.
+"""Store: batched reads and fenced writes on a ZkSession, with retries after a connection loss.
 
-One by one a client does some thousand calls a second; pipelined twice as many, multis and MultiReads of 500 twenty
-times as many. So nothing here waits for a round trip per znode. MultiRead sets no watches: what is watched is read with
-a watch, pipelined (reading first and watching later would lose updates).
+Sequential calls reach a few thousand per second, pipelined calls twice that, and multis or MultiReads of 500 twenty
+times that. So no method waits for a round trip per znode. MultiRead cannot set watches, so watched znodes use pipelined
+reads; reading first and watching later would miss updates.
 
-A failed multi names only its first failing operation, and a lost answer names none: the chunk is read back in one
-MultiRead and split into done (our data at the next version: this try, or one whose answer was lost), stale, and the rest,
-which is sent again.
+A failed multi reports only its first failing operation, and a lost response reports nothing. In both cases the chunk is
+read back in one MultiRead. Each operation is then written (the znode has its data at the next version), stale, or sent
+again.
 """
 
 from __future__ import annotations
@@ -57,20 +57,20 @@ from pytest_kcontroller.zookeeper.session import (
 
 CHUNK_OPS = 500
 CHUNK_BYTES = 512 * 1024
-ROUNDS = 3
-"""A chunk that others keep changing is tried so often before its operations go one by one."""
+MAX_ATTEMPTS = 3
+"""Attempts for a chunk that conflicts with other writers, before its operations are sent individually."""
 PIPELINE = 1000
-"""Requests that are on the way at once."""
+"""The maximum number of read requests in flight."""
 
 _OP_BYTES = 100
 
 _Watch = tuple[str, bool]
-"""A path, and whether its children are watched (else its creation, change and deletion)."""
+"""A path, and True for a child watch or False for a data and existence watch."""
 
 
 @dataclass(frozen=True, slots=True)
 class Fence:
-    """The right to write as a controller: the version of /controller_epoch that the election left."""
+    """A controller's fencing token: the version of /controller_epoch after its election."""
 
     version: int
     path: str = "/controller_epoch"
@@ -82,21 +82,21 @@ class FencedError(Exception):
 
 @value(frozen=True, slots=True)
 class Written:
-    """The write is in ZooKeeper, by this try or by an earlier one whose answer was lost. `version` after the write."""
+    """The write was applied, by this attempt or by one whose response was lost. `version` is the znode's new version."""
 
     version: int
 
 
 @value(frozen=True, slots=True)
 class Stale:
-    """Not written: the znode is not what the writer thought. `now` is what is there, None: no such znode."""
+    """The write was not applied because the znode differs from the expectation. `now` is the znode, or None if missing."""
 
     now: Node | None
 
 
 @dataclass(frozen=True, slots=True)
 class TooBig:
-    """Not written: this one operation is over ZooKeeper's packet limit."""
+    """The write was not applied because it alone exceeds ZooKeeper's packet limit."""
 
     path: str
 
@@ -104,14 +104,14 @@ class TooBig:
 WriteResult = Written | Stale | TooBig
 EachOp = Create | SetData | Delete
 _Chunk = list[tuple[int, EachOp]]
-"""Operations with their numbers in the whole."""
+"""Operations with their indexes in the whole batch."""
 _Sent = tuple[tuple[WriteOp, ...], asyncio.Future[object]]
-"""A multi with its fence, and its answer."""
+"""The operations of a sent multi, including the fence check, and the future of its response."""
 
 
 @seam("store.fence")
 def fenced(ops: tuple[WriteOp, ...], fence: Fence) -> tuple[WriteOp, ...]:
-    """The operations behind a check of the fence (KAFKA-6082): refused as a whole once the epoch has moved on."""
+    """Prepends the fence check (KAFKA-6082), so that the whole multi fails once the controller epoch has changed."""
     return (Check(fence.path, fence.version), *ops)
 
 
@@ -136,7 +136,7 @@ class Store:
 
     @classmethod
     async def open(cls, zookeeper: ZkConnector, on_event: Callable[[Store, SessionEvent], None]) -> Store:
-        """A new session and its store. What the session says before this returns is in its state."""
+        """Opens a session and returns its store. Events before the return are reflected only in the session's state."""
         opened: list[Store] = []
 
         def listener(event: SessionEvent) -> None:
@@ -147,16 +147,16 @@ class Store:
         opened.append(store)
         return store
 
-    # --- events: the session's listener passes all of them through here
+    # --- session events
 
     def handle(self, event: SessionEvent) -> None:
-        """Keeps the watches alive over a reconnection, and passes the event on to `on_event`."""
+        """Receives every session event. Restores watches after a reconnection, then forwards the event to `on_event`."""
         if isinstance(event, WatchEvent):
             self._forget(event)
         elif event.state == SessionState.SUSPENDED:
             self._connected.clear()
         else:
-            self._connected.set()  # also at the end: whoever waits learns from its next request
+            self._connected.set()  # also when the session ends: waiters then fail on their next request
             if event.state == SessionState.CONNECTED:
                 self._rearm()
         if self._on_event is not None:
@@ -177,15 +177,15 @@ class Store:
         return future
 
     def _arm(self, request: Exists | GetData | GetChildren, future: asyncio.Future[object]) -> None:
-        """In the reply's own place among the events, not when its reader runs: a loss may come between the two."""
+        """Records a watch when its reply is delivered, not when the reader runs: a loss may come between the two."""
         if not future.cancelled() and future.exception() is None:
             self._armed[request.path, isinstance(request, GetChildren)] = _stat_of(future.result())
 
     def _rearm(self) -> None:
-        """Watches are gone with the connection: read again with a watch, and tell what has changed meanwhile.
+        """Sets all watches again after a reconnection, and synthesises events for the changes that were missed.
 
-        Sent before `on_event` hears of the connection, and compared with what was seen before the loss, so that what others
-        read in between hides nothing.
+        The reads are sent before `on_event` sees the reconnection and are compared with the Stat from before the loss,
+        so other reads in between cannot hide a change.
         """
         for path, children in sorted(self._armed):
             request: Request = GetChildren(path, watch=True) if children else Exists(path, watch=True)
@@ -197,7 +197,7 @@ class Store:
             return
         failure = future.exception()
         if failure is not None and not isinstance(failure, NoNodeError):
-            return  # lost again: the next connection finds it in _armed as it was
+            return  # disconnected again: the next reconnection retries with the same Stat
         now = None if failure is not None else _stat_of(future.result())
         self._armed[watch] = now
         path, children = watch
@@ -207,135 +207,135 @@ class Store:
     # --- reads
 
     async def get(self, path: str, *, watch: bool = False) -> Node | None:
-        """None: no such znode; with `watch` its creation is then watched."""
+        """Returns the znode, or None if it does not exist. With `watch`, the creation of a missing znode is watched."""
         return (await (self.get_watched([path]) if watch else self.get_many([path])))[0]
 
     async def exists(self, path: str, *, watch: bool = False) -> Stat | None:
-        (answer,) = await self._pipelined([Exists(path, watch)])
-        return answer if isinstance(answer, Stat) else None
+        (response,) = await self._pipelined([Exists(path, watch)])
+        return response if isinstance(response, Stat) else None
 
     async def children(self, path: str, *, watch: bool = False) -> Children | None:
-        """None: no such znode, and then no watch either."""
-        (answer,) = await self._pipelined([GetChildren(path, watch)])
-        return answer if isinstance(answer, Children) else None
+        """Returns the children, or None if the znode does not exist. In that case no watch is set."""
+        (response,) = await self._pipelined([GetChildren(path, watch)])
+        return response if isinstance(response, Children) else None
 
     async def get_many(self, paths: Sequence[str]) -> list[Node | None]:
-        """MultiRead, in chunks; in the order of `paths`."""
+        """Reads znodes with chunked MultiReads, in the order of `paths`. A missing znode is None."""
         found = await self._read_many(GetData, paths)
         return [result if type(result) is Node else _no_node(result) for result in found]
 
     async def children_of(self, paths: Sequence[str]) -> list[tuple[str, ...] | None]:
-        """The names of the children of each, without watches, as `get_many`; None: no such znode."""
+        """Like `get_many`, but returns the child names of each znode."""
         found = await self._read_many(GetChildren, paths)
         return [result.names if isinstance(result, Children) else _no_node(result) for result in found]
 
     async def _read_many(self, read: Callable[[str], ReadOp], paths: Sequence[str]) -> list[object]:
         step = self._chunk_ops
         chunks = [MultiRead(tuple(map(read, paths[at : at + step]))) for at in range(0, len(paths), step)]
-        return [one for answer in await self._pipelined(chunks) for one in cast("tuple[object, ...]", answer)]
+        return [one for response in await self._pipelined(chunks) for one in cast("tuple[object, ...]", response)]
 
     async def get_watched(self, paths: Sequence[str]) -> list[Node | None]:
-        """Pipelined get-with-watch, in the order of `paths`; the creation of a missing znode is watched."""
+        """Reads and watches znodes with pipelined requests, in the order of `paths`. Missing znodes are watched too."""
         nodes: list[Node | None] = [None] * len(paths)
-        wanted = list(range(len(paths)))
-        while wanted:
+        pending = list(range(len(paths)))
+        while pending:
             missing: list[int] = []
-            answers = await self._pipelined([GetData(paths[number], watch=True) for number in wanted])
-            for number, answer in zip(wanted, answers, strict=True):
-                if isinstance(answer, Node):
-                    nodes[number] = answer
+            responses = await self._pipelined([GetData(paths[index], watch=True) for index in pending])
+            for index, response in zip(pending, responses, strict=True):
+                if isinstance(response, Node):
+                    nodes[index] = response
                 else:
-                    missing.append(number)
-            stats = await self._pipelined([Exists(paths[number], watch=True) for number in missing])
-            # What was made in between can be read now.
-            wanted = [number for number, stat in zip(missing, stats, strict=True) if isinstance(stat, Stat)]
+                    missing.append(index)
+            stats = await self._pipelined([Exists(paths[index], watch=True) for index in missing])
+            # Read the znodes that were created between the two requests.
+            pending = [index for index, stat in zip(missing, stats, strict=True) if isinstance(stat, Stat)]
         return nodes
 
     # --- writes
 
     async def write_all(self, ops: Sequence[WriteOp], *, fence: Fence | None = None) -> tuple[object, ...]:
-        """One multi, all or nothing; a result per operation of `ops`, as session.Multi's.
+        """Applies `ops` in one atomic multi, and returns one result per operation.
 
-        Raises FencedError, or the ZkError of the operation that failed. After a lost answer ConnectionLossError: only the
-        caller knows what proves that its write went through.
+        Raises FencedError, or the ZkError of the failed operation. After a lost response it raises ConnectionLossError,
+        because only the caller can tell whether its write was applied.
         """
         sent = tuple(ops) if fence is None else fenced(tuple(ops), fence)
         await self._connected.wait()
-        answer = cast("tuple[object, ...]", await self.session.submit(Multi(sent)))
-        results = _own(answer, sent, ops, fence)
+        response = cast("tuple[object, ...]", await self.session.submit(Multi(sent)))
+        results = _without_fence(response, sent, ops, fence)
         for result in results:
             if isinstance(result, ZkError) and not isinstance(result, RolledBackError):
                 raise result
         return results
 
     async def write_each(self, ops: Sequence[EachOp], *, fence: Fence) -> list[WriteResult]:
-        """Independent writes in fenced multis of at most `chunk_ops` operations and `chunk_bytes`; a result per operation.
+        """Applies independent writes in fenced multis of at most `chunk_ops` and `chunk_bytes`, with a result for each.
 
-        A write is conditional: a Create wants no znode there, a SetData or Delete the version that it names. A Delete is
-        Written(-1) when the znode is gone. A Create without a parent or below an ephemeral, and a Delete of a znode with
-        children, are Stale. An operation that is too big for ZooKeeper is TooBig, for itself only. Not for sequence znodes:
-        after a lost answer nobody knows their names.
+        Writes are conditional: a Create needs a missing znode, and a SetData or Delete needs its version. A Delete is
+        Written(-1) if the znode is gone. A Create without a parent or under an ephemeral is Stale, as is a Delete of a
+        znode with children. An oversized operation is TooBig and does not affect the others. Sequential znodes are not
+        supported, because their names are unknown after a lost response.
 
-        Raises FencedError: then some chunks may have been written before the fence closed, as with Kafka, whose batch is not
-        one transaction either; and UnexpectedZkError.
+        Raises UnexpectedZkError or FencedError. Some chunks may have been written by then, as in Kafka, whose batches
+        are not atomic either.
         """
         results: dict[int, WriteResult] = {}
-        breather, chunks, answers = Yielder(), list[_Chunk](), list[_Sent]()
+        yielder, chunks, responses = Yielder(), list[_Chunk](), list[_Sent]()
         for chunk in _chunks(ops, self._chunk_ops, self._chunk_bytes):
             chunks.append(chunk)
-            answers.append(self._send(chunk, fence))
-            await breather.after(len(chunk))
-        fence_closed = False
-        for chunk, answer in zip(chunks, answers, strict=True):
+            responses.append(self._send(chunk, fence))
+            await yielder.after(len(chunk))
+        was_fenced = False
+        for chunk, response in zip(chunks, responses, strict=True):
             try:
-                await self._settle(chunk, answer, fence, results, ROUNDS)
+                await self._write_chunk(chunk, response, fence, results, MAX_ATTEMPTS)
             except FencedError:
-                fence_closed = True  # the answers of the other chunks are still awaited: nothing is left flying
-        if fence_closed:
+                was_fenced = True  # still await the other chunks, so that no request stays in flight
+        if was_fenced:
             raise FencedError(f"{fence.path} is past version {fence.version}")
-        return [results[number] for number in range(len(ops))]
+        return [results[index] for index in range(len(ops))]
 
     async def ensure_paths(self, paths: Sequence[str]) -> None:
-        """Creates persistent znodes and their parents, empty, where they are missing (unfenced).
+        """Creates any missing `paths` and their parents as empty persistent znodes, without the fence.
 
-        Raises NoNodeError if there is no root: the session's chroot does not exist.
+        Raises NoNodeError if the session's chroot does not exist.
         """
-        wanted = {
+        pending = {
             "/".join(parts[:depth]): None
             for path in paths
             for parts in [path.split("/")]
             for depth in range(2, len(parts) + 1)
         }
-        creates = [Create(path) for path in sorted(wanted)]
-        # A connection that breaks in the middle can take a parent and leave its child: then the child has no parent yet.
+        creates = [Create(path) for path in sorted(pending)]
+        # A connection loss can drop the create of a parent but not that of its child, so try twice.
         for last in (False, True):
-            missing = [answer for answer in await self._pipelined(creates) if isinstance(answer, NoNodeError)]
+            missing = [response for response in await self._pipelined(creates) if isinstance(response, NoNodeError)]
             if not missing:
                 return
             if last:
                 raise missing[0]
 
-    # --- how a chunk is settled
+    # --- writing one chunk
 
     def _send(self, chunk: _Chunk, fence: Fence) -> _Sent:
         sent = fenced(tuple(op for _, op in chunk), fence)
         return sent, self.session.submit(Multi(sent))
 
-    async def _settle(
+    async def _write_chunk(
         self,
         chunk: _Chunk,
         sent: _Sent,
         fence: Fence,
         results: dict[int, WriteResult],
-        rounds: int,
+        attempts_left: int,
     ) -> None:
-        """Until every operation of the chunk has its result."""
+        """Retries the chunk until every operation has a result."""
         while True:
-            own: tuple[object, ...] = ()
+            op_results: tuple[object, ...] = ()
             try:
-                answer = cast("tuple[object, ...]", await sent[1])
-                own = _own(answer, sent[0], [op for _, op in chunk], fence)
-                rounds -= 1
+                response = cast("tuple[object, ...]", await sent[1])
+                op_results = _without_fence(response, sent[0], [op for _, op in chunk], fence)
+                attempts_left -= 1
             except ConnectionLossError:
                 await self._connected.wait()
             except RequestTooBigError:
@@ -343,105 +343,112 @@ class Store:
                     return await self._one_by_one(chunk, fence, results)
                 results[chunk[0][0]] = TooBig(chunk[0][1].path)
                 return None
-            if own and not _failed(own):
-                for (number, _), result in zip(chunk, own, strict=True):
-                    results[number] = _written(result)
+            if op_results and not _failed(op_results):
+                for (index, _), result in zip(chunk, op_results, strict=True):
+                    results[index] = _written(result)
                 return None
-            chunk = await self._read_back(chunk, own, results)
+            chunk = await self._read_back(chunk, op_results, results)
             if not chunk:
                 return None
-            if rounds <= 0 and len(chunk) > 1:
+            if attempts_left <= 0 and len(chunk) > 1:
                 return await self._one_by_one(chunk, fence, results)
             sent = self._send(chunk, fence)
 
     async def _one_by_one(self, chunk: _Chunk, fence: Fence, results: dict[int, WriteResult]) -> None:
-        """A multi for each, all on their way at once."""
+        """Sends each operation in its own multi, all pipelined."""
         singles = [[numbered] for numbered in chunk]
         for single, sent in zip(singles, [self._send(single, fence) for single in singles], strict=True):
-            await self._settle(single, sent, fence, results, 0)
+            await self._write_chunk(single, sent, fence, results, 0)
 
-    async def _read_back(self, chunk: _Chunk, own: tuple[object, ...], results: dict[int, WriteResult]) -> _Chunk:
-        """Fills in what is decided; returns what can be sent again. `own`: what the failed multi said, () if nothing."""
+    async def _read_back(
+        self, chunk: _Chunk, op_results: tuple[object, ...], results: dict[int, WriteResult]
+    ) -> _Chunk:
+        """Reads the chunk's znodes, stores the results that are now certain, and returns the operations to send again.
+
+        `op_results` are the results of the failed multi, or () if its response was lost.
+        """
         rest = []
         nodes = await self.get_many([op.path for _, op in chunk])
-        for (number, op), node, refused in zip(chunk, nodes, own or [None] * len(chunk), strict=True):
-            outcome = _outcome(op, node) or _refusal(op, node, refused)
+        for (index, op), node, error in zip(chunk, nodes, op_results or [None] * len(chunk), strict=True):
+            outcome = _outcome(op, node) or _outcome_of_error(op, node, error)
             if outcome is None:
-                rest.append((number, op))
+                rest.append((index, op))
             else:
-                results[number] = outcome
+                results[index] = outcome
         return rest
 
     # --- pipelining
 
     async def _pipelined(self, requests: Sequence[Request]) -> list[object]:
-        """Answers in order; a NoNode or NodeExists error is an answer; what a lost connection took is sent again."""
-        answers: list[object] = [None] * len(requests)
+        """Returns the responses in order, with NoNode and NodeExists errors as values. Retries after a connection loss."""
+        responses: list[object] = [None] * len(requests)
         for at in range(0, len(requests), PIPELINE):
-            wanted = list(range(at, min(at + PIPELINE, len(requests))))
-            while wanted:
-                wanted = await self._round(requests, wanted, answers)
-        return answers
+            pending = list(range(at, min(at + PIPELINE, len(requests))))
+            while pending:
+                pending = await self._send_all(requests, pending, responses)
+        return responses
 
-    async def _round(self, requests: Sequence[Request], wanted: list[int], answers: list[object]) -> list[int]:
-        """Fills in the answers; returns, once there is a connection again, the numbers of those that were lost."""
+    async def _send_all(self, requests: Sequence[Request], pending: list[int], responses: list[object]) -> list[int]:
+        """Sends the `pending` requests and stores their responses. Returns the indexes of the lost ones, once
+        reconnected.
+        """
         lost = []
-        breather, futures = Yielder(), list[asyncio.Future[object]]()
-        for number in wanted:
-            request = requests[number]
+        yielder, futures = Yielder(), list[asyncio.Future[object]]()
+        for index in pending:
+            request = requests[index]
             futures.append(self._submit(request))
-            await breather.after(len(request.reads) if isinstance(request, MultiRead) else 1)
-        for number, future in zip(wanted, futures, strict=True):
+            await yielder.after(len(request.reads) if isinstance(request, MultiRead) else 1)
+        for index, future in zip(pending, futures, strict=True):
             try:
-                answers[number] = await future
-            except (NoNodeError, NodeExistsError) as refused:
-                answers[number] = refused
+                responses[index] = await future
+            except (NoNodeError, NodeExistsError) as error:
+                responses[index] = error
             except ConnectionLossError:
-                lost.append(number)
+                lost.append(index)
         if lost:
             await self._connected.wait()
         return lost
 
 
 def _chunks(ops: Sequence[EachOp], max_ops: int, max_bytes: int) -> Iterable[_Chunk]:
-    """In order, each as long as it may be; an operation over `max_bytes` is a chunk of its own."""
+    """Splits `ops` into maximal chunks, in order. An operation over `max_bytes` gets its own chunk."""
     chunk: _Chunk = []
     size = 0
-    for number, op in enumerate(ops):
+    for index, op in enumerate(ops):
         weight = len(op.path.encode()) + (0 if isinstance(op, Delete) else len(op.data)) + _OP_BYTES
         if chunk and (len(chunk) >= max_ops or size + weight > max_bytes):
             yield chunk
             chunk, size = [], 0
-        chunk.append((number, op))
+        chunk.append((index, op))
         size += weight
     if chunk:
         yield chunk
 
 
-def _own(
-    answer: tuple[object, ...], sent: tuple[WriteOp, ...], ops: Sequence[WriteOp], fence: Fence | None
+def _without_fence(
+    response: tuple[object, ...], sent: tuple[WriteOp, ...], ops: Sequence[WriteOp], fence: Fence | None
 ) -> tuple[object, ...]:
-    """The results of `ops`, without that of the fence's check if one was in front. Raises FencedError if it failed."""
+    """Returns the results of `ops` without that of the fence check. Raises FencedError if the check failed."""
     extra = len(sent) - len(ops)
-    if fence is not None and extra and isinstance(answer[0], BadVersionError | NoNodeError):
+    if fence is not None and extra and isinstance(response[0], BadVersionError | NoNodeError):
         raise FencedError(f"{fence.path} is past version {fence.version}")
-    return answer[extra:]
+    return response[extra:]
 
 
 def _no_node(result: object) -> Any:
-    """None for a NoNodeError. Raises any other error."""
+    """Returns None for a NoNodeError, and raises any other error."""
     if isinstance(result, ZkError) and not isinstance(result, NoNodeError):
         raise result
     return None
 
 
 def _failed(results: tuple[object, ...]) -> bool:
-    """Looks at the few types of the results instead of at each of them."""
+    """Returns whether any result is an error. For speed, checks only the distinct types."""
     return any(issubclass(kind, ZkError) for kind in dict.fromkeys(map(type, results)))
 
 
 def _written(result: object) -> Written:
-    """By what ZooKeeper answered to an operation that was done."""
+    """Converts ZooKeeper's result of a successful operation."""
     if type(result) is Stat:
         return Written(result.version)
     return _CREATED if type(result) is Created else _DELETED
@@ -451,7 +458,7 @@ _CREATED, _DELETED = Written(0), Written(-1)
 
 
 def _outcome(op: EachOp, node: Node | None) -> WriteResult | None:
-    """What a znode that was read back says of an operation; None: it can be sent again."""
+    """Derives an operation's result from the znode that was read back. None means that it can be sent again."""
     match op:
         case Create(data=data):
             if node is None:
@@ -470,26 +477,26 @@ def _outcome(op: EachOp, node: Node | None) -> WriteResult | None:
             return None if version in (-1, node.stat.version) else Stale(node)
 
 
-def _refusal(op: EachOp, node: Node | None, refused: object) -> WriteResult | None:
-    """What ZooKeeper said of an operation although its znode is as the writer thought; None: that has passed, try again.
+def _outcome_of_error(op: EachOp, node: Node | None, error: object) -> WriteResult | None:
+    """Derives the result of an operation that failed although its znode was as expected. None means retry.
 
-    Raises what sending again does not help against (UnexpectedZkError).
+    Raises an UnexpectedZkError, which a retry would not fix.
     """
-    if isinstance(refused, UnexpectedZkError):
-        raise refused
-    no_parent = isinstance(op, Create) and isinstance(refused, NoNodeError | NoChildrenForEphemeralsError)
-    return Stale(node) if no_parent or isinstance(refused, NotEmptyError) else None
+    if isinstance(error, UnexpectedZkError):
+        raise error
+    no_parent = isinstance(op, Create) and isinstance(error, NoNodeError | NoChildrenForEphemeralsError)
+    return Stale(node) if no_parent or isinstance(error, NotEmptyError) else None
 
 
-def _stat_of(answer: object) -> Stat | None:
-    """Of the answer to Exists, GetData or GetChildren."""
-    if isinstance(answer, Node | Children):
-        return answer.stat
-    return answer if isinstance(answer, Stat) else None
+def _stat_of(response: object) -> Stat | None:
+    """Returns the Stat in a response to Exists, GetData or GetChildren."""
+    if isinstance(response, Node | Children):
+        return response.stat
+    return response if isinstance(response, Stat) else None
 
 
 def _change(before: Stat | None, now: Stat | None, children: bool) -> WatchKind | None:
-    """The event that the lost watch would have fired, as ZooKeeper's SetWatches decides it."""
+    """Returns the event that a lost watch would have fired, by the rules of ZooKeeper's SetWatches."""
     if before is None or now is None:
         if before is now:
             return None

@@ -1,4 +1,4 @@
-"""What ZooKeeper's transaction log says: one value per transaction, of a real server's files or a simulated one."""
+"""The entries of ZooKeeper's transaction log, whether read from a real server's files or from the simulator."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Op:
-    """One write. `version` is the znode's after a set; `code` is of the type `error` only (-103: bad version)."""
+    """One write. `version` is the znode's version after a set. `code` is set for the type `error` (-103: bad version)."""
 
     type: str
     path: str | None = None
@@ -19,7 +19,9 @@ class Op:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Txn:
-    """One transaction. `error` is the code of a refused single request; `closed` the znodes that went with a session."""
+    """One transaction. `error` is the code of a rejected single request; `closed` lists the ephemerals of a closed
+    session.
+    """
 
     zxid: int
     session: int

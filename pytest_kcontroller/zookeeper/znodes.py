@@ -1,7 +1,9 @@
-"""Paths and content of Kafka's znodes, byte-compatible with Kafka 3.9 so that its own tools read and drive a cluster.
+"""The paths and formats of Kafka's znodes, byte-compatible with Kafka 3.9 so that Kafka's tools work on a cluster.
 
-Decoding is forgiving where Kafka is (unknown keys, older versions) and raises CorruptZnodeError with the path elsewhere.
-Sources: kafka.zk.ZkData (3.9), KIP-497 (state), KIP-455 (topic znode v2), KIP-516 (v3), KIP-841 (leader_recovery_state).
+Decoders accept what Kafka accepts (unknown keys, older versions), and otherwise raise CorruptZnodeError with the path.
+
+Sources: kafka.zk.ZkData (3.9), KIP-497 (state), KIP-455 (topic znode v2), KIP-516 (v3), KIP-841
+(leader_recovery_state).
 """
 
 from __future__ import annotations
@@ -34,7 +36,7 @@ CLUSTER_ID = "/cluster/id"
 ISR_CHANGE_NOTIFICATION = "/isr_change_notification"
 LOG_DIR_EVENT_NOTIFICATION = "/log_dir_event_notification"
 LOG_DIR_EVENT = f"{LOG_DIR_EVENT_NOTIFICATION}/log_dir_event_"
-"""ZooKeeper puts a number behind it."""
+"""A path prefix, to which ZooKeeper appends a sequence number."""
 
 PERSISTENT_PATHS = (
     "/consumers",
@@ -52,17 +54,17 @@ PERSISTENT_PATHS = (
     "/config/brokers",
     "/config/ips",
 )
-"""What every broker creates at its start, in this order (kafka.zk.ZkData.PersistentZkPaths)."""
+"""The paths that every broker creates at start-up, in this order (kafka.zk.ZkData.PersistentZkPaths)."""
 
 
-_LEAST, _MOST = -(2**31), 2**31 - 1
-"""Kafka's INT32: what a request takes."""
+_MIN_INT32, _MAX_INT32 = -(2**31), 2**31 - 1
+"""The range of Kafka's INT32, which is all that a request can carry."""
 _TOPIC_ID = re.compile(r"[A-Za-z0-9_-]{22}(==)?")
 """16 bytes in URL-safe base64 (org.apache.kafka.common.Uuid)."""
 
 
 class CorruptZnodeError(KControllerError):
-    """A znode's content cannot be understood."""
+    """A znode's content cannot be decoded."""
 
     hint = "correct it or delete it with a ZooKeeper client"
 
@@ -72,7 +74,7 @@ class CorruptZnodeError(KControllerError):
 
 
 class NoPlaintextListenerError(CorruptZnodeError):
-    """A valid registration that nodes cannot use. It is skipped wherever an unreadable one is."""
+    """A valid broker registration that built-in nodes cannot connect to. It is skipped like a corrupt one."""
 
     hint = "nodes connect without TLS or SASL: add a PLAINTEXT listener to that broker"
 
@@ -82,8 +84,8 @@ def broker_path(broker: int) -> str:
 
 
 def broker_of(name: str) -> int | None:
-    """Of a child of /brokers/ids; None: it is no broker's."""
-    return int(name) if name.isascii() and name.isdigit() and len(name) < len(str(_MOST)) else None
+    """Returns the broker id that a child of /brokers/ids names, or None if the name is not a valid id."""
+    return int(name) if name.isascii() and name.isdigit() and len(name) < len(str(_MAX_INT32)) else None
 
 
 def topic_path(topic: str) -> str:
@@ -91,7 +93,7 @@ def topic_path(topic: str) -> str:
 
 
 def delete_topic_path(topic: str) -> str:
-    """The marker that asks for the deletion of a topic."""
+    """Returns the path of the marker that requests the deletion of a topic."""
     return f"{DELETE_TOPICS}/{topic}"
 
 
@@ -100,12 +102,12 @@ def state_path(tp: TopicPartition) -> str:
 
 
 def state_parents(tp: TopicPartition) -> tuple[str, str]:
-    """The two znodes above a state znode, outermost first."""
+    """Returns the two parents of a state znode, outermost first."""
     return f"{TOPICS}/{tp.topic}/partitions", f"{TOPICS}/{tp.topic}/partitions/{tp.partition}"
 
 
 def parse_state_path(path: str) -> TopicPartition | None:
-    """The partition whose state znode `path` is, or None."""
+    """Returns the partition whose state znode is at `path`, or None."""
     parts = path.split("/")
     if len(parts) == 7 and parts[1:3] == ["brokers", "topics"] and parts[4] == "partitions" and parts[6] == "state":
         number = int_or_none(parts[5])
@@ -114,16 +116,16 @@ def parse_state_path(path: str) -> TopicPartition | None:
 
 
 def encode_controller(broker: int, timestamp_ms: int) -> bytes:
-    """/controller, version 2 as from Kafka 3.4 on; the timestamp is a string."""
+    """Encodes /controller in version 2 (Kafka 3.4+). The timestamp is a string."""
     return json_bytes({"version": 2, "brokerid": broker, "timestamp": str(timestamp_ms), "kraftControllerEpoch": -1})
 
 
 def decode_controller(data: bytes, path: str = CONTROLLER) -> int:
-    """The id of the active controller. 0.8 to 1.0 read a bare integer too."""
+    """Returns the id of the controller. Also accepts a bare integer, as Kafka 0.8 to 1.0 do."""
     value = _load(data, path)
     broker = value.get("brokerid") if isinstance(value, dict) else value
     if not isinstance(broker, int) or isinstance(broker, bool):
-        raise CorruptZnodeError(path, data, "names no broker id")
+        raise CorruptZnodeError(path, data, "has no valid broker id")
     return broker
 
 
@@ -135,11 +137,11 @@ def decode_controller_epoch(data: bytes, path: str = CONTROLLER_EPOCH) -> int:
     try:
         return int(data)
     except ValueError:
-        raise CorruptZnodeError(path, data, "is no decimal number") from None
+        raise CorruptZnodeError(path, data, "is not a decimal number") from None
 
 
 def encode_broker(broker: Broker, timestamp_ms: int) -> bytes:
-    """/brokers/ids/<id>, version 5 (IBP >= 2.7)."""
+    """Encodes /brokers/ids/<id> in version 5 (IBP >= 2.7)."""
     host, port = broker.address.host, broker.address.port
     value: dict[str, Any] = {
         "features": {},
@@ -153,9 +155,9 @@ def encode_broker(broker: Broker, timestamp_ms: int) -> bytes:
 
 
 def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
-    """A registration of any version. The address is the first endpoint with the PLAINTEXT protocol, else host and port.
+    """Decodes a registration of any version. The address is the first PLAINTEXT endpoint, or else `host` and `port`.
 
-    Raises NoPlaintextListenerError if all listeners use another protocol, and CorruptZnodeError.
+    Raises CorruptZnodeError, or NoPlaintextListenerError if all listeners use another protocol.
     """
     path = broker_path(broker)
     value = json_object(data, path)
@@ -168,15 +170,15 @@ def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
             protocols = ", ".join(dict.fromkeys(protocol for protocol, _ in listeners))
             raise NoPlaintextListenerError(path, data, f"broker {broker} has no PLAINTEXT listener, only {protocols}")
         host, port = _text(value.get("host"), "host"), value.get("port")
-    except ValueError as bad:
-        raise CorruptZnodeError(path, data, str(bad)) from None
+    except ValueError as error:
+        raise CorruptZnodeError(path, data, str(error)) from None
     if not isinstance(port, int) or not 0 <= port <= 65535:
         raise CorruptZnodeError(path, data, f"port is {port!r}, not a port number")
     return Broker(id=broker, address=Address(host, port), epoch=czxid, rack=rack)
 
 
 def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str]]:
-    """(security protocol, HOST:PORT) of each endpoint. Before version 4 the listener name is the protocol."""
+    """Returns (security protocol, HOST:PORT) of each endpoint. Before version 4 the listener name is the protocol."""
     endpoints = registration.get("endpoints") or []
     protocols = registration.get("listener_security_protocol_map") or {}
     if not isinstance(endpoints, list) or not isinstance(protocols, dict):
@@ -186,14 +188,16 @@ def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _text(value: object, field: str) -> str:
-    """JSON allows lone surrogates, which no request can carry. Raises ValueError."""
+    """Raises ValueError unless `value` is a string without lone surrogates, which JSON allows but requests cannot
+    carry.
+    """
     if not isinstance(value, str) or any("\ud800" <= char <= "\udfff" for char in value):
         raise ValueError(f"{field} is {value!r}, not a valid string")
     return value
 
 
 def encode_state(state: LeaderAndIsr) -> bytes:
-    """A partition's state; `leader_recovery_state` is written only while RECOVERING (3.2+)."""
+    """Encodes a partition state. `leader_recovery_state` is written only while RECOVERING (Kafka 3.2+)."""
     return (
         f'{{"controller_epoch":{state.controller_epoch},"leader":{state.leader},"version":1,'
         f'"leader_epoch":{state.leader_epoch},"isr":{_isr_text(state.isr)}'
@@ -202,10 +206,10 @@ def encode_state(state: LeaderAndIsr) -> bytes:
 
 
 def decode_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAndIsr:
-    """`version` is the znode's version, the partition epoch."""
-    if (usual := _USUAL_STATE(data)) is not None:
-        controller_epoch, leader, leader_epoch, isr_text, recovering = usual.groups()
-        if (isr := _usual_isr(isr_text)) is not None:
+    """Decodes a partition state. `version` is the znode's version, which is the partition epoch."""
+    if (match := _match_canonical_state(data)) is not None:
+        controller_epoch, leader, leader_epoch, isr_text, recovering = match.groups()
+        if (isr := _parse_isr(isr_text)) is not None:
             return make_state(
                 leader=int(leader),
                 leader_epoch=int(leader_epoch),
@@ -219,32 +223,32 @@ def decode_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAndIsr:
 
 _RECOVERING = ',"leader_recovery_state":1'
 _INT = rb"(-?(?:0|[1-9]\d{0,8}))"
-_USUAL_STATE = re.compile(
+_match_canonical_state = re.compile(
     rb'\{"controller_epoch":%b,"leader":%b,"version":1,"leader_epoch":%b,"isr":(\[[^]]*\])(%b)?\}'
     % (_INT, _INT, _INT, _RECOVERING.encode())
 ).fullmatch
-"""A state as Kafka and we write it, byte for byte. json takes three times as long, and a failover reads every state."""
-_ISRS = 16_384
-"""So many different ISRs are remembered: there are far fewer of them than partitions."""
+"""Fast path for a state in Kafka's exact format. `json` takes three times as long, and a failover reads every state."""
+_ISR_CACHE_SIZE = 16_384
+"""There are far fewer distinct ISRs than partitions, so they are cached."""
 
 
-@lru_cache(maxsize=_ISRS)
+@lru_cache(maxsize=_ISR_CACHE_SIZE)
 def _isr_text(isr: tuple[int, ...]) -> str:
     return json.dumps(isr, separators=(",", ":"))
 
 
-@lru_cache(maxsize=_ISRS)
-def _usual_isr(text: bytes) -> tuple[int, ...] | None:
-    """None: look at it more closely."""
+@lru_cache(maxsize=_ISR_CACHE_SIZE)
+def _parse_isr(text: bytes) -> tuple[int, ...] | None:
+    """Parses an ISR on the fast path. None sends the caller to the general decoder."""
     try:
         isr = json.loads(text)
     except ValueError:
         return None
-    return tuple(isr) if all(type(replica) is int and _LEAST <= replica <= _MOST for replica in isr) else None
+    return tuple(isr) if all(type(replica) is int and _MIN_INT32 <= replica <= _MAX_INT32 for replica in isr) else None
 
 
 def _decode_any_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAndIsr:
-    """With unknown keys, in another order, with spaces; or corrupt."""
+    """The general decoder, for states with unknown keys, another key order, whitespace or errors."""
     path = state_path(tp)
     value = json_object(data, path)
     try:
@@ -256,29 +260,29 @@ def _decode_any_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAn
             partition_epoch=version,
             recovering=value.get("leader_recovery_state", 0) == 1,
         )
-    except (KeyError, TypeError, ValueError, OverflowError) as bad:
-        raise CorruptZnodeError(path, data, f"is no partition state ({bad!r})") from None
+    except (KeyError, TypeError, ValueError, OverflowError) as error:
+        raise CorruptZnodeError(path, data, f"is not a valid partition state ({error!r})") from None
 
 
 def _int32(value: Any) -> int:
     """Raises TypeError, ValueError or OverflowError."""
-    if not _LEAST <= (number := int(value)) <= _MOST:
-        raise ValueError(f"{number} is over 32 bits")
+    if not _MIN_INT32 <= (number := int(value)) <= _MAX_INT32:
+        raise ValueError(f"{number} does not fit in 32 bits")
     return number
 
 
 def _brokers(ids: Any) -> tuple[int, ...]:
     """Raises TypeError, ValueError or OverflowError."""
     if not isinstance(ids, list):
-        raise TypeError(f"{ids!r} is no list of brokers")
+        raise TypeError(f"{ids!r} is not a list of brokers")
     brokers = tuple(map(int, ids))
-    if brokers and not _LEAST <= min(brokers) <= max(brokers) <= _MOST:
-        raise ValueError(f"{brokers} has a number over 32 bits")
+    if brokers and not _MIN_INT32 <= min(brokers) <= max(brokers) <= _MAX_INT32:
+        raise ValueError(f"{brokers} has an id that does not fit in 32 bits")
     return brokers
 
 
 def encode_topic(topic: TopicState) -> bytes:
-    """A topic znode, version 3; `adding_replicas` and `removing_replicas` name only partitions that have some."""
+    """Encodes a topic znode in version 3. `adding_replicas` and `removing_replicas` omit partitions that have none."""
     parts = sorted(topic.partitions.items())
     value: dict[str, Any] = {
         "removing_replicas": {str(p): list(a.removing) for p, a in parts if a.removing},
@@ -291,7 +295,7 @@ def encode_topic(topic: TopicState) -> bytes:
 
 
 def decode_topic(name: str, data: bytes) -> TopicState:
-    """A topic znode of version 1, 2 or 3."""
+    """Decodes a topic znode of version 1, 2 or 3."""
     path = topic_path(name)
     value = json_object(data, path)
     try:
@@ -304,16 +308,16 @@ def decode_topic(name: str, data: bytes) -> TopicState:
             )
             for p, replicas in value["partitions"].items()
         }
-    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as bad:
-        raise CorruptZnodeError(path, data, f"is no assignment ({bad!r})") from None
+    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as error:
+        raise CorruptZnodeError(path, data, f"is not a valid assignment ({error!r})") from None
     topic_id = value.get("topic_id")
     if topic_id is not None and not (isinstance(topic_id, str) and _TOPIC_ID.fullmatch(topic_id)):
-        raise CorruptZnodeError(path, data, f"{topic_id!r} is no topic id")
+        raise CorruptZnodeError(path, data, f"{topic_id!r} is not a valid topic id")
     return TopicState(name=name, topic_id=topic_id, partitions=dict(sorted(partitions.items())))
 
 
 def encode_reassignments(targets: Mapping[TopicPartition, Sequence[int]]) -> bytes:
-    """/admin/reassign_partitions: which replicas each partition shall have."""
+    """Encodes /admin/reassign_partitions: the target replicas of each partition."""
     entries = [
         {"topic": tp.topic, "partition": tp.partition, "replicas": list(replicas)} for tp, replicas in targets.items()
     ]
@@ -321,32 +325,32 @@ def encode_reassignments(targets: Mapping[TopicPartition, Sequence[int]]) -> byt
 
 
 def decode_reassignments(data: bytes, path: str = REASSIGN_PARTITIONS) -> dict[TopicPartition, tuple[int, ...]]:
-    """The last one of a partition that is named twice counts, as in Kafka."""
+    """Decodes /admin/reassign_partitions. As in Kafka, the last entry of a partition wins."""
     entries = json_object(data, path).get("partitions")
     try:
         return {
             TopicPartition(_text(entry["topic"], "topic"), _int32(entry["partition"])): _brokers(entry["replicas"])
             for entry in entries or []
         }
-    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as bad:
-        raise CorruptZnodeError(path, data, f"is no reassignment ({bad!r})") from None
+    except (KeyError, TypeError, ValueError, OverflowError, AttributeError) as error:
+        raise CorruptZnodeError(path, data, f"is not a valid reassignment ({error!r})") from None
 
 
 def encode_log_dir_event(broker: int) -> bytes:
-    """A broker says that a log directory of its has failed (1.0+)."""
+    """Encodes a broker's notification that one of its log directories has failed (Kafka 1.0+)."""
     return json_bytes({"version": 1, "broker": broker, "event": 1})
 
 
 def decode_log_dir_event(data: bytes, path: str) -> int:
-    """The broker. Raises CorruptZnodeError."""
+    """Returns the id of the broker whose log directory has failed. Raises CorruptZnodeError."""
     broker = json_object(data, path).get("broker")
     if type(broker) is not int:
-        raise CorruptZnodeError(path, data, "names no broker id")
+        raise CorruptZnodeError(path, data, "has no valid broker id")
     return broker
 
 
 def encode_cluster_id(cluster_id: str) -> bytes:
-    """/cluster/id; the version is a string, as Kafka writes it."""
+    """Encodes /cluster/id. The version is a string, as in Kafka."""
     return json_bytes({"version": "1", "id": cluster_id})
 
 
@@ -358,20 +362,20 @@ def decode_cluster_id(data: bytes, path: str = CLUSTER_ID) -> str:
 
 
 def json_bytes(value: Mapping[str, Any]) -> bytes:
-    """As Kafka writes it: without spaces."""
+    """Encodes JSON as Kafka does, without spaces."""
     return json.dumps(value, separators=(",", ":")).encode()
 
 
 def _load(data: bytes, path: str) -> Any:
     try:
         return json.loads(data)
-    except (ValueError, RecursionError) as bad:  # brackets in brackets in brackets
-        raise CorruptZnodeError(path, data, f"is no JSON ({bad})") from None
+    except (ValueError, RecursionError) as error:  # RecursionError: nested too deeply
+        raise CorruptZnodeError(path, data, f"is not valid JSON ({error})") from None
 
 
 def json_object(data: bytes, path: str) -> dict[str, Any]:
-    """What a znode holds. Raises CorruptZnodeError."""
+    """Decodes a znode that holds a JSON object. Raises CorruptZnodeError."""
     value = _load(data, path)
     if not isinstance(value, dict):
-        raise CorruptZnodeError(path, data, "is no JSON object")
+        raise CorruptZnodeError(path, data, "is not a JSON object")
     return value

@@ -1,8 +1,8 @@
-"""The way between one simulated process and ZooKeeper: delay, cut, hold, and what of it arrives.
+"""The link between one simulated process and ZooKeeper, and its faults: delay, cut and hold.
 
-Both directions of a connection are a Pipe: in order, one item per turn of the receiver's loop, each `delay_us` after it
-was sent. A cut loses what has not arrived yet, except for so many of the oldest as are told or drawn: requests still have
-their effect and nobody hears of it; replies and events are still delivered.
+Each direction of a connection is a Pipe. It delivers in order, one item per iteration of the receiver's loop,
+`delay_us` after sending. A cut loses the items in flight, except for a given or random number of the oldest. Surviving
+requests are applied but not answered; surviving replies and events are delivered.
 """
 
 from __future__ import annotations
@@ -26,13 +26,13 @@ Call = Callable[..., None]
 
 
 class Pipe:
-    """Calls what was sent, in the receiver's loop: the next one only after those whom the one before has woken have run."""
+    """A FIFO of calls in the receiver's loop. Tasks that one call wakes run before the next call is delivered."""
 
-    __slots__ = ("_armed", "_delivering", "_held_us", "_last_us", "_loop", "_queue", "_scheduler", "_turn")
+    __slots__ = ("_armed", "_delivering", "_handle", "_held_us", "_last_us", "_loop", "_queue", "_scheduler")
 
     def __init__(self, loop: SimLoop) -> None:
         self._loop, self._scheduler = loop, loop.scheduler
-        self._turn = asyncio.Handle(self._deliver, (), loop)
+        self._handle = asyncio.Handle(self._deliver, (), loop)
         self._queue: deque[tuple[int, Call, tuple[Any, ...]]] = deque()
         self._last_us = 0
         self._held_us: int | None = None
@@ -42,7 +42,7 @@ class Pipe:
         return len(self._queue)
 
     def count(self, call: Call) -> int:
-        """How many of these calls are on their way."""
+        """Returns how many times `call` is queued."""
         return sum(sent == call for _, sent, _ in self._queue)
 
     @property
@@ -56,7 +56,7 @@ class Pipe:
             self._arm(due_us)
 
     def hold(self) -> None:
-        """What has not arrived by now waits for `release`."""
+        """Keeps items that have not arrived yet until `release`."""
         if self._held_us is None:
             self._held_us = self._scheduler.now_us
 
@@ -66,23 +66,23 @@ class Pipe:
             self._arm(self._queue[0][0])
 
     def break_off(self, arriving: int = 0) -> None:
-        """Of what has not arrived so far, the `arriving` oldest arrive now and the rest never.
+        """Delivers the `arriving` oldest items in flight now, and drops the rest.
 
-        What is sent from now on is the receiver's own, and is never held.
+        Items sent after this come from the receiver itself and are never held.
         """
         if self._armed and not self._delivering:
-            self._turn.cancel()  # it may be far off
-            self._turn, self._armed = asyncio.Handle(self._deliver, (), self._loop), False
-        here = len(self._queue) - self.on_the_way
-        self.keep_oldest(here + arriving)
+            self._handle.cancel()  # it may be scheduled far in the future
+            self._handle, self._armed = asyncio.Handle(self._deliver, (), self._loop), False
+        arrived = len(self._queue) - self.in_flight
+        self.keep_oldest(arrived + arriving)
         now_us = self._last_us = self._scheduler.now_us
-        for at in range(here, len(self._queue)):
+        for at in range(arrived, len(self._queue)):
             self._queue[at] = (now_us, *self._queue[at][1:])
         self.release()
 
     @property
-    def on_the_way(self) -> int:
-        """How many have not arrived yet."""
+    def in_flight(self) -> int:
+        """The number of items that have not arrived yet."""
         limit_us = self._scheduler.now_us if self._held_us is None else self._held_us
         return sum(due_us > limit_us for due_us, _, _ in self._queue)
 
@@ -92,7 +92,7 @@ class Pipe:
 
     def _arm(self, due_us: int) -> None:
         self._armed = True
-        self._scheduler.schedule(self._loop, due_us, self._turn)
+        self._scheduler.schedule(self._loop, due_us, self._handle)
 
     def _deliver(self) -> None:
         queue = self._queue
@@ -112,7 +112,7 @@ class Pipe:
 
 
 class Connection:
-    """One TCP connection of a client. `session` is the server's, once the handshake was answered."""
+    """One TCP connection of a client. `session` is the server-side session, set once the handshake succeeds."""
 
     __slots__ = ("chroot", "client", "link", "open", "session", "up")
 
@@ -122,29 +122,31 @@ class Connection:
         self.open = True
         self.session: ServerSession | None = None
 
-    # --- the client's end
+    # --- client side
 
-    def shake_hands(self, session_id: int, password: bytes, timeout_ms: int) -> None:
-        if not self._breaks():
-            self.up.send(self.link.late("upstream"), self.link.server.accept, self, session_id, password, timeout_ms)
+    def handshake(self, session_id: int, password: bytes, timeout_ms: int) -> None:
+        if not self._reset_by_toxic():
+            self.up.send(
+                self.link.sample_delay_us("upstream"), self.link.server.accept, self, session_id, password, timeout_ms
+            )
 
-    def _breaks(self) -> bool:
-        """Whether what is said breaks it."""
-        if breaks := self.link.resets("upstream"):
+    def _reset_by_toxic(self) -> bool:
+        """Breaks the connection if an upstream `reset_peer` toxic is active, and returns whether it did."""
+        if reset := self.link.resets("upstream"):
             self.break_off(delivered=0)
-        return breaks
+        return reset
 
     def send(self, request: Request | None, xid: int) -> None:
-        """`None`: closes the session. On a broken connection whose client has not delivered of it yet: nothing."""
-        if not self.open or self._breaks():
+        """Sends a request; None closes the session. Does nothing if the connection has broken unnoticed."""
+        if not self.open or self._reset_by_toxic():
             return
         if request is not None and self.link.server.on_submit is not None:
             self.link.server.on_submit(self.link.name, request)
-        self.up.send(self.link.late("upstream"), self.link.server.serve, self, request, xid)
+        self.up.send(self.link.sample_delay_us("upstream"), self.link.server.serve, self, request, xid)
 
     @property
     def attached(self) -> bool:
-        """Whether the client still holds it for its connection: the server may have closed it, which takes its time."""
+        """Whether the client still uses this connection. It may not have seen the server's close yet."""
         return self.client.connection is self
 
     @property
@@ -152,54 +154,57 @@ class Connection:
         return self.client.alive and (self.open or self.attached)
 
     @property
-    def flows(self) -> bool:
-        """Whether a ping would be answered."""
+    def responsive(self) -> bool:
+        """Whether the server would answer a ping."""
         server_loop = self.link.server.loop
         return self.open and not self.up.held and server_loop.alive and not server_loop.paused
 
-    # --- the server's end
+    # --- server side
 
-    def tell(self, call: Call, *args: Any) -> None:
+    def send_to_client(self, call: Call, *args: Any) -> None:
         if not self.open:
             return
         if self.link.resets("downstream"):
-            # Not now: the server may be telling all who watch.
+            # Deferred, because the server may be iterating over watchers.
             self.link.server.loop.call_soon(self.break_off, None, 0)
         else:
-            self.client.inbox.send(self.link.late("downstream"), call, *args)
+            self.client.inbox.send(self.link.sample_delay_us("downstream"), call, *args)
 
     def event(self, kind: WatchKind, path: str) -> None:
-        self.tell(self.client.on_watch, kind, path[len(self.chroot) :] or "/")
+        self.send_to_client(self.client.on_watch, kind, path[len(self.chroot) :] or "/")
 
     def close(self) -> None:
-        """By the server: the client learns of it after all that was sent before."""
-        self.tell(self.client.on_loss, self)
+        """Closes the connection from the server side. The client sees the close after everything sent before it."""
+        self.send_to_client(self.client.on_loss, self)
         self._ended(0)
 
     def close_with_session(self) -> None:
-        """As the answer to the client's request to close its session."""
-        self.tell(self.client.on_closed)
+        """Answers the client's request to close its session."""
+        self.send_to_client(self.client.on_closed)
         self._ended(0)
 
-    # --- whoever breaks it
+    # --- faults
 
     def break_off(self, arriving: int | None = None, delivered: int | None = None) -> None:
-        """Of the requests on their way the `arriving` oldest still have their effect, and of the replies and events on their
-        way the `delivered` oldest are delivered; None: drawn. Nothing is delivered over a link that is held."""
+        """Breaks the connection. Of the items in flight, only the oldest survive.
+
+        `arriving` requests are still applied, and `delivered` replies and events are still delivered. None picks a
+        random number. A held link delivers nothing.
+        """
         if self.attached:
             inbox = self.client.inbox
             if inbox.held:
                 delivered = 0
             elif delivered is None:
-                delivered = self.link.drawn(inbox.on_the_way)
+                delivered = self.link.random_count(inbox.in_flight)
             inbox.break_off(delivered)
             inbox.send(0, self.client.on_loss, self)
         self.abandon(arriving)
 
     def abandon(self, arriving: int | None = None) -> None:
-        """The client's end is gone."""
+        """Handles the loss of the client's end."""
         if self.open:
-            self._ended(self.link.drawn(len(self.up)) if arriving is None else arriving)
+            self._ended(self.link.random_count(len(self.up)) if arriving is None else arriving)
 
     def _ended(self, arriving: int) -> None:
         if self.open:
@@ -213,8 +218,8 @@ class ZkLink:
 
     def __init__(self, server: SimZooKeeper, name: str, delay_us: int, rng: NamedRng) -> None:
         self.server, self.name, self.delay_us = server, name, delay_us
-        """`delay_us`: how long everything is on the way, in each direction, without a toxic."""
-        self.draw = rng.stream(f"zookeeper/{name}")
+        """`delay_us` is the one-way delay without toxics."""
+        self.random = rng.stream(f"zookeeper/{name}")
         self.is_cut = False
         self._held: tuple[Stream, ...] = ()
         self._toxics: dict[str, Toxic] = {}
@@ -223,16 +228,16 @@ class ZkLink:
         self.grants: list[Connection] = []
         """The connections on which the server granted or resumed a session, oldest first."""
         self.rejected = False
-        """Whether the last handshake on it was refused: its session is gone."""
+        """Whether the server rejected the last handshake because the session had ended."""
 
-    def answered(self, connection: Connection, *, refused: bool) -> None:
-        """The server's answer to a handshake passes."""
-        self.rejected = refused
-        if not refused:
+    def record_handshake(self, connection: Connection, *, rejected: bool) -> None:
+        """Records the server's response to a handshake."""
+        self.rejected = rejected
+        if not rejected:
             self.grants.append(connection)
 
     def connect(self, client: SimSession, chroot: str) -> Connection | None:
-        """None: refused."""
+        """Returns a new connection, or None if it is refused."""
         if self.is_cut or not self.server.loop.alive:
             return None
         connection = Connection(self, client, chroot)
@@ -246,18 +251,18 @@ class ZkLink:
 
     @property
     def in_flight(self) -> int:
-        """How many requests are on their way."""
+        """The number of requests in flight."""
         return sum(len(connection.up) for connection in self._connections if connection.open)
 
     @property
     def undelivered_events(self) -> int:
-        """How many watch events are on their way to the process, or would be if its follower did not lag behind."""
-        behind = 0 if self.follower is None else self.follower.behind
+        """The number of watch events in flight, plus the transactions that a lagging follower has not applied."""
+        lag_txns = 0 if self.follower is None else self.follower.behind
         clients = [connection.client for connection in self._connections if connection.attached]
-        return behind + sum(client.inbox.count(client.on_watch) for client in clients)
+        return lag_txns + sum(client.inbox.count(client.on_watch) for client in clients)
 
     def cut(self, arriving: int | None = None, delivered: int | None = None) -> None:
-        """Resets the connections and refuses new ones until `heal`. For the numbers see Connection.break_off. Idempotent."""
+        """Resets the connections, and refuses new ones until `heal`. Idempotent. See `Connection.break_off`."""
         self.is_cut = True
         self.reset(arriving, delivered)
 
@@ -266,19 +271,21 @@ class ZkLink:
         for connection in self._connections:
             connection.break_off(arriving, delivered)
 
-    def drawn(self, most: int) -> int:
-        return self.draw.randint(0, most) if most else 0
+    def random_count(self, maximum: int) -> int:
+        return self.random.randint(0, maximum) if maximum else 0
 
     @property
     def toxics(self) -> tuple[Toxic, ...]:
         return tuple(self._toxics.values())
 
     def impair(self, toxic: Toxic) -> None:
-        """`latency`, `timeout` 0 and `reset_peer` 0: nothing here has bytes. A cut is in force with the next `hold`."""
+        """Adds a toxic. Only `latency`, `timeout` 0 and `reset_peer` 0 apply, because this link carries no bytes.
+
+        A cut takes effect at the next call of `hold`.
+        """
         self._toxics[toxic.name] = toxic
 
     def restore(self, toxic: Toxic) -> None:
-        """Takes it back."""
         self._toxics.pop(toxic.name, None)
 
     @property
@@ -286,38 +293,40 @@ class ZkLink:
         """The directions that a toxic has cut."""
         return tuple(toxic.stream for toxic in self._toxics.values() if toxic.is_cut)
 
-    def late(self, stream: Stream) -> int:
-        """How long what is said now in this direction is on its way, in microseconds."""
+    def sample_delay_us(self, stream: Stream) -> int:
+        """Returns the delay in microseconds of an item sent now in this direction, including jitter."""
         toxic = self._toxics.get(Toxic(LATENCY, stream).name)
         if toxic is None:
             return self.delay_us
         jitter_us = toxic.attributes.get("jitter", 0) * 1000
-        spread_us = self.draw.randint(-jitter_us, jitter_us) if jitter_us else 0
+        spread_us = self.random.randint(-jitter_us, jitter_us) if jitter_us else 0
         return self.delay_us + max(0, toxic.attributes["latency"] * 1000 + spread_us)
 
-    def usual_us(self, stream: Stream) -> int:
-        """As `late`, without jitter."""
+    def base_delay_us(self, stream: Stream) -> int:
+        """Returns the delay in microseconds without jitter."""
         toxic = self._toxics.get(Toxic(LATENCY, stream).name)
         return self.delay_us + (0 if toxic is None else toxic.attributes["latency"] * 1000)
 
     def resets(self, stream: Stream) -> bool:
-        """Whether what is said in this direction breaks the connection."""
+        """Returns whether sending in this direction resets the connection."""
         return Toxic(RESET_PEER, stream).name in self._toxics
 
     async def round_trip_us(self, loop: SimLoop) -> int:
-        """How long a question from a process on `loop`, which changes nothing, and its answer are on the way."""
-        began_us, answered = self.server.loop.scheduler.now_us, loop.create_future()
+        """Measures the round-trip time of a probe from a process on `loop`."""
+        start_us, answered = self.server.loop.scheduler.now_us, loop.create_future()
         if self._held or any(map(self.resets, STREAMS)):
-            await answered  # nobody answers: what is held passes when the asker does not wait any more
-        there, back = Pipe(self.server.loop), Pipe(loop)
-        there.send(self.late("upstream"), lambda: back.send(self.late("downstream"), answered.set_result, None))
+            await answered  # never completes, so the caller times out
+        outbound, inbound = Pipe(self.server.loop), Pipe(loop)
+        outbound.send(
+            self.sample_delay_us("upstream"),
+            lambda: inbound.send(self.sample_delay_us("downstream"), answered.set_result, None),
+        )
         await asyncio.shield(answered)
-        return self.server.loop.scheduler.now_us - began_us
+        return self.server.loop.scheduler.now_us - start_us
 
     def follow(self, lag_us: int) -> None:
-        """The process talks to a follower from now on, which lags behind; its connections are reset as by a move.
-
-        Again: only the lag changes.
+        """Moves the process to a follower that lags by `lag_us`, resetting its connections. Later calls change only the
+        lag.
         """
         if self.follower is None:
             self.reset()
@@ -327,8 +336,10 @@ class ZkLink:
         self.follower.rearm()
 
     def hold(self, held: tuple[Stream, ...] = STREAMS) -> None:
-        """Nothing passes any more in these directions, and nobody is told; connections stay until a client hears nothing
-        for too long. What was held in another direction arrives now. Idempotent."""
+        """Silently blocks the directions in `held`, and releases the others. Idempotent.
+
+        Connections stay open until the client times out.
+        """
         changed = [stream for stream in STREAMS if (stream in held) != (stream in self._held)]
         self._held = held
         for connection in self._connections:
@@ -339,7 +350,7 @@ class ZkLink:
                     _hold_or_release(connection.client.inbox, stream in held)
 
     def heal(self) -> None:
-        """Ends `cut` and `hold`: what was held arrives now. Idempotent."""
+        """Reverts `cut` and `hold`, and delivers the held items. Idempotent."""
         self.is_cut = False
         self.hold(())
 

@@ -1,4 +1,4 @@
-"""What one simulated server has of the data: a tree, the watches on it, and the answers to reads; a follower that lags."""
+"""One simulated server's copy of the data (tree, watches, reads), and a follower that lags behind the leader."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class Replica:
     def __init__(self, tree: Tree, watches: Watches) -> None:
         self.tree, self.watches = tree, watches
 
-    # The answers to reads; a ZkError is an answer. A broken connection leaves no watch.
+    # Reads return a ZkError instead of raising it. A closed connection sets no watch.
 
     def get_data(self, connection: Connection, request: GetData) -> Node | ZkError:
         path = full_path(connection.chroot, request.path)
@@ -72,7 +72,7 @@ class Replica:
         return znode.read() if isinstance(read, GetData) else Children(tuple(sorted(znode.children)))
 
     def fire(self) -> None:
-        """After a write: the watches of what it has changed, in the order of its changes."""
+        """Fires the watches for the changes of the last write, in order."""
         changes = self.tree.changes
         for kind, path in changes:
             self.watches.fire(kind, path)
@@ -80,12 +80,12 @@ class Replica:
 
 
 class Follower:
-    """A server that has every transaction `lag_us` after the leader. What holds for the sessions of its link:
+    """A server that applies every transaction `lag_us` after the leader. It guarantees to its sessions:
 
-    - a read sees all transactions up to some point, and that point never goes back;
-    - the answer to a write comes when the follower has the write, so whoever has it can read it;
-    - later requests of the session wait for that answer;
-    - a watch event comes before the first answer that shows what fired it.
+    - a read sees a prefix of the transactions, and that prefix never shrinks;
+    - a write is answered once the follower has applied it, so a client reads its own writes;
+    - later requests of the session wait for that response;
+    - a watch event arrives before the first response that reflects its change.
     """
 
     def __init__(self, server: SimZooKeeper, lag_us: int) -> None:
@@ -93,64 +93,64 @@ class Follower:
         self.replica = Replica(server.tree_type(), server.watches_type())
         self._server = server
         self._applied = 0
-        self._behind: dict[Connection, _Behind] = {}
+        self._pending: dict[Connection, _PendingWrite] = {}
         self._timer: asyncio.TimerHandle | None = None
         self.catch_up()
         self.lag_us = lag_us
 
-    def keeps(self, connection: Connection, request: Request | None, xid: int) -> bool:
-        """Whether the request is behind a write whose answer waits: then it comes back when its time has come."""
-        if (behind := self._behind.get(connection)) is None:
+    def defer(self, connection: Connection, request: Request | None, xid: int) -> bool:
+        """Queues the request if an earlier write of the connection awaits its response. Returns whether it did."""
+        if (pending := self._pending.get(connection)) is None:
             return False
-        behind.requests.append((request, xid))
+        pending.requests.append((request, xid))
         return True
 
     @property
     def zxid(self) -> int:
-        """The newest transaction that is here."""
+        """The zxid of the last applied transaction."""
         return self._server.txns[self._applied - 1][1].zxid if self._applied else 0
 
     @property
     def behind(self) -> int:
-        """How many transactions are not here yet."""
+        """The number of transactions that are not applied yet."""
         return len(self._server.txns) - self._applied
 
-    def answer(self, connection: Connection, answer: object) -> None:
-        """Of a write that the leader has done just now."""
-        self._behind[connection] = _Behind(len(self._server.txns), answer)
+    def respond(self, connection: Connection, result: object) -> None:
+        """Sends the response to a write that the leader has just logged, once this follower has applied the write."""
+        self._pending[connection] = _PendingWrite(len(self._server.txns), result)
         self.catch_up()
 
     def forget(self, connection: Connection) -> None:
         self.replica.watches.forget(connection)
-        self._behind.pop(connection, None)
+        self._pending.pop(connection, None)
 
-    def learn(self) -> None:
-        """The leader has logged a transaction."""
+    def schedule_next(self) -> None:
+        """Schedules the next transaction, after the leader has logged one."""
         if self._timer is None and self._applied < len(self._server.txns):
             due_us = self._server.txns[self._applied][0] + self.lag_us
             self._timer = self._server.loop.call_at(due_us / 1e6, self._due)
 
     def rearm(self) -> None:
-        """After a change of the lag, or of the server's process."""
+        """Reschedules the timer after the lag has changed or the server has restarted."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self.learn()
+        self.schedule_next()
 
     def _due(self) -> None:
         self._timer = None
         self.catch_up()
-        self.learn()
+        self.schedule_next()
 
     def catch_up(self) -> None:
         txns, until_us = self._server.txns, self._server.scheduler.now_us - self.lag_us
         while self._applied < len(txns) and txns[self._applied][0] <= until_us:
             self._apply(txns[self._applied][1])
             self._applied += 1
-        for connection, behind in list(self._behind.items()):
-            if behind.position <= self._applied and self._behind.pop(connection, None) is not None:
-                connection.tell(connection.client.on_reply, behind.answer, self.zxid)
-                for request, xid in behind.requests:
+        for connection, pending in list(self._pending.items()):
+            if pending.position <= self._applied and self._pending.pop(connection, None) is not None:
+                connection.send_to_client(connection.client.on_reply, pending.result, self.zxid)
+                for request, xid in pending.requests:
                     self._server.serve(connection, request, xid)
 
     def _apply(self, txn: Txn) -> None:
@@ -174,13 +174,13 @@ class Follower:
             tree.delete(op.path, ANY_VERSION, zxid=txn.zxid)
 
 
-class _Behind:
-    """A write whose answer waits until `position` transactions are here, and the requests behind it."""
+class _PendingWrite:
+    """A write whose response waits until `position` transactions are applied, and the requests queued behind it."""
 
-    __slots__ = ("answer", "position", "requests")
+    __slots__ = ("position", "requests", "result")
 
-    def __init__(self, position: int, answer: object) -> None:
-        self.position, self.answer = position, answer
+    def __init__(self, position: int, result: object) -> None:
+        self.position, self.result = position, result
         self.requests: list[tuple[Request | None, int]] = []
 
 

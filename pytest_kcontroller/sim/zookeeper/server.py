@@ -1,10 +1,11 @@
-"""A simulated ZooKeeper server: sessions, the answers to requests, and its transaction log.
+"""A simulated ZooKeeper server: sessions, request handling and the transaction log.
 
-Every request is done in the moment in which it arrives, in one order for all clients, as a standalone server does it. A
-watch event is sent before the reply to the write that fired it, and before every later reply on its connection.
+Like a standalone server, it applies each request on arrival, in one order for all clients. A watch event is sent before
+the reply to the write that fired it, and before every later reply on its connection.
 
-Random programs give the same transcripts and the same transaction log here and on a real server. The port does not reach,
-so there is none of it here: ACLs, quotas, containers and TTLs, persistent watches, and an ensemble that elects a leader.
+Differential tests check that random programs give the same results and transaction log as on a real server. Features
+that ZkSession does not expose are missing: ACLs, quotas, containers, TTLs, persistent watches and ensemble leader
+election.
 """
 
 from __future__ import annotations
@@ -35,13 +36,13 @@ from pytest_kcontroller.zookeeper.txn import Op, Txn
 TICK_MS = 200
 MAX_SESSION_MS = 60_000
 DELAY_US = 250
-"""From a process to ZooKeeper, and back."""
+"""The default one-way delay between a process and ZooKeeper."""
 
 FIRST_SESSION = 0x1000_0000_0000_0001
 
 
 class ServerSession:
-    """What the server knows of a session. `connection` is the one that it is used on, None after a loss."""
+    """The server's state of a session. `connection` is None while the client is disconnected."""
 
     __slots__ = ("closing", "connection", "id", "password", "timeout_ms", "touched_us")
 
@@ -50,11 +51,11 @@ class ServerSession:
         self.password = session_id.to_bytes(16, "big")
         self.connection: Connection | None = None
         self.closing = False
-        """It has ended for its client; its ephemerals may still be there (`removal_delay_us`)."""
+        """True once the session has ended. Its ephemerals may remain for `removal_delay_us`."""
 
 
 class SimZooKeeper:
-    """One server. It is a process of its own (`loop`), which can be paused, stopped and started again."""
+    """A ZooKeeper server. It runs as its own simulated process (`loop`), which can be paused, stopped and restarted."""
 
     tree_type: ClassVar[type[Tree]] = Tree
     watches_type: ClassVar[type[Watches]] = Watches
@@ -77,14 +78,14 @@ class SimZooKeeper:
         self.links: dict[str, ZkLink] = {}
         self.zxid = 0
         self.txns: list[tuple[int, Txn]] = []
-        """The transaction log: each with its time in microseconds of the run."""
+        """The transaction log, as (run time in microseconds, transaction)."""
         self.followers: list[Follower] = []
         self.removal_delay_us = 0
-        """So long after a session has ended its ephemerals are removed."""
+        """The delay between the end of a session and the deletion of its ephemerals."""
         self.on_request: Callable[[str, Request, bool], None] | None = None
-        """Called with the link's name, before (False) and after (True) a request is done; it may cut the link then."""
+        """Called with the link name before (False) and after (True) a request is applied. It may cut the link."""
         self.on_submit: Callable[[str, Request], None] | None = None
-        """Called with the link's name before a client's request leaves, which may be held by it."""
+        """Called with the link name before a client sends a request. It may hold the link."""
         self._rng, self._delay_us = rng, delay_us
         self._tick_ms, self._max_session_ms = tick_ms, max_session_ms
         self._last_session = FIRST_SESSION - 1
@@ -96,18 +97,18 @@ class SimZooKeeper:
             Multi: self._multi,
         }
 
-    # --- for faults
+    # --- faults
 
     def link(self, name: str) -> ZkLink:
-        """Of the process that is called so."""
+        """Returns the link of the named process."""
         if (found := self.links.get(name)) is None:
             found = self.links[name] = ZkLink(self, name, self._delay_us, self._rng)
         return found
 
     def expire(self, session_id: int) -> None:
-        """As a second client does that resumes the session and closes it: the first one loses its connection before.
+        """Ends a session as a second client would, by resuming and closing it. The owner loses its connection first.
 
-        Raises KeyError if there is no such session, or it ends already.
+        Raises KeyError if the session does not exist or is already closing.
         """
         session = self.sessions[session_id]
         if session.closing:
@@ -117,27 +118,27 @@ class SimZooKeeper:
         self._end(session, cxid=1)
 
     def stop(self) -> None:
-        """Crashes the server. What it has logged stays; what was on its way to it is lost."""
+        """Crashes the server. Logged transactions survive, and requests in flight are lost."""
         for link in self.links.values():
             link.reset(0)
         self.scheduler.kill(self.loop)
 
     def start(self) -> None:
-        """After `stop`: sessions have their whole time again, as their clients cannot have reached the server meanwhile."""
+        """Restarts the server. Every session gets a full timeout again, since its client could not reach the server."""
         self.loop = self.scheduler.process(self.name)
         for session in list(self.sessions.values()):
             if session.closing:
                 self._close(session, cxid=0)
             else:
                 session.touched_us = self.scheduler.now_us
-                self._watch_over(session)
+                self._check_expiry(session)
         for follower in self.followers:
             follower.rearm()
 
     # --- connections
 
     def accept(self, connection: Connection, session_id: int, password: bytes, timeout_ms: int) -> None:
-        """A handshake. Session 0: a new one."""
+        """Handles a handshake. Session id 0 requests a new session."""
         if not connection.open:
             return
         if session_id == 0:
@@ -145,19 +146,21 @@ class SimZooKeeper:
         else:
             known = self.sessions.get(session_id)
             if known is None or known.closing or known.password != password:
-                connection.link.answered(connection, refused=True)
-                connection.tell(connection.client.on_expired)
+                connection.link.record_handshake(connection, rejected=True)
+                connection.send_to_client(connection.client.on_expired)
                 return
             session = known
             if session.connection is not None:
                 session.connection.close()
             session.touched_us = self.scheduler.now_us
         session.connection, connection.session = connection, session
-        connection.link.answered(connection, refused=False)
-        connection.tell(connection.client.on_connected, connection, session.id, session.password, session.timeout_ms)
+        connection.link.record_handshake(connection, rejected=False)
+        connection.send_to_client(
+            connection.client.on_connected, connection, session.id, session.password, session.timeout_ms
+        )
 
     def forget(self, connection: Connection) -> None:
-        """It has ended, and its watches with it."""
+        """Removes a closed connection and its watches."""
         self.replica.watches.forget(connection)
         if connection.link.follower is not None:
             connection.link.follower.forget(connection)
@@ -166,7 +169,7 @@ class SimZooKeeper:
             session.connection = None
 
     def touch(self, connection: Connection, at_us: int) -> None:
-        """A ping. It is no message: nothing else would come of it."""
+        """Records a ping. Pings are not sent as messages, because they have no other effect."""
         if connection.session is not None:
             connection.session.touched_us = max(connection.session.touched_us, at_us)
 
@@ -179,21 +182,21 @@ class SimZooKeeper:
         self.sessions[session.id] = session
         self.zxid += 1
         self._log(session.id, 0, "create-session", timeout_ms=granted)
-        self._watch_over(session)
+        self._check_expiry(session)
         return session
 
-    def _watch_over(self, session: ServerSession) -> None:
-        """One timer per session: when it comes it looks whether the session was heard of meanwhile."""
+    def _check_expiry(self, session: ServerSession) -> None:
+        """Expires the session if it is overdue. Otherwise sets its single timer to check again at the deadline."""
         expired_ms = session.touched_us // 1000 + session.timeout_ms
         due_us = (expired_ms // self._tick_ms + 1) * self._tick_ms * 1000
         if due_us > self.scheduler.now_us:
-            self.loop.call_at(due_us / 1e6, self._watch_on, session)
+            self.loop.call_at(due_us / 1e6, self._on_expiry_timer, session)
         else:
             self._end(session, cxid=0)
 
-    def _watch_on(self, session: ServerSession) -> None:
+    def _on_expiry_timer(self, session: ServerSession) -> None:
         if session.id in self.sessions and not session.closing:
-            self._watch_over(session)
+            self._check_expiry(session)
 
     def _end(self, session: ServerSession, cxid: int) -> None:
         session.closing = True
@@ -217,7 +220,7 @@ class SimZooKeeper:
     # --- requests
 
     def serve(self, connection: Connection, request: Request | None, xid: int) -> None:
-        """Does one request and sends its answer. None: closes the session."""
+        """Applies one request and sends the response. None closes the session."""
         session = connection.session
         if session is None or session.closing or session.id not in self.sessions:
             return
@@ -225,26 +228,26 @@ class SimZooKeeper:
             return  # the session has moved to another connection
         session.touched_us = self.scheduler.now_us
         follower = connection.link.follower
-        if follower is not None and follower.keeps(connection, request, xid):
+        if follower is not None and follower.defer(connection, request, xid):
             return
         if request is None:
             session.connection = None
             self._end(session, xid)
             connection.close_with_session()
             return
-        look, was_open = self.on_request, connection.open
-        if look is not None:
-            look(connection.link.name, request, False)
+        callback, was_open = self.on_request, connection.open
+        if callback is not None:
+            callback(connection.link.name, request, False)
             if was_open and not connection.open:
-                return  # lost before it had its effect
-        answer = self._handlers[type(request)](connection, request, xid)
-        if look is not None:
-            look(connection.link.name, request, True)
+                return  # lost before it was applied
+        response = self._handlers[type(request)](connection, request, xid)
+        if callback is not None:
+            callback(connection.link.name, request, True)
         if follower is not None and type(request) not in READS:
-            follower.answer(connection, answer)
+            follower.respond(connection, response)
         else:
             zxid = self.zxid if follower is None else follower.zxid
-            connection.tell(connection.client.on_reply, answer, zxid)
+            connection.send_to_client(connection.client.on_reply, response, zxid)
 
     def _read(self, connection: Connection, request: Request, xid: int) -> object:
         follower = connection.link.follower
@@ -257,9 +260,9 @@ class SimZooKeeper:
         self.zxid += 1
         try:
             result, op = self._apply(request, connection.chroot, session.id)
-        except ZkError as refused:
-            self._log(session.id, xid, "error", error=_code(refused))
-            return _of_client(refused, request.path)
+        except ZkError as failure:
+            self._log(session.id, xid, "error", error=_code(failure))
+            return _with_client_path(failure, request.path)
         self._log(session.id, xid, op.type, ops=(op,))
         self._fire()
         return result
@@ -274,14 +277,14 @@ class SimZooKeeper:
         for op in request.ops:
             try:
                 result, entry = self._apply(op, connection.chroot, session.id)
-            except ZkError as refused:
+            except ZkError as failure:
                 self.tree.roll_back()
                 rest = len(request.ops) - len(logged) - 1
-                logged += [Op(type="error", code=_code(refused)), *[Op(type="error", code=RolledBackError.code)] * rest]
-                answer: list[object] = [RolledBackError(other.path) for other in request.ops]
-                answer[len(results)] = _of_client(refused, op.path)
+                logged += [Op(type="error", code=_code(failure)), *[Op(type="error", code=RolledBackError.code)] * rest]
+                response: list[object] = [RolledBackError(other.path) for other in request.ops]
+                response[len(results)] = _with_client_path(failure, op.path)
                 self._log(session.id, xid, "multi", ops=tuple(logged))
-                return tuple(answer)
+                return tuple(response)
             results.append(result)
             logged.append(entry)
         self.tree.commit()
@@ -290,18 +293,18 @@ class SimZooKeeper:
         return tuple(results)
 
     def _apply(self, op: WriteOp, chroot: str, session_id: int) -> tuple[object, Op]:
-        """The result and what the log says. Raises ZkError."""
+        """Applies one write, and returns its result and its log entry. Raises ZkError."""
         path = full_path(chroot, op.path)
         if isinstance(op, SetData):
             znode = self.tree.set_data(path, op.data, op.version, zxid=self.zxid, now_ms=self._now_ms())
             return znode.read().stat, Op(type="set", path=path, data=op.data, version=znode.version)
         if isinstance(op, Create):
             owner = session_id if op.ephemeral else 0
-            made = self.tree.create(
+            created = self.tree.create(
                 path, op.data, owner=owner, sequence=op.sequence, zxid=self.zxid, now_ms=self._now_ms()
             )
-            return Created(made[len(chroot) :] or "/", self.tree.find(made).read().stat), Op(
-                type="create", path=made, data=op.data, version=0, ephemeral=op.ephemeral
+            return Created(created[len(chroot) :] or "/", self.tree.find(created).read().stat), Op(
+                type="create", path=created, data=op.data, version=0, ephemeral=op.ephemeral
             )
         if isinstance(op, Delete):
             self.tree.delete(path, op.version, zxid=self.zxid)
@@ -339,17 +342,17 @@ class SimZooKeeper:
         )
         self.txns.append((self.scheduler.now_us, txn))
         for follower in self.followers:
-            follower.learn()
+            follower.schedule_next()
 
 
-def _code(refused: ZkError) -> int:
-    return refused.zk_code if isinstance(refused, UnexpectedZkError) else refused.code
+def _code(failure: ZkError) -> int:
+    return failure.zk_code if isinstance(failure, UnexpectedZkError) else failure.code
 
 
-def _of_client(refused: ZkError, path: str) -> ZkError:
-    """With the path that the client named: without chroot and sequence number."""
-    if refused.path == path:
-        return refused
-    if isinstance(refused, UnexpectedZkError):
-        return UnexpectedZkError(refused.zk_code, path)
-    return type(refused)(path)
+def _with_client_path(failure: ZkError, path: str) -> ZkError:
+    """Returns the error with the path that the client used, without chroot and sequence number."""
+    if failure.path == path:
+        return failure
+    if isinstance(failure, UnexpectedZkError):
+        return UnexpectedZkError(failure.zk_code, path)
+    return type(failure)(path)

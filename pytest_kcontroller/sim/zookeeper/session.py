@@ -1,8 +1,8 @@
-"""ZkSession on a simulated server: the client's end.
+"""The client side of a session on the simulated ZooKeeper server.
 
-It behaves as the adapter on kazoo does: after a loss the state comes first and then the failures of the requests that it
-took; watches are not set again; requests made meanwhile wait; it looks for the server until it is told that the session
-has expired.
+It behaves like the kazoo adapter. After a connection loss it reports the state change first, then fails the requests in
+flight. It does not restore watches, queues new requests, and keeps reconnecting until the server reports that the
+session has expired.
 """
 
 from __future__ import annotations
@@ -29,13 +29,15 @@ from pytest_kcontroller.zookeeper.session import (
 )
 
 RETRY_US = (50_000, 200_000)
-"""Between two attempts to connect, drawn."""
+"""The range of the random delay between connection attempts."""
 
 _ENDED = (SessionState.EXPIRED, SessionState.CLOSED)
 
 
 class SimConnector:
-    """Opens the sessions of one process, over the link of that name. See ZkConnector."""
+    """Implements ZkConnector for one simulated process, over the ZooKeeper link named `link` (default: the loop's
+    name).
+    """
 
     def __init__(
         self, server: SimZooKeeper, loop: SimLoop, *, timeout_ms: int, chroot: str = "", link: str | None = None
@@ -44,7 +46,7 @@ class SimConnector:
         self._link = server.link(link or loop.name)
 
     async def open(self, listener: Listener) -> SimSession:
-        """See ZkConnector. `listener` gets no event for the connection that this call waits for."""
+        """Opens a session. `listener` gets no event for the initial connection."""
         session = SimSession(self._link, self._loop, self._timeout_ms, self._chroot, listener)
         try:
             await session.connected()
@@ -55,12 +57,12 @@ class SimConnector:
 
 
 class SimSession:
-    """See ZkSession."""
+    """Implements ZkSession on the simulated server."""
 
     def __init__(self, link: ZkLink, loop: SimLoop, timeout_ms: int, chroot: str, listener: Listener) -> None:
-        self._link, self._loop, self._now = link, loop, loop.scheduler
+        self._link, self._loop, self._scheduler = link, loop, loop.scheduler
         self._chroot, self._listener = chroot, listener
-        self._asked_ms = timeout_ms
+        self._requested_timeout_ms = timeout_ms
         self._session_id, self._password, self._timeout_ms = 0, b"", 0
         self._state: SessionState | None = None
         self._closing = False
@@ -69,17 +71,17 @@ class SimSession:
         self._ready = False
         """The handshake is done: requests can be sent."""
         self._xid = 0
-        self._heard_us, self._unanswered_us = 0, -1
-        """When anything was delivered last; when a ping was sent last whose answer comes after the next one is due, if ever."""
+        self._last_response_us, self._unanswered_us = 0, -1
+        """When the server last responded, and when the last overdue ping was sent (-1: never)."""
         self._requests: deque[tuple[Request, asyncio.Future[object]]] = deque()
-        """Without an answer, oldest first: on their way or, while there is no connection, waiting."""
+        """The unanswered requests, oldest first: in flight, or queued while there is no connection."""
         self._ping_timer: asyncio.TimerHandle | None = None
         self._first: asyncio.Future[None] = loop.create_future()
         self._end: asyncio.Future[None] = loop.create_future()
         self.inbox = Pipe(loop)
         self._connect()
 
-    # --- the port
+    # --- ZkSession
 
     @property
     def session_id(self) -> int:
@@ -119,15 +121,14 @@ class SimSession:
         self.connection.send(request, self._xid)
 
     async def close(self) -> None:
-        """See ZkSession."""
         self.abandon()
         await asyncio.shield(self._end)
 
-    # --- its life
+    # --- lifecycle
 
     @property
     def alive(self) -> bool:
-        """Whether its process is."""
+        """Whether the client's process is running."""
         return self._loop.alive
 
     async def connected(self) -> None:
@@ -142,59 +143,63 @@ class SimSession:
             return
         if self._ready:
             self._send(None)
-            self._loop.call_at((self._now.now_us + round(CLOSE_GRACE_S * 1e6)) / 1e6, self._give_up)
+            self._loop.call_at((self._scheduler.now_us + round(CLOSE_GRACE_S * 1e6)) / 1e6, self._force_close)
         else:
-            self._give_up()
+            self._force_close()
 
-    def _give_up(self) -> None:
+    def _force_close(self) -> None:
         if not self._end.done():
             self._disconnect()
             self.inbox.break_off()
             self.inbox.send(0, self._finish, SessionState.CLOSED)
 
     def _connect(self) -> None:
-        """Until there is a connection or the session has ended."""
+        """Tries to connect, and retries until it succeeds or the session ends."""
         if self._closing or self._state in _ENDED or self.connection is not None:
             return
         self.connection = self._link.connect(self, self._chroot)
         if self.connection is None:
             self._retry()
         else:
-            self.connection.shake_hands(self._session_id, self._password, self._asked_ms)
+            self.connection.handshake(self._session_id, self._password, self._requested_timeout_ms)
             self._loop.call_at(
-                (self._now.now_us + self._asked_ms * 1000) / 1e6, self._give_up_handshake, self.connection
+                (self._scheduler.now_us + self._requested_timeout_ms * 1000) / 1e6,
+                self._on_handshake_timeout,
+                self.connection,
             )
 
-    def _give_up_handshake(self, connection: Connection) -> None:
-        """On a link so slow that no answer can come in time. The server never sees it: a proxy drops what it still has of a
-        connection that is closed."""
-        late_us = self._link.usual_us("upstream") + self._link.usual_us("downstream")
-        if connection is self.connection and not self._ready and late_us >= self._asked_ms * 1000:
+    def _on_handshake_timeout(self, connection: Connection) -> None:
+        """Aborts a handshake if the link is too slow for a response within the session timeout.
+
+        The server never sees the handshake, because a proxy drops the buffered data of a closed connection.
+        """
+        round_trip_us = self._link.base_delay_us("upstream") + self._link.base_delay_us("downstream")
+        if connection is self.connection and not self._ready and round_trip_us >= self._requested_timeout_ms * 1000:
             connection.break_off(arriving=0, delivered=0)
 
     def _retry(self) -> None:
-        self._loop.call_at((self._now.now_us + self._link.draw.randint(*RETRY_US)) / 1e6, self._connect)
+        self._loop.call_at((self._scheduler.now_us + self._link.random.randint(*RETRY_US)) / 1e6, self._connect)
 
     def _ping(self) -> None:
-        """Three times in a session's time-out. No message: the server's clock of this session is set directly.
+        """Pings three times per session timeout, by updating the server's session timer directly.
 
-        As kazoo's client, it gives the connection up when the next ping is due and this one's answer has not come.
+        Like kazoo, drops the connection if a ping is still unanswered when the next one is due.
         """
         connection = self.connection
         if connection is None or not self._ready:
             return
-        now_us, period_us = self._now.now_us, self._timeout_ms * 1000 // 3
-        there_us = self._link.usual_us("upstream")
-        back_us = there_us + self._link.usual_us("downstream")
-        flows = connection.flows and not self._link.resets("upstream")
-        if flows and there_us < 2 * period_us:
-            self._link.server.touch(connection, now_us + there_us)
-        if self._link.resets("upstream") or (flows and self._link.resets("downstream")):
-            connection.break_off(delivered=0)  # by the ping, or by its answer
+        now_us, period_us = self._scheduler.now_us, self._timeout_ms * 1000 // 3
+        upstream_us = self._link.base_delay_us("upstream")
+        round_trip_us = upstream_us + self._link.base_delay_us("downstream")
+        responsive = connection.responsive and not self._link.resets("upstream")
+        if responsive and upstream_us < 2 * period_us:
+            self._link.server.touch(connection, now_us + upstream_us)
+        if self._link.resets("upstream") or (responsive and self._link.resets("downstream")):
+            connection.break_off(delivered=0)  # reset by the ping or by its response
             return
-        if flows and not self.inbox.held and back_us < period_us:
-            self._heard_us = now_us + back_us
-        elif self._heard_us <= self._unanswered_us:
+        if responsive and not self.inbox.held and round_trip_us < period_us:
+            self._last_response_us = now_us + round_trip_us
+        elif self._last_response_us <= self._unanswered_us:
             connection.break_off(delivered=0)
             return
         else:
@@ -210,17 +215,17 @@ class SimSession:
         elif state == SessionState.CONNECTED:
             self._first.set_result(None)
 
-    # --- what arrives
+    # --- messages from the server
 
     def on_connected(self, connection: Connection, session_id: int, password: bytes, timeout_ms: int) -> None:
         if connection is not self.connection:
             return
         self._session_id, self._password, self._timeout_ms = session_id, password, timeout_ms
-        self._ready, self._heard_us = True, self._now.now_us
+        self._ready, self._last_response_us = True, self._scheduler.now_us
         self._xid = 0
         for request, _ in self._requests:
             self._send(request)
-        self._ping_timer = self._loop.call_at((self._now.now_us + timeout_ms * 1000 // 3) / 1e6, self._ping)
+        self._ping_timer = self._loop.call_at((self._scheduler.now_us + timeout_ms * 1000 // 3) / 1e6, self._ping)
         self._change(SessionState.CONNECTED)
 
     def on_expired(self) -> None:
@@ -229,22 +234,22 @@ class SimSession:
     def on_closed(self) -> None:
         self._finish(SessionState.CLOSED)
 
-    def on_reply(self, answer: object, zxid: int) -> None:
-        """`zxid`: the newest transaction of the server that made it."""
-        self._heard_us, self._last_zxid = self._now.now_us, zxid
+    def on_reply(self, result: object, zxid: int) -> None:
+        """Completes the oldest request. `zxid` is the last transaction on the responding server."""
+        self._last_response_us, self._last_zxid = self._scheduler.now_us, zxid
         _, future = self._requests.popleft()
-        if isinstance(answer, ZkError):
-            _fail(future, answer)
+        if isinstance(result, ZkError):
+            _fail(future, result)
         elif not future.done():
-            future.set_result(answer)
+            future.set_result(result)
 
     def on_watch(self, kind: WatchKind, path: str) -> None:
-        self._heard_us = self._now.now_us
-        if not self._closing:  # kazoo is deaf then, also for what closing itself deletes
+        self._last_response_us = self._scheduler.now_us
+        if not self._closing:  # like kazoo, ignore watches while closing, even for the session's own ephemerals
             self._listener(WatchEvent(kind, path))
 
     def on_loss(self, connection: Connection) -> None:
-        """The state first, then the failures of the requests that the connection took along, each in its turn."""
+        """Reports the state change, then fails the requests in flight, one per loop iteration."""
         if connection is not self.connection:
             return
         was_ready = self._ready
@@ -265,7 +270,7 @@ class SimSession:
             self._ping_timer.cancel()
         if connection is not None:
             connection.abandon()
-            self.inbox.release()  # only its own are in it now, and a hold is of the way
+            self.inbox.release()  # only the client's own items remain, and a hold applies only to the network
 
     def _finish(self, state: SessionState) -> None:
         if self._end.done():
@@ -281,4 +286,4 @@ class SimSession:
 def _fail(future: asyncio.Future[object], error: ZkError) -> None:
     if not future.done():
         future.set_exception(error)
-        future.exception()  # nobody need ask: asyncio would log each request that a lost session takes along
+        future.exception()  # marks it as retrieved, or asyncio would log every request of a lost session

@@ -1,7 +1,7 @@
-"""The tree of znodes of one simulated server, and what each write does to it: versions, zxids, sequences, ephemerals.
+"""The znode tree of a simulated server, with ZooKeeper's rules for versions, zxids, sequence numbers and ephemerals.
 
-A write either changes the tree and says in `changes` which watches it would fire, or raises a ZkError and changes nothing.
-Rules as of org.apache.zookeeper.server.PrepRequestProcessor and DataTree.
+A write either changes the tree and lists its watch events in `changes`, or raises a ZkError and changes nothing.
+Source: org.apache.zookeeper.server.PrepRequestProcessor and DataTree.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _RESERVED = ("/", "/zookeeper", "/zookeeper/config", "/zookeeper/quota")
 
 
 class Znode:
-    """`creates` counts the children ever made: the next sequence number, and what a Stat's cversion is reckoned from."""
+    """One znode. `creates` counts all children ever created; it gives the next sequence number and the cversion."""
 
     __slots__ = (
         "_read",
@@ -55,7 +55,7 @@ class Znode:
         self._read = None
 
     def read(self) -> Node:
-        """Made once per change: a node is read far more often than written."""
+        """Returns the data and Stat. Cached until the next change, since reads far outnumber writes."""
         if self._read is None:
             self._read = Node(self.data, self._stat())
         return self._read
@@ -76,14 +76,14 @@ class Znode:
 
 
 class Tree:
-    """As a new server has it: the root with ZooKeeper's own znodes."""
+    """A znode tree. It starts like that of a new server, with the root and ZooKeeper's reserved znodes."""
 
     def __init__(self) -> None:
         self.znodes: dict[str, Znode] = {}
         self.ephemerals: dict[int, dict[str, None]] = {}
-        """The paths of each session, in the order in which they were made."""
+        """The ephemeral paths of each session, in creation order."""
         self.changes: list[tuple[WatchKind, str]] = []
-        """What the write under way has changed, in its order; whoever fires the watches empties it."""
+        """The watch events of the current write, in order. `Replica.fire` clears the list."""
         self._undo: list[Callable[[], None]] | None = None
         for path in _RESERVED:
             self.znodes[path] = Znode(b"", 0, 0, 0)
@@ -99,7 +99,7 @@ class Tree:
     # --- writes
 
     def create(self, path: str, data: bytes, *, owner: int, sequence: bool, zxid: int, now_ms: int) -> str:
-        """The path as made. `owner`: the session of an ephemeral, else 0."""
+        """Creates a znode and returns its final path. `owner` is the session of an ephemeral, or 0."""
         parent_path = parent_of(path)
         parent = self.find(parent_path)
         if sequence:
@@ -162,17 +162,17 @@ class Tree:
             raise BadVersionError(path)
 
     def remove_ephemerals(self, session: int, *, zxid: int) -> tuple[str, ...]:
-        """Of a session that has ended. (The real server's order is that of a hash; here it is that of their creation.)"""
+        """Deletes a session's ephemerals in creation order (a real server uses hash order), and returns their paths."""
         paths = tuple(self.ephemerals.get(session, ()))
         for path in paths:
             self.delete(path, ANY_VERSION, zxid=zxid)
         self.ephemerals.pop(session, None)
         return paths
 
-    # --- a multi: all or nothing
+    # --- multi transactions
 
     def begin(self) -> None:
-        """From here on every write can be taken back."""
+        """Starts recording undo actions for `roll_back`."""
         self._undo = []
 
     def commit(self) -> None:
@@ -180,20 +180,20 @@ class Tree:
 
     def roll_back(self) -> None:
         undo, self._undo = self._undo or [], None
-        for take_back in reversed(undo):
-            take_back()
+        for revert in reversed(undo):
+            revert()
         self.changes.clear()
 
     def _uncreate(self, path: str, parent: Znode, pzxid: int) -> Callable[[], None]:
-        def take_back() -> None:
+        def revert() -> None:
             self._remove(path, self.znodes[path], parent)
             parent.creates -= 1
             parent.pzxid = pzxid
 
-        return take_back
+        return revert
 
     def _undelete(self, path: str, znode: Znode, parent: Znode, pzxid: int) -> Callable[[], None]:
-        def take_back() -> None:
+        def revert() -> None:
             self.znodes[path] = znode
             parent.children[name_of(path)] = None
             parent.pzxid = pzxid
@@ -201,7 +201,7 @@ class Tree:
             if znode.owner:
                 self.ephemerals.setdefault(znode.owner, {})[path] = None
 
-        return take_back
+        return revert
 
     def _remove(self, path: str, znode: Znode, parent: Znode) -> None:
         del self.znodes[path]
@@ -212,11 +212,11 @@ class Tree:
 
 
 def _unset(znode: Znode, data: bytes, version: int, mzxid: int, mtime_ms: int) -> Callable[[], None]:
-    def take_back() -> None:
+    def revert() -> None:
         znode.data, znode.version, znode.mzxid, znode.mtime_ms = data, version, mzxid, mtime_ms
         znode.changed()
 
-    return take_back
+    return revert
 
 
 def parent_of(path: str) -> str:
@@ -228,6 +228,6 @@ def name_of(path: str) -> str:
 
 
 def _check_path(path: str) -> None:
-    """As org.apache.zookeeper.common.PathUtils refuses them. (A character beyond U+FFFF is two surrogates in Java.)"""
+    """Rejects the paths that org.apache.zookeeper.common.PathUtils rejects. Java sees U+10000 and above as surrogates."""
     if (path != "/" and path[-1:] == "/") or path[:1] != "/" or _BAD_PATH.search(path):
         raise UnexpectedZkError(BAD_ARGUMENTS, path)

@@ -1,4 +1,4 @@
-"""One-shot watches of one simulated server: who is told of what."""
+"""The one-shot watches of a simulated server."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from pytest_kcontroller.zookeeper.session import WatchKind
 
 
 class Watcher(Protocol):
-    """A connection."""
+    """A connection that receives watch events."""
 
     def event(self, kind: WatchKind, path: str) -> None: ...
 
 
 class Watches:
-    """As org.apache.zookeeper.server.watch.WatchManager: one table for data and existence, one for children."""
+    """Mirrors org.apache.zookeeper.server.watch.WatchManager: one table for data and existence, one for children."""
 
     def __init__(self) -> None:
         self._data: dict[str, dict[Watcher, None]] = {}
@@ -27,7 +27,7 @@ class Watches:
         self._paths.setdefault(watcher, {})[path, children] = None
 
     def fire(self, kind: WatchKind, path: str) -> None:
-        """A deletion tells whoever watches the data and the children of a path once."""
+        """Fires and removes the matching watches. A watcher of both data and children gets a deletion only once."""
         woken = self._take(path, children=False) if kind != WatchKind.CHILDREN else {}
         if kind in (WatchKind.CHILDREN, WatchKind.DELETED):
             woken = woken | self._take(path, children=True)
@@ -35,7 +35,7 @@ class Watches:
             watcher.event(kind, path)
 
     def forget(self, watcher: Watcher) -> None:
-        """Its connection has ended."""
+        """Removes all watches of a closed connection."""
         for path, children in self._paths.pop(watcher, ()):
             table = self._children if children else self._data
             watchers = table[path]

@@ -1,10 +1,10 @@
-"""From schema files to typed message classes with their layouts: `make generated`.
+"""Compiles the schema files into typed message classes and their codecs. Run it with `make generated`.
 
-schema      the files as values
-source      fields as Python source
-layout      encoders and decoders
-modules     whole modules
+schema      parses the schema files
+source      renders field types, defaults and calls as Python source
+layout      generates encoders and decoders
+modules     generates whole modules
 
-What they make is `wire/messages/`, which is not edited by hand; a test holds it to the schemas. Whoever works on the
-compiler writes them with `python -m pytest_kcontroller.wire.generate`, which needs no message that works.
+Do not edit the output in `wire/messages/`; a test compares it with the schemas. When you change the compiler, run
+`python -m pytest_kcontroller.wire.generate`, which works even if the current output is broken.
 """

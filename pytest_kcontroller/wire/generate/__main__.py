@@ -1,4 +1,4 @@
-"""Writes wire/messages/ anew."""
+"""Regenerates wire/messages/."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
-"""The encoder and the decoder of one struct in one range of versions, as lines of Python.
+"""Generates the encoder and decoder of one struct for one range of versions.
 
-Neighbouring fields of a fixed size are packed at once, with the count of tagged fields behind them where that is 0.
+Adjacent fixed-size fields are packed in one call, together with a tagged field count of 0 that follows them.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _SIZES = {"?": 1, "b": 1, "B": 1, "h": 2, "H": 2, "i": 4, "q": 8, "d": 8, "16s":
 
 @dataclass
 class Names:
-    """What the lines use: names from wire.primitives, formats of the struct module, arrays of numbers by code."""
+    """Collects the names that the generated code needs: primitives, `struct` formats and numeric array codecs."""
 
     primitives: dict[str, None] = field(default_factory=dict)
     formats: dict[str, str] = field(default_factory=dict)
@@ -37,7 +37,7 @@ class Names:
         return name
 
     def format(self, codes: Sequence[str]) -> str:
-        """The name of a struct.Struct."""
+        """Registers a struct.Struct for these format codes, and returns its name."""
         name = "_" + "".join({"?": "t", "16s": "u"}.get(code, code) for code in codes)
         self.formats[name] = ">" + "".join(codes)
         return name
@@ -49,9 +49,9 @@ class Names:
 
 @dataclass(frozen=True, slots=True)
 class Group:
-    """Versions of a message with one layout.
+    """Consecutive versions of a message that share one layout.
 
-    `first`: struct -> the version after which its functions are named, the first one in which it is written the same way.
+    `first` maps each struct to the first version with the same encoding, after which its functions are named.
     """
 
     schema: MessageSchema
@@ -74,38 +74,38 @@ class Group:
         return f"_{verb}_{snake_case(struct)}_v{self.first[struct]}"
 
     def own(self) -> Iterator[StructSchema]:
-        """The structs whose functions are named after this group."""
+        """Returns the structs whose functions are generated for this group."""
         return (struct for struct in structs_of(self) if self.first[struct.name] == self.version)
 
 
 def groups(schema: MessageSchema) -> list[Group]:
-    """Neighbouring versions that have the same fields in the same form are one group."""
+    """Groups consecutive versions that have the same fields and encoding."""
     found: list[tuple[object, list[int]]] = []
-    for version in schema.spoken:
+    for version in schema.supported_versions:
         form = _form(schema, schema.by_name[schema.name], version)
         if found and found[-1][0] == form:
             found[-1][1].append(version)
         else:
             found.append((form, [version]))
     seen: list[tuple[object, int]] = []
-    made: list[Group] = []
+    result: list[Group] = []
     for _, versions in found:
         newest, first = versions[-1] == schema.versions.last, dict[str, int]()
         for struct in schema.structs:
             key = (struct.name, _form(schema, struct, versions[0]), newest and _has_structs(struct))
             first[struct.name] = next((version for known, version in seen if known == key), versions[0])
             seen.append((key, first[struct.name]))
-        made.append(Group(schema, tuple(versions), first))
-    return made
+        result.append(Group(schema, tuple(versions), first))
+    return result
 
 
 def _has_structs(struct: StructSchema) -> bool:
-    """Then it is written in another way in the newest version: see write_array."""
+    """A struct with nested structs needs a separate encoder for the newest version; see `write_array`."""
     return any(f.type.is_struct for f in struct.fields)
 
 
 def _form(schema: MessageSchema, struct: StructSchema, version: int) -> object:
-    """What decides how a struct, and all that is in it, is written."""
+    """Returns a key that is equal for versions in which the struct and its contents are encoded alike."""
     fields = [
         (
             f.name,
@@ -120,7 +120,7 @@ def _form(schema: MessageSchema, struct: StructSchema, version: int) -> object:
 
 
 def structs_of(group: Group) -> Iterator[StructSchema]:
-    """Those that exist in these versions."""
+    """Yields the structs that exist in the group's versions."""
     used = {group.schema.name}
     for struct in reversed(group.schema.structs):
         if struct.name in used:
@@ -165,14 +165,14 @@ def decoder(group: Group, struct: StructSchema, names: Names) -> list[str]:
 
 
 def _code(f: Field, group: Group) -> str | None:
-    """The struct code of a field of a fixed size."""
+    """Returns the `struct` format code of a fixed-size field, or None for any other field."""
     if f.type.array or f.type.is_struct:
         return None
     return "16s" if f.type.name == UUID else NUMBERS.get(f.type.name)
 
 
 Run = list[tuple[str, str]]
-"""Codes of the struct module with what is packed by them: an attribute of the message, or nothing for the count of tags."""
+"""Adjacent fixed-size values, as (format code, attribute). The attribute is empty for the tagged field count."""
 
 
 def _runs(group: Group, struct: StructSchema, *, bare_tags: bool) -> Iterator[Run | Field]:
@@ -221,7 +221,7 @@ def _element(group: Group, f: Field, verb: str) -> str:
 
 
 def _bytes(group: Group, f: Field, names: Names, value: str = "") -> str:
-    """An expression for the bytes of a field."""
+    """Returns an expression that encodes a field."""
     value = value or f"m.{f.name}"
     if (code := _code(f, group)) is not None:
         return f"{names.format([code])}.pack({value})"
@@ -262,7 +262,7 @@ def _null(group: Group, f: Field, names: Names) -> str:
 
 
 def _reader(group: Group, f: Field, names: Names) -> tuple[str, list[str]]:
-    """A function of wire.primitives, and what it is given before the bytes and the offset."""
+    """Returns the function that reads a field, and its arguments before the data and the offset."""
     plain = "" if group.flexible else "plain_"
     if f.type.is_struct:
         return names.primitive(f"read_{plain}array"), [_element(group, f, "decode")]
@@ -289,7 +289,7 @@ def _as_function(function: str, first: list[str]) -> str:
 
 
 def _read_tagged(group: Group, f: Field, names: Names) -> str:
-    """From the bytes of one tagged field."""
+    """Returns a statement that decodes one tagged field."""
     if (code := _code(f, group)) is not None:
         return f"(m.{f.name},) = {names.format([code])}.unpack(tagged[{f.tag}])"
     function, first = _reader(group, f, names)
@@ -297,7 +297,7 @@ def _read_tagged(group: Group, f: Field, names: Names) -> str:
 
 
 def _differs(f: Field) -> str:
-    """Whether a tagged field is not its default, which is not written."""
+    """Returns an expression that is true if a tagged field differs from its default. Defaults are not written."""
     default = default_value(f)
     if default in ("[]", "()", '""', 'b""', "False"):
         return f"m.{f.name}"

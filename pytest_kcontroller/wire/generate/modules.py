@@ -1,4 +1,4 @@
-"""Whole modules from schemas: one for each message, and the package's sign with the table of APIs."""
+"""Generates one module per message, and the package's `__init__` with the table of APIs."""
 
 from __future__ import annotations
 
@@ -7,21 +7,21 @@ from collections.abc import Iterable, Iterator, Sequence
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.wire.generate.layout import Group, Names, decoder, encoder, groups, structs_of
 from pytest_kcontroller.wire.generate.schema import MessageSchema, StructSchema, snake_case
-from pytest_kcontroller.wire.generate.source import annotation, default_value, may_be_left_out
+from pytest_kcontroller.wire.generate.source import annotation, default_value, is_optional
 
 PACKAGE = "pytest_kcontroller.wire.messages"
-_HEAD = "# Generated from wire/schemas by `make generated`: edit those."
+_HEAD = "# Generated from wire/schemas by `make generated`. Do not edit."
 
 
 def modules(schemas: Sequence[MessageSchema]) -> dict[str, str]:
-    """File name -> source. Raises UsageError if two structs have one name."""
+    """Returns the source of each file by name. Raises UsageError if two structs have the same name."""
     owners: dict[str, str] = {}
     for schema in schemas:
         for struct in schema.structs:
             if (other := owners.setdefault(struct.name, schema.name)) != schema.name:
                 raise UsageError(
                     f"{schema.name} and {other} both have a struct {struct.name}",
-                    hint="give one of them another name: names do not cross the wire",
+                    hint="rename one of them; struct names are not sent on the wire",
                 )
     files = {f"{snake_case(schema.name)}.py": message_module(schema) for schema in schemas}
     return {"__init__.py": package_module(schemas)} | files
@@ -31,7 +31,7 @@ def message_module(schema: MessageSchema) -> str:
     names, found = Names(), groups(schema)
     functions = [list(lines) for group in found for lines in _functions(group, names)]
     classes = [list(_class(schema, struct)) for struct in schema.structs]
-    head = [_HEAD, f'"""{schema.name} of API {schema.api_key}."""', "", "from __future__ import annotations", ""]
+    head = [_HEAD, f'"""{schema.name} (API key {schema.api_key})."""', "", "from __future__ import annotations", ""]
     head += [*_imports(schema, names), *_constants(names)]
     return _joined([head, *classes, *functions, _layouts(schema, found)])
 
@@ -48,7 +48,7 @@ def _functions(group: Group, names: Names) -> Iterator[list[str]]:
 
 def _imports(schema: MessageSchema, names: Names) -> Iterator[str]:
     fields = [f for struct in schema.structs for f in struct.fields]
-    if any(default_value(f) == "[]" and may_be_left_out(f, schema) for f in fields):
+    if any(default_value(f) == "[]" and is_optional(f, schema) for f in fields):
         yield "from dataclasses import dataclass, field"
     else:
         yield "from dataclasses import dataclass"
@@ -92,7 +92,7 @@ def _class(schema: MessageSchema, struct: StructSchema) -> Iterator[str]:
         yield f"    API_KEY = {schema.api_key}"
     for f in struct.fields:
         default = default_value(f)
-        if not may_be_left_out(f, schema):
+        if not is_optional(f, schema):
             yield f"    {f.name}: {annotation(f)}"
         elif default == "[]":
             yield f"    {f.name}: {annotation(f)} = field(default_factory=list)"
@@ -113,7 +113,7 @@ def _layouts(schema: MessageSchema, found: Sequence[Group]) -> list[str]:
 
 
 def package_module(schemas: Sequence[MessageSchema]) -> str:
-    lines = [_HEAD, '"""The messages that we speak, and the table of their APIs."""']
+    lines = [_HEAD, '"""The supported Kafka requests and responses, and the table of their APIs."""']
     lines += ["", "from __future__ import annotations", "", "from collections.abc import Mapping"]
     lines += ["from enum import IntEnum", "", "from pytest_kcontroller.wire.message import Api"]
     exported: list[str] = ["APIS", "ApiKey"]

@@ -1,6 +1,6 @@
-"""Schema files in the format of Kafka's message definitions, as values. Comments in them (// ...) are not read.
+"""Parses schema files in the format of Kafka's message definitions. `//` comments are ignored.
 
-What the compiler does not do is refused here: UsageError names the file, the field and what is missing.
+A feature that the compiler does not support raises a UsageError that names the file and the field.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ NUMBERS: Mapping[str, str] = {
     "int64": "q",
     "float64": "d",
 }
-"""Kafka's types of a fixed size, and their codes in the struct module."""
+"""Kafka's fixed-size types, and their format codes in the `struct` module."""
 UUID = "uuid"
 TEXTS = ("string", "bytes")
 _NEWEST = 2**15 - 1
@@ -34,7 +34,7 @@ _NEWEST = 2**15 - 1
 
 @dataclass(frozen=True, slots=True)
 class Versions:
-    """From `first` to `last`; none if that is less."""
+    """An inclusive version range. It is empty if `last` is less than `first`."""
 
     first: int
     last: int
@@ -55,7 +55,7 @@ NO_VERSIONS = Versions(0, -1)
 
 @dataclass(frozen=True, slots=True)
 class Type:
-    """`name` is a primitive's or a struct's; `array`: of many of them."""
+    """A field type: the primitive or struct `name`, or an array of it."""
 
     name: str
     array: bool = False
@@ -67,7 +67,7 @@ class Type:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Field:
-    """`name` in snake case. `default`: as the schema writes it, None if it says none."""
+    """A field. `name` is in snake case, and `default` is the schema's literal or None."""
 
     name: str
     type: Type
@@ -86,7 +86,7 @@ class Field:
 
 @dataclass(frozen=True, slots=True)
 class StructSchema:
-    """A message's own fields, or those of a struct inside it."""
+    """The top-level fields of a message, or the fields of a nested struct."""
 
     name: str
     about: str
@@ -95,7 +95,7 @@ class StructSchema:
 
 @dataclass(frozen=True, kw_only=True)
 class MessageSchema:
-    """One file. `structs`: those inside come before those that hold them, the message itself is the last."""
+    """One schema file. In `structs`, nested structs come before their parents, so the message itself is last."""
 
     api_key: int
     is_request: bool
@@ -106,11 +106,11 @@ class MessageSchema:
 
     @property
     def api_name(self) -> str:
-        """LeaderAndIsr for a LeaderAndIsrRequest."""
+        """The API name, such as LeaderAndIsr for LeaderAndIsrRequest."""
         return self.name.removesuffix("Request" if self.is_request else "Response")
 
     @property
-    def spoken(self) -> range:
+    def supported_versions(self) -> range:
         return range(self.versions.first, self.versions.last + 1)
 
     @cached_property
@@ -119,13 +119,13 @@ class MessageSchema:
 
 
 def load_schemas(folder: Path = SCHEMAS) -> tuple[MessageSchema, ...]:
-    """All files of `folder`, by API key, requests first. Raises UsageError."""
+    """Loads all schemas in `folder`, sorted by API key with requests first. Raises UsageError."""
     schemas = sorted((load_schema(path) for path in folder.glob("*.json")), key=lambda s: (s.api_key, not s.is_request))
     for request, response in zip(schemas[::2], schemas[1::2], strict=False):
         pair = (request.is_request, response.is_request) == (True, False)
         if not pair or (request.api_key, request.versions) != (response.api_key, response.versions):
             raise UsageError(
-                f"{request.name} and {response.name} are not the two messages of one API, in the same versions",
+                f"{request.name} and {response.name} are not a request and response of the same API and versions",
                 where=str(folder),
                 hint="an API is two files, a request and a response, with the same apiKey and validVersions",
             )
@@ -135,18 +135,18 @@ def load_schemas(folder: Path = SCHEMAS) -> tuple[MessageSchema, ...]:
 
 
 def load_schema(path: Path) -> MessageSchema:
-    """Raises UsageError."""
+    """Loads one schema file. Raises UsageError."""
     text = re.sub(r"^\s*//.*$", "", path.read_text(encoding="utf-8"), flags=re.MULTILINE)
     try:
         content = json.loads(text)
-    except ValueError as bad:
-        raise UsageError(f"this is no JSON: {bad}", where=str(path)) from None
+    except ValueError as error:
+        raise UsageError(f"invalid JSON: {error}", where=str(path)) from None
     try:
         return parse_schema(content)
-    except UsageError as bad:
-        raise UsageError(bad.what, where=str(path), hint=bad.hint) from None
-    except (KeyError, TypeError, ValueError) as bad:
-        raise UsageError(f"this is no schema of a message: {bad!r}", where=str(path)) from bad
+    except UsageError as error:
+        raise UsageError(error.what, where=str(path), hint=error.hint) from None
+    except (KeyError, TypeError, ValueError) as error:
+        raise UsageError(f"invalid message schema: {error!r}", where=str(path)) from error
 
 
 def parse_schema(content: Mapping[str, Any]) -> MessageSchema:
@@ -161,7 +161,7 @@ def parse_schema(content: Mapping[str, Any]) -> MessageSchema:
     )
     for struct in schema.structs:
         for field in struct.fields:
-            _refuse_unknown(schema, struct, field)
+            _check_supported(schema, struct, field)
     return schema
 
 
@@ -185,19 +185,19 @@ def _field(content: Mapping[str, Any]) -> Field:
     )
 
 
-def _refuse_unknown(schema: MessageSchema, struct: StructSchema, field: Field) -> None:
+def _check_supported(schema: MessageSchema, struct: StructSchema, field: Field) -> None:
     kind = field.type
-    missing = None
+    unsupported = None
     if kind.is_struct and (not kind.array or kind.name not in schema.by_name):
-        missing = "a struct that is not in an array, or has no fields in place"
+        unsupported = "a struct that is not in an array, or has no fields in place"
     elif not kind.is_struct and kind.name not in (*NUMBERS, UUID, *TEXTS):
-        missing = f"the type {kind.name}"
+        unsupported = f"the type {kind.name}"
     elif kind.array and kind.name in (UUID, "bool", "bytes"):
-        missing = f"an array of {kind.name}"
-    if missing is not None:
+        unsupported = f"an array of {kind.name}"
+    if unsupported is not None:
         raise UsageError(
-            f"{struct.name}.{field.name}: the compiler does not know {missing}",
-            hint="teach it in wire/generate/ and wire/primitives.py, or speak other versions only",
+            f"{struct.name}.{field.name}: the compiler does not support {unsupported}",
+            hint="add support in wire/generate/ and wire/primitives.py, or drop the versions that need it",
         )
 
 

@@ -1,4 +1,4 @@
-"""Fields as Python source: their types and defaults, and calls that break where ruff would break them."""
+"""Renders field types, defaults and calls as Python source, with the line breaks that ruff would choose."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ def _scalar(name: str) -> str:
     return {UUID: "bytes", "string": "str", "bytes": "bytes"}.get(name, name)
 
 
-def may_be_left_out(f: Field, schema: MessageSchema) -> bool:
-    """By the schema's default, or because there are versions without it."""
-    return f.default is not None or not all(f.in_body(version) for version in schema.spoken)
+def is_optional(f: Field, schema: MessageSchema) -> bool:
+    """Returns whether a field is optional: it has a default, or some versions lack it."""
+    return f.default is not None or not all(f.in_body(version) for version in schema.supported_versions)
 
 
 def default_value(f: Field) -> str:
-    """Source: the schema's default, else what Kafka's classes begin with."""
+    """Returns the source of a field's default: that of the schema, or else the one that Kafka's classes use."""
     kind = annotation(f).removesuffix(" | None")
     if f.default is None and f.type.array:
         return "[]" if kind.startswith("list") else "()"
@@ -46,7 +46,7 @@ def default_value(f: Field) -> str:
 
 
 def call(indent: int, function: str, args: Sequence[str], *, outer: str = "") -> list[str]:
-    """`function(args)`, inside of `outer(...)`: in one line, or one argument a line."""
+    """Renders `outer(function(args))` on one line, or with one argument per line if that is too long."""
     before, after = (f"{outer}(", ")") if outer else ("", "")
     pad = " " * indent
     if len(line := f"{pad}{before}{function}({', '.join(args)}){after}") <= WIDTH:
@@ -59,7 +59,7 @@ def call(indent: int, function: str, args: Sequence[str], *, outer: str = "") ->
 
 
 def define(name: str, parameters: str, result: str) -> list[str]:
-    """The head of a function."""
+    """Renders a function signature."""
     if len(line := f"def {name}({parameters}) -> {result}:") <= WIDTH:
         return [line]
     return [f"def {name}(", *(f"    {each}," for each in parameters.split(", ")), f") -> {result}:"]

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""The messages that we speak, and the table of their APIs."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""The supported Kafka requests and responses, and the table of their APIs."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AllocateProducerIdsRequest of API 67."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AllocateProducerIdsRequest (API key 67)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _iqB = Struct(">iqB")
 
 @dataclass(slots=True, kw_only=True)
 class AllocateProducerIdsRequest(Request[AllocateProducerIdsResponse]):
-    """Broker to controller: ids for producers."""
+    """Broker to controller: allocate a block of producer ids."""
 
     API_KEY = 67
     broker_id: int

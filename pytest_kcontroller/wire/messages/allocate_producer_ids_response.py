@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AllocateProducerIdsResponse of API 67."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AllocateProducerIdsResponse (API key 67)."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _ihqiB = Struct(">ihqiB")
 
 @dataclass(slots=True, kw_only=True)
 class AllocateProducerIdsResponse(Response):
-    """The next block of ids."""
+    """The allocated block of producer ids."""
 
     API_KEY = 67
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AlterPartitionReassignmentsRequest of API 45."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AlterPartitionReassignmentsRequest (API key 45)."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class ReassignableTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class AlterPartitionReassignmentsRequest(Request[AlterPartitionReassignmentsResponse]):
-    """Client to controller: these replicas instead; null: as before."""
+    """Client to controller: reassign partitions. Null replicas cancel a reassignment."""
 
     API_KEY = 45
     timeout_ms: int = 60000

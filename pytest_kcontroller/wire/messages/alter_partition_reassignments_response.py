@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AlterPartitionReassignmentsResponse of API 45."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AlterPartitionReassignmentsResponse (API key 45)."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class ReassignableTopicResponse(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class AlterPartitionReassignmentsResponse(Response):
-    """Whether each reassignment has begun."""
+    """Whether each reassignment was accepted."""
 
     API_KEY = 45
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AlterPartitionRequest of API 56."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AlterPartitionRequest (API key 56)."""
 
 from __future__ import annotations
 

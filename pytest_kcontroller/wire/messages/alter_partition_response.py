@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""AlterPartitionResponse of API 56."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""AlterPartitionResponse (API key 56)."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class AlteredTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class AlterPartitionResponse(Response):
-    """The state of each partition, or an error."""
+    """The new state of each partition, or an error."""
 
     API_KEY = 56
     throttle_time_ms: int

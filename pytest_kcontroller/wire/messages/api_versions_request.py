@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ApiVersionsRequest of API 18."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ApiVersionsRequest (API key 18)."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pytest_kcontroller.wire.primitives import NO_TAGS, read_string, skip_tagged
 
 @dataclass(slots=True, kw_only=True)
 class ApiVersionsRequest(Request[ApiVersionsResponse]):
-    """Anybody to anybody: which requests do you serve?"""
+    """Client to broker: list the supported APIs."""
 
     API_KEY = 18
     client_software_name: str = ""

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ApiVersionsResponse of API 18."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ApiVersionsResponse (API key 18)."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ class FinalizedFeatureKey(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ApiVersionsResponse(Response):
-    """The APIs that are served, with their versions."""
+    """The supported APIs and their version ranges."""
 
     API_KEY = 18
     error_code: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ControlledShutdownRequest of API 7."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ControlledShutdownRequest (API key 7)."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _iqB = Struct(">iqB")
 
 @dataclass(slots=True, kw_only=True)
 class ControlledShutdownRequest(Request[ControlledShutdownResponse]):
-    """Broker to controller: I am about to stop."""
+    """Broker to controller: move leadership away before this broker stops."""
 
     API_KEY = 7
     broker_id: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ControlledShutdownResponse of API 7."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ControlledShutdownResponse (API key 7)."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ class RemainingPartition(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ControlledShutdownResponse(Response):
-    """What it still leads."""
+    """The partitions that the broker still leads."""
 
     API_KEY = 7
     error_code: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""CreatePartitionsRequest of API 37."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""CreatePartitionsRequest (API key 37)."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class CreatePartitionsTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class CreatePartitionsRequest(Request[CreatePartitionsResponse]):
-    """Client to controller: these topics shall have so many partitions."""
+    """Client to controller: increase the partition count of topics."""
 
     API_KEY = 37
     topics: list[CreatePartitionsTopic]

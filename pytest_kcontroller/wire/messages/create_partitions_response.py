@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""CreatePartitionsResponse of API 37."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""CreatePartitionsResponse (API key 37)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class CreatePartitionsTopicResult(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class CreatePartitionsResponse(Response):
-    """What became of each topic."""
+    """The result for each topic."""
 
     API_KEY = 37
     throttle_time_ms: int

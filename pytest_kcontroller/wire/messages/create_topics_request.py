@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""CreateTopicsRequest of API 19."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""CreateTopicsRequest (API key 19)."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ class CreatableTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class CreateTopicsRequest(Request[CreateTopicsResponse]):
-    """Client to controller: make these topics."""
+    """Client to controller: create topics."""
 
     API_KEY = 19
     topics: list[CreatableTopic]

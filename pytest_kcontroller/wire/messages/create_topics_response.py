@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""CreateTopicsResponse of API 19."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""CreateTopicsResponse (API key 19)."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class CreatableTopicResult(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class CreateTopicsResponse(Response):
-    """What was made of each topic."""
+    """The result and the settings of each topic."""
 
     API_KEY = 19
     throttle_time_ms: int = 0

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DeleteTopicsRequest of API 20."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DeleteTopicsRequest (API key 20)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DeleteTopicsResponse of API 20."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DeleteTopicsResponse (API key 20)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class DeletableTopicResult(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class DeleteTopicsResponse(Response):
-    """What became of each topic."""
+    """The result for each topic."""
 
     API_KEY = 20
     throttle_time_ms: int = 0

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DescribeClusterRequest of API 60."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DescribeClusterRequest (API key 60)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ _tbB = Struct(">?bB")
 
 @dataclass(slots=True, kw_only=True)
 class DescribeClusterRequest(Request[DescribeClusterResponse]):
-    """Client to broker: who is there."""
+    """Client to broker: list the brokers and the controller."""
 
     API_KEY = 60
     include_cluster_authorized_operations: bool

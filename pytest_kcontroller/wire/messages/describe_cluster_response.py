@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DescribeClusterResponse of API 60."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DescribeClusterResponse (API key 60)."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ class DescribeClusterBroker(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class DescribeClusterResponse(Response):
-    """Brokers and controller, as the broker was told."""
+    """The brokers and the controller, from the broker's metadata cache."""
 
     API_KEY = 60
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DescribeConfigsRequest of API 32."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DescribeConfigsRequest (API key 32)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class DescribeConfigsResource(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class DescribeConfigsRequest(Request[DescribeConfigsResponse]):
-    """Client to broker: the settings of these topics and brokers."""
+    """Client to broker: read the settings of topics and brokers."""
 
     API_KEY = 32
     resources: list[DescribeConfigsResource]

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""DescribeConfigsResponse of API 32."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""DescribeConfigsResponse (API key 32)."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class DescribeConfigsResult(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class DescribeConfigsResponse(Response):
-    """Their values, and where those come from."""
+    """The value and source of each setting."""
 
     API_KEY = 32
     throttle_time_ms: int

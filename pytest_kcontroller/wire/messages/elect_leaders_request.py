@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ElectLeadersRequest of API 43."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ElectLeadersRequest (API key 43)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class ElectLeadersTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ElectLeadersRequest(Request[ElectLeadersResponse]):
-    """Client to controller: elect preferred leaders, or unclean ones."""
+    """Client to controller: run preferred or unclean leader elections."""
 
     API_KEY = 43
     election_type: int = 0

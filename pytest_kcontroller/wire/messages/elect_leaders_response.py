@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ElectLeadersResponse of API 43."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ElectLeadersResponse (API key 43)."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class ReplicaElectionResult(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ElectLeadersResponse(Response):
-    """How each election ended."""
+    """The result of each election."""
 
     API_KEY = 43
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""IncrementalAlterConfigsRequest of API 44."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""IncrementalAlterConfigsRequest (API key 44)."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class AlterConfigsResource(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class IncrementalAlterConfigsRequest(Request[IncrementalAlterConfigsResponse]):
-    """Client to broker: change these settings."""
+    """Client to broker: change settings of topics and brokers."""
 
     API_KEY = 44
     resources: list[AlterConfigsResource]

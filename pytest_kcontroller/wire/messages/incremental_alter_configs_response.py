@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""IncrementalAlterConfigsResponse of API 44."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""IncrementalAlterConfigsResponse (API key 44)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class AlterConfigsResourceResponse(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class IncrementalAlterConfigsResponse(Response):
-    """What became of the settings of each."""
+    """The result for each resource."""
 
     API_KEY = 44
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""LeaderAndIsrRequest of API 4."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""LeaderAndIsrRequest (API key 4)."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""LeaderAndIsrResponse of API 4."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""LeaderAndIsrResponse (API key 4)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class LeaderAndIsrTopicError(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class LeaderAndIsrResponse(Response):
-    """An error per partition."""
+    """An error code per partition."""
 
     API_KEY = 4
     error_code: int

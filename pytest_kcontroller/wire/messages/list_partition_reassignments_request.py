@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ListPartitionReassignmentsRequest of API 46."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ListPartitionReassignmentsRequest (API key 46)."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class ListPartitionReassignmentsTopics(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ListPartitionReassignmentsRequest(Request[ListPartitionReassignmentsResponse]):
-    """Client to controller: which partitions are being reassigned."""
+    """Client to controller: list the reassignments in progress."""
 
     API_KEY = 46
     timeout_ms: int = 60000

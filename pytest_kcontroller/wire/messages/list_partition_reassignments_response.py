@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""ListPartitionReassignmentsResponse of API 46."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""ListPartitionReassignmentsResponse (API key 46)."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class OngoingTopicReassignment(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class ListPartitionReassignmentsResponse(Response):
-    """Those that are, with the replicas that come and go."""
+    """The partitions being reassigned, with their adding and removing replicas."""
 
     API_KEY = 46
     throttle_time_ms: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""MetadataRequest of API 3."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""MetadataRequest (API key 3)."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class MetadataRequestTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class MetadataRequest(Request[MetadataResponse]):
-    """Client to broker: who is there, and who leads what."""
+    """Client to broker: read the brokers and the partition leaders."""
 
     API_KEY = 3
     topics: list[MetadataRequestTopic] | None

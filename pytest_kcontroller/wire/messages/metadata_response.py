@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""MetadataResponse of API 3."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""MetadataResponse (API key 3)."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ class MetadataResponseTopic(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class MetadataResponse(Response):
-    """Brokers, controller and partitions, as the broker was told."""
+    """The brokers, controller and partitions, from the broker's metadata cache."""
 
     API_KEY = 3
     throttle_time_ms: int = 0

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""StopReplicaRequest of API 5."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""StopReplicaRequest (API key 5)."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class StopReplicaTopicState(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class StopReplicaRequest(Request[StopReplicaResponse]):
-    """Controller to broker: stop, and maybe delete, these replicas."""
+    """Controller to broker: stop, and optionally delete, these replicas."""
 
     API_KEY = 5
     controller_id: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""StopReplicaResponse of API 5."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""StopReplicaResponse (API key 5)."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class StopReplicaPartitionError(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class StopReplicaResponse(Response):
-    """An error per partition."""
+    """An error code per partition."""
 
     API_KEY = 5
     error_code: int

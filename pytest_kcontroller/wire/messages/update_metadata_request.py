@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""UpdateMetadataRequest of API 6."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""UpdateMetadataRequest (API key 6)."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class UpdateMetadataBroker(Entry):
 
 @dataclass(slots=True, kw_only=True)
 class UpdateMetadataRequest(Request[UpdateMetadataResponse]):
-    """Controller to broker: who is live, who leads what."""
+    """Controller to broker: update the live brokers and partition states in the metadata cache."""
 
     API_KEY = 6
     controller_id: int

@@ -1,5 +1,5 @@
-# Generated from wire/schemas by `make generated`: edit those.
-"""UpdateMetadataResponse of API 6."""
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""UpdateMetadataResponse (API key 6)."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _hB = Struct(">hB")
 
 @dataclass(slots=True, kw_only=True)
 class UpdateMetadataResponse(Response):
-    """One error."""
+    """A single error code."""
 
     API_KEY = 6
     error_code: int

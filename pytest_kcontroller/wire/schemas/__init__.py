@@ -1,1 +1,1 @@
-"""The messages that we speak, in the format of Kafka's own message definitions: two files are an API (wire/generate)."""
+"""The supported Kafka messages in Kafka's JSON definition format, two files per API. wire/generate compiles them."""

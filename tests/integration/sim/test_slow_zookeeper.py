@@ -1,4 +1,4 @@
-"""`latency` to ZooKeeper in simulated time costs what it costs a real client (kazoo): the connection, then the session."""
+"""Simulated ZooKeeper latency has the same effect as on kazoo: first the connection is lost, then the session."""
 
 from __future__ import annotations
 
@@ -38,11 +38,11 @@ duration_s = 5
     ("delay_ms", "states"),
     [
         (150, {"connected"}),
-        (450, {"connected", "suspended"}),  # a ping's answer is later than the next ping
-        (900, {"connected", "suspended", "expired"}),  # no connection comes about in a session's time-out
+        (450, {"connected", "suspended"}),  # the ping response arrives after the next ping is due
+        (900, {"connected", "suspended", "expired"}),  # no handshake completes within the session timeout
     ],
 )
-def test_it_costs_the_connection_and_then_the_session(tmp_path: Path, delay_ms: int, states: set[str]) -> None:
+def test_latency_costs_the_connection_and_then_the_session(tmp_path: Path, delay_ms: int, states: set[str]) -> None:
     (tmp_path / "slow.toml").write_text(SLOW.format(delay_ms=delay_ms))
     command = ("campaign", "run", tmp_path / "slow.toml", "--backend", "sim", "--out", tmp_path)
     done = run_kcontroller(*command, timeout=scaled(60))

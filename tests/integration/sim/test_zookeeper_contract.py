@@ -1,4 +1,4 @@
-"""What holds of every ZooKeeper server of ours, embedded or in a container."""
+"""The contract of the real ZooKeeper servers, embedded or in a container."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = pytest.mark.slow
 
 LIMIT_S = 20
 GRANTED_MS = {60_000: 100.0, 4000: 4.0, 400: 0.3}
-"""-> asked for, in seconds. Who has the shortest comes last: on a busy machine it soon has none."""
+"""Granted milliseconds -> requested seconds. The shortest is last, because it expires quickly on a busy machine."""
 
 Use = Callable[[ZooKeeper], Awaitable[None]]
 
@@ -58,7 +58,7 @@ async def write_and_read(server: ZooKeeper) -> None:
 
 
 def listeners(port: int) -> set[str]:
-    """Without who has the same number at another address of the loopback network: that is not the server."""
+    """Returns the addresses that listen on `port`, except unrelated servers on other loopback addresses."""
     found = {
         connection.laddr.ip.removeprefix("::ffff:")
         for connection in psutil.net_connections("tcp")
@@ -67,9 +67,7 @@ def listeners(port: int) -> set[str]:
     return {ip for ip in found if ip == "127.0.0.1" or not ip.startswith("127.")}
 
 
-def test_it_answers_on_loopback_only_when_start_returns_and_is_gone_after_stop(
-    image: str | None, tmp_path: Path
-) -> None:
+def test_server_listens_on_loopback_only_between_start_and_stop(image: str | None, tmp_path: Path) -> None:
     async def use(server: ZooKeeper) -> None:
         assert "Mode: standalone" in await server.four_letter_word("srvr")
         assert (await server.version()).startswith("3.")
@@ -80,7 +78,7 @@ def test_it_answers_on_loopback_only_when_start_returns_and_is_gone_after_stop(
     with_server(image, tmp_path, use)
 
 
-def test_the_negotiated_timeout_of_a_session_is_the_servers(image: str | None, tmp_path: Path) -> None:
+def test_server_reports_negotiated_session_timeouts(image: str | None, tmp_path: Path) -> None:
     async def use(server: ZooKeeper) -> None:
         async with within(scaled(LIMIT_S)):
             while not await all_granted(server):
@@ -90,9 +88,9 @@ def test_the_negotiated_timeout_of_a_session_is_the_servers(image: str | None, t
 
 
 async def all_granted(server: ZooKeeper) -> bool:
-    """False: one of the sessions has ended before the server was asked, and tells nothing."""
+    """Checks the granted timeouts. Returns False, for a retry, if a session ended before the server was queried."""
     loop = asyncio.get_running_loop()
-    clients = [KazooClient(str(server.address), timeout=asked_s) for asked_s in GRANTED_MS.values()]
+    clients = [KazooClient(str(server.address), timeout=requested_s) for requested_s in GRANTED_MS.values()]
     try:
         for client in clients:
             await loop.run_in_executor(None, client.start, scaled(LIMIT_S))
@@ -108,9 +106,9 @@ async def all_granted(server: ZooKeeper) -> bool:
             client.close()
 
 
-@pytest.mark.parametrize("apart", [False, True], ids=["log-with-data", "log-apart"])
-def test_the_transaction_log_is_readable_while_it_runs_and_after(
-    image: str | None, tmp_path: Path, apart: bool
+@pytest.mark.parametrize("separate", [False, True], ids=["log-with-data", "separate-log"])
+def test_transaction_log_is_readable_while_running_and_after_stop(
+    image: str | None, tmp_path: Path, separate: bool
 ) -> None:
     servers = []
 
@@ -119,9 +117,9 @@ def test_the_transaction_log_is_readable_while_it_runs_and_after(
         server.export_log(tmp_path / "while-it-runs")
         servers.append(server)
 
-    with_server(image, tmp_path, use, **({"txn_log": tmp_path / "apart"} if apart else {}))
+    with_server(image, tmp_path, use, **({"txn_log": tmp_path / "apart"} if separate else {}))
     (server,) = servers
-    if apart:
+    if separate:
         assert server.txn_log_directory.parent == tmp_path / "apart"
     originals = {file.name: file.read_bytes() for file in server.txn_log_directory.glob("log.*")}
     server.take_log(tmp_path / "stopped")
@@ -137,7 +135,7 @@ def check_log(data: bytes) -> None:
     assert data[:4] == b"ZKLG"
     assert struct.unpack(">i", data[4:8]) == (2,)
     at, zxids, texts = 16, [], b""
-    while at < len(data):  # checksum, length, record, the byte that says that it is whole
+    while at < len(data):  # checksum, length, record, end-of-record byte
         (length,) = struct.unpack(">i", data[at + 8 : at + 12])
         record = data[at + 12 : at + 12 + length]
         assert data[at + 12 + length : at + 13 + length] == b"B"

@@ -58,7 +58,7 @@ from tests.tools.zookeeper_programs import (
 )
 
 PROGRAMS = int(os.environ.get("KC_DIFFERENTIAL", "12"))
-"""The nightly size is 500. A tenth more expire naturally, a fifth more lose connections."""
+"""Nightly runs use 500. Another 10 % of programs test natural expiry, and another 20 % connection loss."""
 LIMIT_S = 30
 OPCODES = {Create: 1, Delete: 2, Exists: 3, GetData: 4, SetData: 5, GetChildren: 12, Multi: 14, MultiRead: 22}
 
@@ -78,7 +78,7 @@ class RealServer:
         return await KazooConnector(f"{address}{self._root}", timeout_ms=self._timeout_ms).open(listener)
 
     async def expire(self, client: str, session: ZkSession) -> None:
-        await self.silence(client)  # else it may take its session back for a moment, and tell of that
+        await self.silence(client)  # or the client may briefly resume its session and report that
         await close_session(self._address, session.session_id, session.password, timeout_s=scaled(LIMIT_S))
         await self.heal(client)
 
@@ -92,7 +92,7 @@ class RealServer:
         self._relays[client].heal()
 
     def txns(self) -> Sequence[Txn]:
-        """Those since the last program."""
+        """Returns the transactions since the previous program."""
         return self._log.poll()
 
     async def stop(self) -> None:
@@ -119,7 +119,7 @@ async def _on_the_real_server(image: str | None, directory: Path) -> tuple[Trans
 
     try:
         await asyncio.get_running_loop().run_in_executor(None, admin.start, scaled(LIMIT_S))
-        drawn = {seed: await transcript(f"/p{seed}", program(seed), TIMEOUT_MS) for seed in range(1, PROGRAMS + 1)}
+        regular = {seed: await transcript(f"/p{seed}", program(seed), TIMEOUT_MS) for seed in range(1, PROGRAMS + 1)}
         silent = {
             seed: await transcript(f"/s{seed}", silent_program(seed), SILENT_TIMEOUT_MS)
             for seed in range(1, max(1, PROGRAMS // 10) + 1)
@@ -128,12 +128,12 @@ async def _on_the_real_server(image: str | None, directory: Path) -> tuple[Trans
         admin.stop()
         admin.close()
         await server.stop()
-    return drawn, silent
+    return regular, silent
 
 
 @pytest.fixture(scope="module")
 def both(_kc_image: str | None, tmp_path_factory: pytest.TempPathFactory) -> tuple[Transcripts, Transcripts]:
-    """The transcripts of the real server, by seed. Nobody else uses it: zxids count every transaction."""
+    """The real server's transcripts by seed. The server is dedicated, because zxids count every transaction."""
     return asyncio.run(_on_the_real_server(_kc_image, tmp_path_factory.mktemp("differential")))
 
 
@@ -146,8 +146,8 @@ def compare(real: Transcripts, simulate: Callable[[int], list[str]]) -> None:
     differing = {seed: lines for seed, lines in real.items() if lines != simulate(seed)}
     for seed, lines in differing.items():
         found = list(difflib.unified_diff(lines, simulate(seed), "real", "simulated", lineterm="", n=4))
-        told = "\n".join(found[:40])
-        pytest.fail(f"{len(differing)} of {len(real)} programs differ; seed {seed}:\n{told}", pytrace=False)
+        diff = "\n".join(found[:40])
+        pytest.fail(f"{len(differing)} of {len(real)} programs differ; seed {seed}:\n{diff}", pytrace=False)
 
 
 @pytest.mark.slow
@@ -209,11 +209,11 @@ def test_transcripts_with_lost_connections_are_equal(
     compare(real, lambda seed: simulated(lossy_program(seed)))
 
 
-# --- the comparison sees what it should: each of these servers is wrong in one thing ----------------------------------
+# --- the comparison detects bugs: each of these servers has one -------------------------------------------------------
 
 
 class _OrderSwapped(SimZooKeeper):
-    """The parent hears of a child before whoever waits for the child itself."""
+    """Fires the parent's child watch before the watch on the child itself."""
 
     def _fire(self) -> None:
         self.tree.changes.reverse()
@@ -233,18 +233,18 @@ class _EventAfterReply(SimZooKeeper):
 
 class _ExpiryWithoutEvent(SimZooKeeper):
     def _close(self, session: ServerSession, cxid: int) -> None:
-        self.replica.watches, kept = Watches(), self.replica.watches
+        self.replica.watches, saved = Watches(), self.replica.watches
         super()._close(session, cxid)
-        self.replica.watches = kept
+        self.replica.watches = saved
 
 
-class _RefusalTakesNoZxid(SimZooKeeper):
+class _ErrorTakesNoZxid(SimZooKeeper):
     def _single(self, connection: Connection, request: WriteOp, xid: int) -> object:
         before = self.zxid
-        answer = super()._single(connection, request, xid)
-        if isinstance(answer, ZkError):
+        result = super()._single(connection, request, xid)
+        if isinstance(result, ZkError):
             self.zxid = before
-        return answer
+        return result
 
 
 class _FailedReadSetsAWatch(SimZooKeeper):
@@ -255,7 +255,7 @@ class _FailedReadSetsAWatch(SimZooKeeper):
 
 
 class _LosesAWatch(Watches):
-    """Of two who wait for the same, one is told."""
+    """Notifies only one of several watchers of a path."""
 
     def _take(self, path: str, *, children: bool) -> dict[Watcher, None]:
         return dict(list(super()._take(path, children=children).items())[:1])
@@ -270,7 +270,7 @@ class _FiresTwice(Watches):
                 self.add(watcher, path, children=False)
 
 
-class _DeletionTellsTwice(Watches):
+class _DeletionNotifiesTwice(Watches):
     def fire(self, kind: WatchKind, path: str) -> None:
         children = self._take(path, children=True) if kind == WatchKind.DELETED else {}
         super().fire(kind, path)
@@ -280,7 +280,7 @@ class _DeletionTellsTwice(Watches):
 
 class _VersionNotChecked(Tree):
     def check_version(self, znode: Znode, version: int, path: str) -> None:
-        """Everybody is right."""
+        """Accepts any version."""
 
 
 class _MultiNotAtomic(Tree):
@@ -290,16 +290,16 @@ class _MultiNotAtomic(Tree):
 
 
 class _SequenceReused(Tree):
-    """Numbered by the children that are there, not by those that ever were."""
+    """Derives sequence numbers from the current children instead of all children ever created."""
 
     def create(self, path: str, data: bytes, *, owner: int, sequence: bool, zxid: int, now_ms: int) -> str:
         parent = self.find(parent_of(path))
-        made, there = parent.creates, len(parent.children)
-        parent.creates = there
+        creates, current = parent.creates, len(parent.children)
+        parent.creates = current
         try:
             return super().create(path, data, owner=owner, sequence=sequence, zxid=zxid, now_ms=now_ms)
         finally:
-            parent.creates += made - there
+            parent.creates += creates - current
 
 
 class _EphemeralNotRemoved(Tree):
@@ -320,24 +320,24 @@ class _StaleCversion(Tree):
 
     def delete(self, path: str, version: int, *, zxid: int) -> None:
         parent = self.znodes.get(parent_of(path))
-        kept = parent.read() if parent is not None else None
+        saved = parent.read() if parent is not None else None
         super().delete(path, version, zxid=zxid)
         if parent is not None:
-            parent._read = kept
+            parent._read = saved
 
 
 class _ChildrenBelowEphemerals(Tree):
     def create(self, path: str, data: bytes, *, owner: int, sequence: bool, zxid: int, now_ms: int) -> str:
         parent = self.find(parent_of(path))
-        kept, parent.owner = parent.owner, 0
+        saved, parent.owner = parent.owner, 0
         try:
             return super().create(path, data, owner=owner, sequence=sequence, zxid=zxid, now_ms=now_ms)
         finally:
-            parent.owner = kept
+            parent.owner = saved
 
 
-SERVERS = (_OrderSwapped, _EventAfterReply, _ExpiryWithoutEvent, _RefusalTakesNoZxid, _FailedReadSetsAWatch)
-WATCHES = (_LosesAWatch, _FiresTwice, _DeletionTellsTwice)
+SERVERS = (_OrderSwapped, _EventAfterReply, _ExpiryWithoutEvent, _ErrorTakesNoZxid, _FailedReadSetsAWatch)
+WATCHES = (_LosesAWatch, _FiresTwice, _DeletionNotifiesTwice)
 TREES = (
     _VersionNotChecked,
     _MultiNotAtomic,
@@ -359,5 +359,5 @@ def _faulty() -> list[type[SimZooKeeper]]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("server_type", _faulty(), ids=lambda fault: fault.__name__.strip("_"))
-def test_a_planted_fault_is_seen(real: Transcripts, server_type: type[SimZooKeeper]) -> None:
+def test_planted_bug_is_detected(real: Transcripts, server_type: type[SimZooKeeper]) -> None:
     assert any(simulated(program(seed), server_type) != lines for seed, lines in real.items())

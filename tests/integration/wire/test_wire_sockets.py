@@ -1,4 +1,4 @@
-"""Requests and answers over real sockets: order, reconnection, what is refused, and what another client sees."""
+"""The client and server over real sockets: ordering, reconnection, rejected requests and interoperability."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ from pytest_kcontroller.wire.server import Handler, Service, serve
 from tests.tools.wire_messages import OtherApiVersionsRequest, OtherApiVersionsResponse
 
 LOOPBACK = Address("127.0.0.1", 0)
-OLDEST = {ApiKey.UPDATE_METADATA: 8}
+MIN_VERSIONS = {ApiKey.UPDATE_METADATA: 8}
 Body = Callable[[SocketTransport, Address, list[str]], Awaitable[None]]
 
 
 def with_server(handlers: dict[int, Handler], body: Body) -> None:
     async def main() -> None:
-        transport, refused = SocketTransport(), list[str]()
-        service = Service(handlers=handlers, min_versions=OLDEST, on_rejected=refused.append)
+        transport, rejected = SocketTransport(), list[str]()
+        service = Service(handlers=handlers, min_versions=MIN_VERSIONS, on_rejected=rejected.append)
 
         serving: list[Stream] = []
 
@@ -52,13 +52,13 @@ def with_server(handlers: dict[int, Handler], body: Body) -> None:
         listening = await transport.listen(LOOPBACK, accept)
         try:
             async with within(scaled(20)):
-                await body(transport, listening.address, refused)
+                await body(transport, listening.address, rejected)
         finally:
             await listening.close()
         async with within(scaled(20)):
-            while serving:  # noqa: ASYNC110 - it is a list, and only for a few turns
+            while serving:  # noqa: ASYNC110  # polls a list for a few iterations only
                 await asyncio.sleep(0)
-        for _ in range(5):  # turns of the loop in which sockets that were closed are let go
+        for _ in range(5):  # let the loop release the closed sockets
             await asyncio.sleep(0)
 
     asyncio.run(main())
@@ -71,22 +71,22 @@ def update(epoch: int) -> Any:
 
 
 async def echo_epoch(request: Any) -> Any:
-    """Answers with the request's controller epoch as the error, so that answers can be told apart."""
+    """Returns the request's controller epoch as the error code, so that responses can be told apart."""
     return UpdateMetadataResponse(error_code=request.controller_epoch)
 
 
-def test_each_request_gets_its_own_answer() -> None:
-    async def body(transport: SocketTransport, address: Address, refused: list[str]) -> None:
+def test_each_request_gets_its_own_response() -> None:
+    async def body(transport: SocketTransport, address: Address, rejected: list[str]) -> None:
         client = RequestClient(transport, address)
-        answers = await asyncio.gather(*(client.request(update(n)) for n in range(50)))
-        assert [answer.error_code for answer in answers] == list(range(50))
+        responses = await asyncio.gather(*(client.request(update(n)) for n in range(50)))
+        assert [response.error_code for response in responses] == list(range(50))
         client.close()
-        assert refused == []
+        assert rejected == []
 
     with_server({ApiKey.UPDATE_METADATA: echo_epoch}, body)
 
 
-def test_a_late_answer_is_never_taken_for_the_next_one() -> None:
+def test_late_response_is_not_taken_for_the_next_one() -> None:
     slow = asyncio.Event()
 
     async def handler(request: Any) -> Any:
@@ -105,8 +105,8 @@ def test_a_late_answer_is_never_taken_for_the_next_one() -> None:
     with_server({ApiKey.UPDATE_METADATA: handler}, body)
 
 
-def test_what_is_not_spoken_closes_the_connection_and_is_told() -> None:
-    async def body(transport: SocketTransport, address: Address, refused: list[str]) -> None:
+def test_unsupported_or_malformed_request_closes_the_connection() -> None:
+    async def body(transport: SocketTransport, address: Address, rejected: list[str]) -> None:
         client = RequestClient(transport, address)
         with pytest.raises(ConnectionClosedError):
             await client.request(
@@ -117,60 +117,60 @@ def test_what_is_not_spoken_closes_the_connection_and_is_told() -> None:
         with pytest.raises(ConnectionClosedError):
             await read_frame(stream)
         stream.close()
-        assert "API 5 version 4, which is not served here" in refused[0]
-        assert "bytes that are no UPDATE_METADATA version 8" in refused[1]
+        assert "an unsupported request (API 5, version 4)" in rejected[0]
+        assert "a malformed UPDATE_METADATA request in version 8" in rejected[1]
         stream = await transport.connect(address)
         stream.write(struct.pack(">ihhi", 8, ApiKey.UPDATE_METADATA, -1, 7))
         with pytest.raises(ConnectionClosedError):
             await read_frame(stream)
         stream.close()
-        assert "API 6 version -1, which is not served here" in refused[2]
+        assert "an unsupported request (API 6, version -1)" in rejected[2]
 
     with_server({ApiKey.UPDATE_METADATA: echo_epoch}, body)
 
 
-NOT_SERVED = [
+UNSUPPORTED = [
     (api.key, version)
     for api in APIS.values()
-    for version in (OLDEST.get(api.key, api.min_version) - 1, api.max_version + 1)
+    for version in (MIN_VERSIONS.get(api.key, api.min_version) - 1, api.max_version + 1)
     if version >= 0 and api.key != ApiKey.API_VERSIONS
 ]
 
 
-@pytest.mark.parametrize(("key", "version"), NOT_SERVED)
-def test_a_version_that_is_not_served_is_answered_in_the_nearest_one(key: ApiKey, version: int) -> None:
-    """And the connection goes on."""
+@pytest.mark.parametrize(("key", "version"), UNSUPPORTED)
+def test_unsupported_version_is_answered_in_the_nearest_version(key: ApiKey, version: int) -> None:
+    """The connection stays open."""
     api = APIS[key]
-    answered, tagged = nearest_version(api, version), version >= api.flexible_from
+    response_version, tagged = nearest_version(api, version), version >= api.flexible_from
 
-    async def body(transport: SocketTransport, address: Address, refused: list[str]) -> None:
+    async def body(transport: SocketTransport, address: Address, rejected: list[str]) -> None:
         stream = await transport.connect(address)
         for number in (7, 8):
             stream.write(struct.pack(">ihhi", 9, key, version, number) + b"?")
             payload = await read_frame(stream)
             assert int.from_bytes(payload[:4], "big") == number
-            response = decode(api.response, payload, answered, response_body(payload, tagged=tagged))
+            response = decode(api.response, payload, response_version, response_body(payload, tagged=tagged))
             assert f"error_code={int(ErrorCode.UNSUPPORTED_VERSION)}" in repr(response)
         stream.close()
-        assert refused == []
+        assert rejected == []
 
     with_server({key: echo_epoch}, body)
 
 
-@pytest.mark.parametrize(("asked", "answered", "error"), [(0, 0, 0), (3, 3, 0), (4, 4, 0), (9, 0, 35)])
-def test_any_client_learns_what_is_spoken(asked: int, answered: int, error: int) -> None:
+@pytest.mark.parametrize(("requested", "response_version", "error"), [(0, 0, 0), (3, 3, 0), (4, 4, 0), (9, 0, 35)])
+def test_any_client_can_read_the_supported_versions(requested: int, response_version: int, error: int) -> None:
     async def body(transport: SocketTransport, address: Address, _: list[str]) -> None:
         request = OtherApiVersionsRequest(client_software_name="x", client_software_version="1")
         request.with_header(5, "x")
-        frame = bytearray(request.encode(version=min(asked, 4), header=True, framed=True))
-        frame[6:8] = struct.pack(">h", asked)
+        frame = bytearray(request.encode(version=min(requested, 4), header=True, framed=True))
+        frame[6:8] = struct.pack(">h", requested)
         stream = await transport.connect(address)
         stream.write(bytes(frame))
-        response = OtherApiVersionsResponse.decode(await read_frame(stream), version=answered, header=True)
+        response = OtherApiVersionsResponse.decode(await read_frame(stream), version=response_version, header=True)
         assert response.header.correlation_id == 5
         assert response.error_code == error
-        spoken = [(api.api_key, api.min_version, api.max_version) for api in response.api_keys]
-        assert spoken == [(6, 8, 8), (18, 0, 4)]
+        supported = [(api.api_key, api.min_version, api.max_version) for api in response.api_keys]
+        assert supported == [(6, 8, 8), (18, 0, 4)]
         stream.close()
 
     with_server({ApiKey.UPDATE_METADATA: echo_epoch}, body)

@@ -1,4 +1,4 @@
-"""Store on a real ZooKeeper: chunks, fences, answers that get lost, and watches that outlive a connection."""
+"""Store on a real ZooKeeper: chunking, fencing, lost responses, and watches across reconnections."""
 
 from __future__ import annotations
 
@@ -42,10 +42,10 @@ from pytest_kcontroller.zookeeper.store import Fence, FencedError, Stale, Store,
 
 LIMIT_S = 30
 TIMEOUT_MS = 30_000
-"""Of a session that loses nothing, not even its connection, because a machine is busy."""
+"""Long enough that a busy machine does not cost the session or its connection."""
 CREATE, EXISTS, GET_DATA, GET_CHILDREN, MULTI, MULTI_READ = 1, 3, 4, 12, 14, 22
 SUSPENDED, CONNECTED = StateEvent(SessionState.SUSPENDED), StateEvent(SessionState.CONNECTED)
-OPEN, SHUT = Fence(0), Fence(7)
+VALID_FENCE, STALE_FENCE = Fence(0), Fence(7)
 
 
 def run(work: Coroutine[Any, Any, None]) -> None:
@@ -57,7 +57,7 @@ def run(work: Coroutine[Any, Any, None]) -> None:
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    while not condition():  # noqa: ASYNC110  # what is waited for is a list that a listener fills
+    while not condition():  # noqa: ASYNC110  # polls a list that a listener fills
         await asyncio.sleep(0.005)
 
 
@@ -76,14 +76,14 @@ async def store_at(
         await session.close()
 
 
-Scene = Callable[[Store, Any, Store, list[SessionEvent]], Coroutine[Any, Any, None]]
+Scenario = Callable[[Store, Any, Store, list[SessionEvent]], Coroutine[Any, Any, None]]
 
 
 @pytest.fixture
-def stage(zookeeper: TestZooKeeper, cutting_proxy: Any) -> Any:
-    """Runs `scene(store, proxy, other, events)`: a store behind a proxy, and another one straight on the server."""
+def run_scenario(zookeeper: TestZooKeeper, cutting_proxy: Any) -> Any:
+    """Runs `scenario(store, proxy, other, events)` with one store behind a proxy and another connected directly."""
 
-    def play(scene: Scene, **settings: int) -> None:
+    def run_with(scenario: Scenario, **settings: int) -> None:
         async def main() -> None:
             async with (
                 cutting_proxy(zookeeper.server) as proxy,
@@ -91,11 +91,11 @@ def stage(zookeeper: TestZooKeeper, cutting_proxy: Any) -> Any:
                 store_at(proxy.address, zookeeper, **settings) as (store, events),
             ):
                 await other.ensure_paths(["/controller_epoch", "/t"])
-                await scene(store, proxy, other, events)
+                await scenario(store, proxy, other, events)
 
         run(main())
 
-    return play
+    return run_with
 
 
 def names(count: int) -> list[str]:
@@ -121,25 +121,25 @@ async def versions(store: Store, paths: list[str]) -> list[int | None]:
         (400, tuple(range(400))),
     ],
 )
-def test_stale_ones_are_told_and_the_others_written(stage: Any, count: int, stale: tuple[int, ...]) -> None:
-    """None, one, five and ten of each chunk, and all, in four chunks."""
+def test_reports_stale_writes_and_applies_the_rest(run_scenario: Any, count: int, stale: tuple[int, ...]) -> None:
+    """Uses four chunks, with no, one, five, ten or only stale writes per chunk."""
 
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         paths = names(count)
-        assert await store.write_each([Create(path, b"0") for path in paths], fence=OPEN) == [Written(0)] * count
-        await other.write_each([SetData(paths[number], b"theirs", 0) for number in stale], fence=OPEN)
-        results = await store.write_each([SetData(path, b"ours", 0) for path in paths], fence=OPEN)
+        assert await store.write_each([Create(path, b"0") for path in paths], fence=VALID_FENCE) == [Written(0)] * count
+        await other.write_each([SetData(paths[number], b"theirs", 0) for number in stale], fence=VALID_FENCE)
+        results = await store.write_each([SetData(path, b"ours", 0) for path in paths], fence=VALID_FENCE)
         for number, (result, node) in enumerate(zip(results, await store.get_many(paths), strict=True)):
             assert node is not None
             assert node.data == (b"theirs" if number in stale else b"ours")
             assert result == (Stale(node) if number in stale else Written(1))
         assert events == []
 
-    stage(scene, chunk_ops=count // 4)
+    run_scenario(scenario, chunk_ops=count // 4)
 
 
-def test_creates_and_deletes(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_creates_and_deletes(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         await other.write_all([Create("/t/taken", b"x"), Create("/t/gone"), Create("/t/full"), Create("/t/full/child")])
         ops = [
             Create("/t/new", b"n"),
@@ -152,96 +152,96 @@ def test_creates_and_deletes(stage: Any) -> None:
             SetData("/t/never", b"", 0),
             Create("/t/last"),
         ]
-        results = await store.write_each(ops, fence=OPEN)
+        results = await store.write_each(ops, fence=VALID_FENCE)
         full, taken = await store.get_many(["/t/full", "/t/taken"])
         assert results == [
             Written(0), Stale(taken), Stale(None), Written(-1), Written(-1),
             Stale(full), Stale(taken), Stale(None), Written(0),
         ]  # fmt: skip
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_many_refused_ones_end_too(stage: Any) -> None:
-    """More than there are rounds: each round learns of one."""
+def test_terminates_with_many_rejected_writes(run_scenario: Any) -> None:
+    """Each attempt reveals one failure, and there are more failures than attempts."""
 
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         ops = [Create(f"/no/{number}" if number % 2 else f"/t/{number}") for number in range(100)]
-        results = await store.write_each(ops, fence=OPEN)
+        results = await store.write_each(ops, fence=VALID_FENCE)
         assert results == [Stale(None) if number % 2 else Written(0) for number in range(100)]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_nothing_to_write(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
-        assert await store.write_each([], fence=SHUT) == []
+def test_empty_batches(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+        assert await store.write_each([], fence=STALE_FENCE) == []
         assert await store.get_many([]) == []
         await store.ensure_paths([])
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 @pytest.mark.parametrize("size", [1, 7, 500])
-def test_over_one_mebibyte_in_all_is_cut_into_chunks(stage: Any, size: int) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_over_one_mebibyte_in_all_is_cut_into_chunks(run_scenario: Any, size: int) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         paths = names(30)
-        results = await store.write_each([Create(path, b"x" * 100_000) for path in paths], fence=OPEN)
+        results = await store.write_each([Create(path, b"x" * 100_000) for path in paths], fence=VALID_FENCE)
         assert results == [Written(0)] * 30
         assert [len(node.data) for node in await store.get_many(paths) if node] == [100_000] * 30
         assert events == []  # ZooKeeper would have closed the connection over a larger request
 
-    stage(scene, chunk_ops=size)
+    run_scenario(scenario, chunk_ops=size)
 
 
-def test_one_that_is_too_big_is_an_error_of_that_one(stage: Any) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_oversized_write_fails_alone(run_scenario: Any) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         ops = [Create("/t/a"), Create("/t/big", b"x" * 1_100_000), Create("/t/b")]
-        assert await store.write_each(ops, fence=OPEN) == [Written(0), TooBig("/t/big"), Written(0)]
+        assert await store.write_each(ops, fence=VALID_FENCE) == [Written(0), TooBig("/t/big"), Written(0)]
         with pytest.raises(RequestTooBigError):
             await store.write_all(ops)
         assert events == []
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 @pytest.mark.parametrize("phase", ["request", "reply"])
 @pytest.mark.parametrize("chunk", [0, 1, 2])
-def test_an_answer_that_was_lost_is_read_back(stage: Any, phase: str, chunk: int) -> None:
-    """Whether the multi was done or not: each znode is written once, by one try or the other."""
+def test_lost_response_is_resolved_by_reading_back(run_scenario: Any, phase: str, chunk: int) -> None:
+    """Each znode is written exactly once, whether or not the lost multi was applied."""
 
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         paths = names(30)
-        await other.write_each([Create(path, b"0") for path in paths[:20]], fence=OPEN)
-        await other.write_each([SetData(paths[3], b"theirs", 0)], fence=OPEN)
+        await other.write_each([Create(path, b"0") for path in paths[:20]], fence=VALID_FENCE)
+        await other.write_each([SetData(paths[3], b"theirs", 0)], fence=VALID_FENCE)
         theirs = await other.get(paths[3])
         proxy.cut_at(phase, MULTI, skip=chunk)
         ops = [*(SetData(path, b"1", 0) for path in paths[:20]), *(Create(path, b"1") for path in paths[20:])]
-        results = await store.write_each(ops, fence=OPEN)
+        results = await store.write_each(ops, fence=VALID_FENCE)
         assert proxy.cuts == 1
         assert results == [Stale(theirs) if number == 3 else Written(int(number < 20)) for number in range(30)]
         assert await versions(store, paths) == [1] * 20 + [0] * 10
         assert events == [SUSPENDED, CONNECTED]
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
-def test_the_read_back_can_be_lost_too(stage: Any) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
-        await other.write_each([Create(path, b"0") for path in names(20)], fence=OPEN)
-        await other.write_each([SetData("/t/3", b"theirs", 0)], fence=OPEN)
+def test_the_read_back_can_be_lost_too(run_scenario: Any) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+        await other.write_each([Create(path, b"0") for path in names(20)], fence=VALID_FENCE)
+        await other.write_each([SetData("/t/3", b"theirs", 0)], fence=VALID_FENCE)
         proxy.cut_at("reply", MULTI_READ)
-        results = await store.write_each([SetData(path, b"1", 0) for path in names(20)], fence=OPEN)
+        results = await store.write_each([SetData(path, b"1", 0) for path in names(20)], fence=VALID_FENCE)
         assert proxy.cuts == 1
         assert [number for number, result in enumerate(results) if result != Written(1)] == [3]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_a_session_that_ends_ends_the_writing(stage: Any, zookeeper: TestZooKeeper) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_session_expiry_fails_pending_calls(run_scenario: Any, zookeeper: TestZooKeeper) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         proxy.hold()
-        writing = asyncio.ensure_future(store.write_each([Create(path) for path in names(50)], fence=OPEN))
+        writing = asyncio.ensure_future(store.write_each([Create(path) for path in names(50)], fence=VALID_FENCE))
         reading = asyncio.ensure_future(store.get_watched(names(50)))
         await asyncio.sleep(0)
         session = store.session
@@ -254,42 +254,42 @@ def test_a_session_that_ends_ends_the_writing(stage: Any, zookeeper: TestZooKeep
         assert await versions(other, names(50)) == [None] * 50
         assert events == [SUSPENDED, StateEvent(SessionState.EXPIRED)]
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
 # --- the fence
 
 
-def test_a_closed_fence_refuses_everything(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_stale_fence_rejects_creates(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         with pytest.raises(FencedError, match="/controller_epoch"):
-            await store.write_each([Create(path) for path in names(25)], fence=SHUT)
+            await store.write_each([Create(path) for path in names(25)], fence=STALE_FENCE)
         with pytest.raises(FencedError):
-            await store.write_all([Create("/t/a")], fence=SHUT)
+            await store.write_all([Create("/t/a")], fence=STALE_FENCE)
         with pytest.raises(FencedError):
             await store.write_all([Create("/t/a")], fence=Fence(0, "/no/fence"))
         assert await store.children("/t") == Children((), await store.exists("/t"))
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
-def test_a_fence_that_is_stale_refuses_changes_too(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_stale_fence_rejects_updates(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         paths = names(25)
-        await store.write_each([Create(path) for path in paths], fence=OPEN)
+        await store.write_each([Create(path) for path in paths], fence=VALID_FENCE)
         await other.write_all([SetData("/controller_epoch", b"2", 0)])
         with pytest.raises(FencedError):
-            await store.write_each([SetData(path, b"x", 0) for path in paths], fence=OPEN)
+            await store.write_each([SetData(path, b"x", 0) for path in paths], fence=VALID_FENCE)
         assert await versions(other, paths) == [0] * 25
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
-def test_a_fence_that_closes_while_the_answer_is_lost(stage: Any) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_fence_that_goes_stale_during_a_connection_loss(run_scenario: Any) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         proxy.cut_at("request", MULTI)
-        proxy.refuse(1000)  # until the other has written, however long that takes
-        writing = asyncio.ensure_future(store.write_each([Create(path) for path in names(5)], fence=OPEN))
+        proxy.refuse(1000)  # until the other store has written
+        writing = asyncio.ensure_future(store.write_each([Create(path) for path in names(5)], fence=VALID_FENCE))
         await until(lambda: proxy.cuts == 1)
         await other.write_all([SetData("/controller_epoch", b"2", 0)])
         proxy.refuse(0)
@@ -297,34 +297,34 @@ def test_a_fence_that_closes_while_the_answer_is_lost(stage: Any) -> None:
             await writing
         assert await versions(other, names(5)) == [None] * 5
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_without_the_fence_a_deposed_writer_writes(stage: Any) -> None:
-    """The mutant KAFKA-6082: what the fence is there for. Results must not be read as if a check were in front."""
+def test_without_the_fence_a_deposed_writer_writes(run_scenario: Any) -> None:
+    """With the mutant KAFKA-6082, results must also not be read as if a fence check came first."""
 
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         with seams.installed(MUTANT):
-            await other.write_each([Create("/t/0", b"theirs")], fence=OPEN)
+            await other.write_each([Create("/t/0", b"theirs")], fence=VALID_FENCE)
             theirs = await other.get("/t/0")
-            results = await store.write_each([Create(path, b"x") for path in names(25)], fence=SHUT)
+            results = await store.write_each([Create(path, b"x") for path in names(25)], fence=STALE_FENCE)
             assert results == [Stale(theirs), *[Written(0)] * 24]
-            assert await store.write_all([Create("/t/all")], fence=SHUT) == (Created("/t/all"),)
+            assert await store.write_all([Create("/t/all")], fence=STALE_FENCE) == (Created("/t/all"),)
             with pytest.raises(BadVersionError):
-                await store.write_all([SetData("/t/all", b"", 9)], fence=SHUT)
+                await store.write_all([SetData("/t/all", b"", 9)], fence=STALE_FENCE)
             proxy.cut_at("reply", MULTI)
-            assert await store.write_each([SetData("/t/1", b"y", 0)], fence=SHUT) == [Written(1)]
+            assert await store.write_each([SetData("/t/1", b"y", 0)], fence=STALE_FENCE) == [Written(1)]
             assert seams.counts()["store.fence"] >= 5
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
 # --- write_all
 
 
-def test_write_all_is_all_or_nothing(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
-        created, stat = await store.write_all([Create("/t/a"), SetData("/t/a", b"1")], fence=OPEN)
+def test_write_all_is_all_or_nothing(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+        created, stat = await store.write_all([Create("/t/a"), SetData("/t/a", b"1")], fence=VALID_FENCE)
         assert created == Created("/t/a")
         assert isinstance(stat, Stat)
         assert stat.version == 1
@@ -335,22 +335,22 @@ def test_write_all_is_all_or_nothing(stage: Any) -> None:
             (Delete("/t/none"), NoNodeError),
         ):
             with pytest.raises(error) as raised:
-                await store.write_all([Create("/t/b"), bad, Create("/t/c")], fence=OPEN)
+                await store.write_all([Create("/t/b"), bad, Create("/t/c")], fence=VALID_FENCE)
             assert raised.value.path == bad.path
         assert await versions(store, ["/t/b", "/t/c"]) == [None, None]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 @pytest.mark.parametrize(("phase", "done"), [("request", False), ("reply", True)])
-def test_write_all_leaves_a_lost_answer_to_its_caller(stage: Any, phase: str, done: bool) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_write_all_raises_on_a_lost_response(run_scenario: Any, phase: str, done: bool) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         proxy.cut_at(phase, MULTI)
         with pytest.raises(ConnectionLossError):
-            await store.write_all([Create("/t/a")], fence=OPEN)
+            await store.write_all([Create("/t/a")], fence=VALID_FENCE)
         assert (await store.exists("/t/a") is not None) == done
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 # --- reads
@@ -358,10 +358,10 @@ def test_write_all_leaves_a_lost_answer_to_its_caller(stage: Any, phase: str, do
 
 @pytest.mark.parametrize("phase", ["request", "reply"])
 @pytest.mark.parametrize("skip", [0, 3])
-def test_reads_are_asked_again(stage: Any, phase: str, skip: int) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_reads_are_retried(run_scenario: Any, phase: str, skip: int) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         paths = names(40)
-        await other.write_each([Create(path, path.encode()) for path in paths if path != "/t/7"], fence=OPEN)
+        await other.write_each([Create(path, path.encode()) for path in paths if path != "/t/7"], fence=VALID_FENCE)
         for opcode, read in ((MULTI_READ, store.get_many), (GET_DATA, store.get_watched)):
             proxy.cut_at(phase, opcode, skip=skip)
             nodes = await read(paths)
@@ -374,11 +374,11 @@ def test_reads_are_asked_again(stage: Any, phase: str, skip: int) -> None:
             )
         assert proxy.cuts == 4
 
-    stage(scene, chunk_ops=10)
+    run_scenario(scenario, chunk_ops=10)
 
 
-def test_what_is_not_there(stage: Any) -> None:
-    async def scene(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_missing_znode(run_scenario: Any) -> None:
+    async def scenario(store: Store, _: Any, other: Store, events: list[SessionEvent]) -> None:
         assert await store.get("/t/a") is None
         assert await store.exists("/t/a") is None
         assert await store.children("/t/a", watch=True) is None
@@ -387,19 +387,19 @@ def test_what_is_not_there(stage: Any) -> None:
         await until(lambda: bool(events))
         assert events == [WatchEvent(WatchKind.CREATED, "/t/a")]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 @pytest.mark.parametrize("skip", [0, 1, 3])
 @pytest.mark.parametrize("phase", ["request", "reply"])
-def test_ensure_paths_over_a_cut_connection(stage: Any, phase: str, skip: int) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_ensure_paths_over_a_cut_connection(run_scenario: Any, phase: str, skip: int) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         proxy.cut_at(phase, CREATE, skip=skip)
         await store.ensure_paths(["/a/b/c", "/a/d", "/t"])
         assert proxy.cuts == 1
         assert await versions(other, ["/a", "/a/b", "/a/b/c", "/a/d"]) == [0] * 4
 
-    stage(scene)
+    run_scenario(scenario)
 
 
 def test_ensure_paths_without_a_root(zookeeper: TestZooKeeper) -> None:
@@ -439,17 +439,17 @@ CHANGES = {
 
 
 async def cut(proxy: Any, events: list[SessionEvent]) -> None:
-    """And lets nobody connect until `release`."""
+    """Cuts the connection and blocks reconnection until `release`."""
     proxy.hold()
     proxy.cut()
     await until(lambda: SUSPENDED in events)
 
 
 @pytest.mark.parametrize("again", [None, ("request", EXISTS), ("reply", EXISTS), ("reply", GET_CHILDREN)])
-def test_changes_made_while_cut_are_told(stage: Any, again: tuple[str, int] | None) -> None:
-    """Each once; also when the connection breaks again while the watches are being set."""
+def test_changes_during_a_cut_are_reported(run_scenario: Any, again: tuple[str, int] | None) -> None:
+    """Each change is reported once, even if the connection breaks again while the watches are being restored."""
 
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         await other.ensure_paths(["/t/changed", "/t/deleted", "/t/again", "/t/same", "/t/parent"])
         await watch_all(store)
         await cut(proxy, events)
@@ -458,29 +458,29 @@ def test_changes_made_while_cut_are_told(stage: Any, again: tuple[str, int] | No
             proxy.cut_at(*again)
         proxy.release()
         await until(lambda: CONNECTED in events)
-        await until(lambda: len(told(events)) >= len(CHANGES))
-        await store.exists("/t")  # behind everything that is on its way
-        assert set(told(events)) == CHANGES
-        assert len(told(events)) == len(CHANGES)
-        assert events.index(CONNECTED) < events.index(told(events)[0])
+        await until(lambda: len(watch_events(events)) >= len(CHANGES))
+        await store.exists("/t")  # flushes everything in flight
+        assert set(watch_events(events)) == CHANGES
+        assert len(watch_events(events)) == len(CHANGES)
+        assert events.index(CONNECTED) < events.index(watch_events(events)[0])
         assert proxy.cuts == (1 if again is None else 2)
 
         events.clear()
         await other.write_all([SetData("/t/same", b"2"), Create("/t/same/child")])
-        await until(lambda: len(events) >= 2)  # set again for what had not changed
+        await until(lambda: len(events) >= 2)  # watches on unchanged znodes were restored too
         assert events == [WatchEvent(WatchKind.CHANGED, "/t/same"), WatchEvent(WatchKind.CHILDREN, "/t/same")]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def told(events: list[SessionEvent]) -> list[WatchEvent]:
+def watch_events(events: list[SessionEvent]) -> list[WatchEvent]:
     return [event for event in events if isinstance(event, WatchEvent)]
 
 
-def test_a_loss_between_two_replies_of_one_read_misses_nothing(stage: Any) -> None:
-    """The first znode has been read and is watched; its reader still waits for the second when the watch is lost."""
+def test_a_loss_between_two_replies_of_one_read_misses_nothing(run_scenario: Any) -> None:
+    """The connection is lost after the first znode is read and watched, while the reader waits for the second."""
 
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         await other.ensure_paths(names(2))
         proxy.cut_at("reply", GET_DATA, skip=1)
         proxy.refuse(2)
@@ -492,11 +492,11 @@ def test_a_loss_between_two_replies_of_one_read_misses_nothing(stage: Any) -> No
         if first.data != b"new":
             await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_what_fired_or_was_never_watched_is_not_told(stage: Any) -> None:
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+def test_fired_or_unwatched_znodes_are_not_reported(run_scenario: Any) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         await other.ensure_paths(names(3))
         await store.get_watched(["/t/0"])
         await store.get_many(["/t/1"])
@@ -509,15 +509,15 @@ def test_what_fired_or_was_never_watched_is_not_told(stage: Any) -> None:
         proxy.release()
         await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/2") in events)
         await store.exists("/t")
-        assert told(events) == [WatchEvent(WatchKind.CHANGED, "/t/2")]
+        assert watch_events(events) == [WatchEvent(WatchKind.CHANGED, "/t/2")]
 
-    stage(scene)
+    run_scenario(scenario)
 
 
-def test_a_read_that_waited_for_the_connection_hides_no_change(stage: Any) -> None:
-    """Somebody else reads the new state first; who set the watch must hear all the same."""
+def test_a_read_that_waited_for_the_connection_hides_no_change(run_scenario: Any) -> None:
+    """The watcher still gets its event if another read sees the new state first."""
 
-    async def scene(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
+    async def scenario(store: Store, proxy: Any, other: Store, events: list[SessionEvent]) -> None:
         await other.ensure_paths(["/t/0"])
         await store.get_watched(["/t/0"])
         await cut(proxy, events)
@@ -530,4 +530,4 @@ def test_a_read_that_waited_for_the_connection_hides_no_change(stage: Any) -> No
         assert node.data == b"new"
         await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
 
-    stage(scene)
+    run_scenario(scenario)

@@ -1,4 +1,4 @@
-"""KazooSession on a real ZooKeeper: one FIFO, one session for ever, and a connection that is cut in every phase."""
+"""KazooSession on a real ZooKeeper: delivery order, session identity, and connection loss in every phase."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ from pytest_kcontroller.zookeeper.session import (
 
 LIMIT_S = 30
 TIMEOUT_MS = 30_000
-"""Of a session that loses nothing, not even its connection, because a machine is busy."""
+"""Long enough that a busy machine does not cost the session or its connection."""
 RACES = 1000
 BURST = 5
 SET_DATA, GET_DATA = 5, 4
@@ -67,7 +67,7 @@ def run(work: Coroutine[Any, Any, None]) -> None:
 
 
 async def until(condition: Callable[[], bool]) -> None:
-    while not condition():  # noqa: ASYNC110  # what is waited for is a list that a listener fills
+    while not condition():  # noqa: ASYNC110  # polls a list that a listener fills
         await asyncio.sleep(0.005)
 
 
@@ -84,7 +84,7 @@ async def session(
         await opened.close()
 
 
-def test_a_chroot_is_made_if_that_is_wanted(zookeeper: TestZooKeeper, zk: KazooClient) -> None:
+def test_creates_the_chroot_on_request(zookeeper: TestZooKeeper, zk: KazooClient) -> None:
     async def main() -> None:
         connector = KazooConnector(f"{zookeeper.connect_string}/a/b:9", timeout_ms=TIMEOUT_MS, create_chroot=True)
         for path in ("/one", "/two"):
@@ -96,11 +96,11 @@ def test_a_chroot_is_made_if_that_is_wanted(zookeeper: TestZooKeeper, zk: KazooC
     assert sorted(zk.get_children("/a/b:9")) == ["one", "two"]
 
 
-# --- one FIFO
+# --- delivery order
 
 
 class PlainSession:
-    """What KazooSession would be without its FIFO: kazoo's two delivery threads, each posting to the loop."""
+    """KazooSession without its FIFO: kazoo's two delivery threads each post to the loop."""
 
     def __init__(self, hosts: str, listener: Callable[[SessionEvent], None]) -> None:
         self._client, self._listener = KazooClient(hosts), listener
@@ -126,7 +126,7 @@ class PlainSession:
 
 
 async def overtaken(reader: Any, writer: KazooSession, events: list[SessionEvent], races: int) -> int:
-    """How often the watch event came after a reply with the newer state, or before one with the older state."""
+    """Counts the races in which the watch event came after a reply with the new state, or before one with the old."""
     count = 0
     for _ in range(races):
         events.clear()
@@ -157,8 +157,8 @@ def test_a_reply_never_overtakes_the_watch_event_before_it(zookeeper: TestZooKee
 
 
 @pytest.mark.slow
-def test_the_same_race_is_lost_on_kazoos_own_delivery(zookeeper: TestZooKeeper) -> None:
-    """Otherwise the test above would race nothing."""
+def test_plain_kazoo_loses_the_same_race(zookeeper: TestZooKeeper) -> None:
+    """Shows that the previous test exercises a real race."""
 
     async def main() -> None:
         events: list[SessionEvent] = []
@@ -177,9 +177,7 @@ def test_the_same_race_is_lost_on_kazoos_own_delivery(zookeeper: TestZooKeeper) 
     run(main())
 
 
-def test_a_loss_is_told_first_then_what_it_took_then_the_connection(
-    zookeeper: TestZooKeeper, cutting_proxy: Any
-) -> None:
+def test_loss_is_reported_before_failed_requests_and_reconnection(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
     async def main() -> None:
         order: list[object] = []
         async with cutting_proxy(zookeeper.server) as proxy:
@@ -212,7 +210,7 @@ def test_a_deletion_fires_data_and_child_watch_once(zookeeper: TestZooKeeper) ->
     run(main())
 
 
-# --- a connection that is cut
+# --- connection loss
 
 
 async def cut_idle(proxy: Any, opened: KazooSession) -> None:
@@ -274,16 +272,14 @@ def test_cut_in_every_phase(
             assert proxy.cuts == 1
             assert events == [SUSPENDED, CONNECTED]
             assert proxy.handshakes[0] == 0
-            assert set(proxy.handshakes[1:]) == {opened.session_id}  # one session all the time
+            assert set(proxy.handshakes[1:]) == {opened.session_id}  # always the same session
 
     run(main())
 
 
 @pytest.mark.slow
-def test_a_thousand_requests_while_cut_block_nothing_and_are_all_answered(
-    zookeeper: TestZooKeeper, cutting_proxy: Any
-) -> None:
-    """kazoo's own way blocks the caller after some 280."""
+def test_many_requests_during_a_cut_do_not_block_and_all_complete(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
+    """Plain kazoo blocks the caller after about 280 requests."""
 
     async def main() -> None:
         async with (
@@ -302,7 +298,7 @@ def test_a_thousand_requests_while_cut_block_nothing_and_are_all_answered(
 
 
 @pytest.mark.slow
-def test_lost_requests_that_nobody_awaits_are_not_logged(
+def test_unawaited_lost_requests_are_not_logged(
     zookeeper: TestZooKeeper, cutting_proxy: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     async def main() -> None:
@@ -317,7 +313,7 @@ def test_lost_requests_that_nobody_awaits_are_not_logged(
             await until(lambda: CONNECTED in events)
             gc.collect()
 
-    gc.collect()  # what earlier tests have left
+    gc.collect()  # garbage of earlier tests
     with caplog.at_level(logging.ERROR):
         run(main())
     assert caplog.records == []
@@ -327,7 +323,7 @@ def test_lost_requests_that_nobody_awaits_are_not_logged(
 
 
 async def connected(server: Address) -> set[int]:
-    """The sessions with a connection, as the server says."""
+    """Returns the ids of the sessions that the server lists as connected."""
     reader, writer = await asyncio.open_connection(server.host, server.port)
     writer.write(b"cons")
     text = (await reader.read(-1)).decode()
@@ -360,7 +356,7 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
                 await waiting
             lost = [(number, ConnectionLossError) for number in range(3)]
             assert order == [SUSPENDED, *lost, EXPIRED]
-            # kazoo would open another one after its delay: its thread has to end by itself, before anybody closes.
+            # kazoo would open a new session after its retry delay, so the thread must exit without a call of close().
             await until(lambda: old._ended.done() or proxy.handshakes.count(0) > 1)
             assert proxy.handshakes == [0, old.session_id]
             assert other.session_id in await connected(zookeeper.server)
@@ -378,26 +374,26 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
             await old.close()
             assert old.state == SessionState.EXPIRED
             assert order == [SUSPENDED, *lost, EXPIRED]
-            assert proxy.handshakes == [0, old.session_id, 0]  # the last one is the one that was asked for
+            assert proxy.handshakes == [0, old.session_id, 0]  # the last handshake is the explicit open
             await new.close()
 
     run(main())
 
 
 @pytest.mark.slow
-def test_expiry_by_itself(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
-    """ZooKeeper gives up a session that it does not hear of."""
+def test_natural_expiry(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
+    """ZooKeeper expires a session that sends no pings."""
 
     async def main() -> None:
         async with (
             cutting_proxy(zookeeper.server) as proxy,
-            session(zookeeper.server, zookeeper) as (other, seen),
+            session(zookeeper.server, zookeeper) as (other, other_events),
             session(proxy.address, zookeeper, timeout_ms=4000) as (opened, events),
         ):
             await opened.submit(Create("/mine", ephemeral=True))
             assert isinstance(await other.submit(Exists("/mine", watch=True)), Stat)
             proxy.hold()
-            await until(lambda: WatchEvent(WatchKind.DELETED, "/mine") in seen)
+            await until(lambda: WatchEvent(WatchKind.DELETED, "/mine") in other_events)
             proxy.cut()
             proxy.release()
             await until(lambda: EXPIRED in events)
@@ -414,18 +410,18 @@ def test_close_ends_the_session_in_zookeeper_at_once(zookeeper: TestZooKeeper) -
             async with session(zookeeper.server, zookeeper) as (opened, events):
                 created = opened.submit(Create("/mine", ephemeral=True))
                 await opened.close()
-                assert await created == Created("/mine")  # what was asked before is done before
+                assert await created == Created("/mine")  # earlier requests complete first
                 assert await other.submit(Exists("/mine")) is None
                 assert (opened.state, events) == (SessionState.CLOSED, [CLOSED])
                 with pytest.raises(SessionExpiredError):
                     await opened.submit(GetData("/"))
-            assert events == [CLOSED]  # closed twice, told once
+            assert events == [CLOSED]  # closed twice, reported once
 
     run(main())
 
 
 def test_close_ends_although_the_listener_raises(zookeeper: TestZooKeeper) -> None:
-    """A node's writes its history, and the disk may be full."""
+    """A node's listener writes the history, and the disk may be full."""
 
     async def main() -> None:
         def full(event: SessionEvent) -> None:
@@ -464,7 +460,7 @@ def test_close_does_not_wait_for_a_host_that_does_not_answer(
     run(main())
 
 
-def test_open_can_be_cancelled_while_nobody_answers(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
+def test_open_can_be_cancelled_while_the_server_is_silent(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
     async def main() -> None:
         async with cutting_proxy(zookeeper.server) as proxy:
             proxy.hold()
@@ -479,11 +475,11 @@ def test_open_can_be_cancelled_while_nobody_answers(zookeeper: TestZooKeeper, cu
     run(main())
 
 
-# --- what is asked and answered
+# --- requests and responses
 
 
 async def negotiated(server: Address, session_id: int) -> int | None:
-    """As the server says. None: the session has no connection any more."""
+    """Returns the session timeout that the server lists, or None if the session is not connected."""
     reader, writer = await asyncio.open_connection(server.host, server.port)
     writer.write(b"cons")
     text = (await reader.read(-1)).decode()
@@ -492,16 +488,16 @@ async def negotiated(server: Address, session_id: int) -> int | None:
     return int(lines[0].partition("to=")[2].partition(",")[0]) if lines else None
 
 
-@pytest.mark.parametrize("asked_ms", [300, 4000, 3_600_000])
-def test_the_time_out_is_the_servers(zookeeper: TestZooKeeper, asked_ms: int) -> None:
+@pytest.mark.parametrize("requested_ms", [300, 4000, 3_600_000])
+def test_timeout_is_the_one_that_the_server_granted(zookeeper: TestZooKeeper, requested_ms: int) -> None:
     async def main() -> None:
         while True:
-            async with session(zookeeper.server, zookeeper, timeout_ms=asked_ms) as (opened, _):
+            async with session(zookeeper.server, zookeeper, timeout_ms=requested_ms) as (opened, _):
                 granted = await negotiated(zookeeper.server, opened.session_id)
-            if granted is not None:  # the shortest may have ended before the server was asked
+            if granted is not None:  # the shortest session may expire before the query
                 break
         assert opened.timeout_ms == granted
-        assert (granted == asked_ms) == (asked_ms == 4000)
+        assert (granted == requested_ms) == (requested_ms == 4000)
 
     run(main())
 
@@ -515,25 +511,25 @@ def test_every_request_with_and_without_a_chroot(zookeeper: TestZooKeeper, in_ch
             session(zookeeper.server, zookeeper, chroot=chroot) as (opened, events),
             session(zookeeper.server, zookeeper, chroot="") as (bare, _),
         ):
-            ask = opened.submit
-            top: Any = await ask(GetChildren(root or "/", watch=True))
+            submit = opened.submit
+            top: Any = await submit(GetChildren(root or "/", watch=True))
             assert top.names == ()
-            assert await ask(Exists(f"{root}/a", watch=True)) is None
-            assert await ask(Create(f"{root}/a", b"1")) == Created(f"{root}/a")
-            sequence: Any = await ask(Create(f"{root}/a/s-", sequence=True, ephemeral=True))
+            assert await submit(Exists(f"{root}/a", watch=True)) is None
+            assert await submit(Create(f"{root}/a", b"1")) == Created(f"{root}/a")
+            sequence: Any = await submit(Create(f"{root}/a/s-", sequence=True, ephemeral=True))
             assert sequence == Created(f"{root}/a/s-0000000000")
-            node: Any = await ask(GetData(f"{root}/a", watch=True))
+            node: Any = await submit(GetData(f"{root}/a", watch=True))
             assert (node.data, node.stat.children, node.stat.ephemeral_owner) == (b"1", 1, 0)
-            owned: Any = await ask(Exists(sequence.path))
+            owned: Any = await submit(Exists(sequence.path))
             assert owned.ephemeral_owner == opened.session_id
-            stat: Any = await ask(SetData(f"{root}/a", b"2", 0))
+            stat: Any = await submit(SetData(f"{root}/a", b"2", 0))
             assert stat.version == 1
-            results: Any = await ask(
+            results: Any = await submit(
                 Multi((Check(f"{root}/a", 1), Create(f"{root}/b"), SetData(f"{root}/a", b"3"), Delete(f"{root}/b")))
             )
             assert results[:2] == (None, Created(f"{root}/b"))
             assert (results[2].version, results[3]) == (2, None)
-            read: Any = await ask(
+            read: Any = await submit(
                 MultiRead((GetData(f"{root}/a"), GetChildren(f"{root}/a"), GetData(f"{root}/no"), GetData(root or "/")))
             )
             assert (read[0].data, read[0].stat.version) == (b"3", 2)
@@ -541,9 +537,9 @@ def test_every_request_with_and_without_a_chroot(zookeeper: TestZooKeeper, in_ch
             assert isinstance(read[2], NoNodeError)
             assert read[2].path == f"{root}/no"
             assert read[3].stat.children == 1
-            at: Any = await bare.submit(GetData(f"{zookeeper.chroot}/a"))  # where it really is
+            at: Any = await bare.submit(GetData(f"{zookeeper.chroot}/a"))  # the real path
             assert at.data == b"3"
-            assert await ask(Delete(sequence.path)) is None
+            assert await submit(Delete(sequence.path)) is None
             assert events == [
                 WatchEvent(WatchKind.CREATED, f"{root}/a"),
                 WatchEvent(WatchKind.CHILDREN, root or "/"),
@@ -556,8 +552,8 @@ def test_every_request_with_and_without_a_chroot(zookeeper: TestZooKeeper, in_ch
 def test_errors_by_request_and_by_operation(zookeeper: TestZooKeeper) -> None:
     async def main() -> None:
         async with session(zookeeper.server, zookeeper) as (opened, _):
-            ask = opened.submit
-            await ask(Create("/a"))
+            submit = opened.submit
+            await submit(Create("/a"))
             for request, error in (
                 (Create("/a"), NodeExistsError),
                 (Create("/no/child"), NoNodeError),
@@ -567,13 +563,13 @@ def test_errors_by_request_and_by_operation(zookeeper: TestZooKeeper) -> None:
                 (GetChildren("/no"), NoNodeError),
             ):
                 with pytest.raises(error) as raised:
-                    await ask(request)
+                    await submit(request)
                 assert raised.value.path == request.path
-            results: Any = await ask(Multi((SetData("/a", b"x"), Check("/a", 7), Create("/b"))))
+            results: Any = await submit(Multi((SetData("/a", b"x"), Check("/a", 7), Create("/b"))))
             assert [type(result) for result in results] == [RolledBackError, BadVersionError, RolledBackError]
-            node: Any = await ask(GetData("/a"))
+            node: Any = await submit(GetData("/a"))
             assert node.stat.version == 0
-            assert await ask(Exists("/b")) is None
+            assert await submit(Exists("/b")) is None
 
     run(main())
 

@@ -1,4 +1,4 @@
-"""Crash points: a node stands still exactly at its N-th write or request, and what was about to leave follows its fate."""
+"""A node freezes exactly at its n-th write or request, and the fault decides what happens to the outgoing data."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from pytest_kcontroller.zookeeper.txn import Txn
 SESSION_MS = 1000
 
 
-class Playing:
-    """A cluster of three whose controller is about to make a topic; `node` is the controller, and stands at the point."""
+class Scenario:
+    """A three-node cluster. After `reach`, `node` is the controller, frozen while it creates a topic."""
 
     def __init__(self, world: World, cluster: SimCluster) -> None:
         self.world, self.cluster = world, cluster
@@ -40,7 +40,7 @@ class Playing:
         assert await reaching == self.node
 
     def writes(self) -> list[Txn]:
-        """What the controller's session wrote of the topic."""
+        """Returns the controller session's writes to the topic."""
         txns = [txn for _, txn in self.world.zookeeper.txns if txn.session == self.session]
         return [txn for txn in txns if any("/topics/t" in (op.path or "") for op in txn.ops)]
 
@@ -48,7 +48,7 @@ class Playing:
         return [event for event in self.world.events if event["kind"].startswith("broker.become-")]
 
 
-def play(directory: Path, work: Callable[[Playing], Awaitable[None]]) -> None:
+def run_scenario(directory: Path, work: Callable[[Scenario], Awaitable[None]]) -> None:
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("engine")
 
@@ -56,7 +56,7 @@ def play(directory: Path, work: Callable[[Playing], Awaitable[None]]) -> None:
             settings = ClusterSettings(nodes=3, session_timeout_ms=SESSION_MS)
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
             try:
-                await work(Playing(world, cluster))
+                await work(Scenario(world, cluster))
             finally:
                 await cluster.stop()
 
@@ -64,20 +64,20 @@ def play(directory: Path, work: Callable[[Playing], Awaitable[None]]) -> None:
 
 
 @pytest.mark.parametrize(("point", "effects"), [("write", 1), ("written", 2)])
-def test_a_kill_at_the_second_write_comes_before_or_after_its_effect(tmp_path: Path, point: str, effects: int) -> None:
-    async def work(playing: Playing) -> None:
-        await playing.reach(point, 2)
-        await playing.cluster.kill(playing.node)
-        await playing.cluster.crash_points.thaw(playing.node)
-        await playing.cluster.wait_for_controller(other_than=playing.node, timeout_s=5)
-        assert len(playing.writes()) == effects
+def test_kill_at_second_write_is_before_or_after_it_is_applied(tmp_path: Path, point: str, effects: int) -> None:
+    async def work(scenario: Scenario) -> None:
+        await scenario.reach(point, 2)
+        await scenario.cluster.kill(scenario.node)
+        await scenario.cluster.crash_points.thaw(scenario.node)
+        await scenario.cluster.wait_for_controller(other_than=scenario.node, timeout_s=5)
+        assert len(scenario.writes()) == effects
 
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)
 
 
-def test_a_rare_write_is_one_that_hardly_came_before(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
-        cluster = playing.cluster
+def test_rare_point_skips_kinds_of_write_seen_before(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
+        cluster = scenario.cluster
         await cluster.create_topic("s")
         await cluster.wait_until_converged(timeout_s=5)
         reaching = asyncio.create_task(cluster.crash_points.reach(cluster.nodes, "rare-written", 1))
@@ -92,76 +92,76 @@ def test_a_rare_write_is_one_that_hardly_came_before(tmp_path: Path) -> None:
         await cluster.crash_points.thaw(await reaching)
         await cluster.wait_until_converged(timeout_s=5)
 
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)
 
 
-def test_a_pause_before_a_write_keeps_it_back_until_the_node_goes_on(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
-        await playing.reach("write", 1)
-        await playing.cluster.pause(playing.node)
-        await playing.cluster.crash_points.thaw(playing.node)
+def test_pause_before_a_write_holds_it_until_resume(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
+        await scenario.reach("write", 1)
+        await scenario.cluster.pause(scenario.node)
+        await scenario.cluster.crash_points.thaw(scenario.node)
         await asyncio.sleep(0.3)
-        assert playing.writes() == []
-        await playing.cluster.resume(playing.node)
-        await playing.cluster.wait_until_converged(timeout_s=5)
-        assert playing.writes()
-        assert await playing.cluster.controller() == playing.node
+        assert scenario.writes() == []
+        await scenario.cluster.resume(scenario.node)
+        await scenario.cluster.wait_until_converged(timeout_s=5)
+        assert scenario.writes()
+        assert await scenario.cluster.controller() == scenario.node
 
-    play(tmp_path, work)
-
-
-def test_a_write_that_was_kept_back_past_the_session_never_has_an_effect(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
-        await playing.reach("write", 1)
-        await playing.cluster.pause(playing.node)
-        await playing.cluster.crash_points.thaw(playing.node)
-        await playing.cluster.wait_for_controller(other_than=playing.node, timeout_s=5)
-        await playing.cluster.resume(playing.node)
-        await playing.cluster.wait_until_converged(timeout_s=5)
-        assert playing.writes() == []
-
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)
 
 
-def test_a_kill_at_a_request_keeps_it_from_everybody(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
-        await playing.reach("request", 1)
-        assert playing.writes()
-        await playing.cluster.kill(playing.node)
-        await playing.cluster.crash_points.thaw(playing.node)
+def test_write_held_past_session_expiry_is_never_applied(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
+        await scenario.reach("write", 1)
+        await scenario.cluster.pause(scenario.node)
+        await scenario.cluster.crash_points.thaw(scenario.node)
+        await scenario.cluster.wait_for_controller(other_than=scenario.node, timeout_s=5)
+        await scenario.cluster.resume(scenario.node)
+        await scenario.cluster.wait_until_converged(timeout_s=5)
+        assert scenario.writes() == []
+
+    run_scenario(tmp_path, work)
+
+
+def test_kill_at_a_request_drops_the_request(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
+        await scenario.reach("request", 1)
+        assert scenario.writes()
+        await scenario.cluster.kill(scenario.node)
+        await scenario.cluster.crash_points.thaw(scenario.node)
         await asyncio.sleep(SESSION_MS / 2000)
-        assert playing.roles() == [], "nobody has another controller yet"
-        await playing.cluster.restart(playing.node)
-        await playing.cluster.wait_until_converged(timeout_s=5)
-        assert playing.roles()
+        assert scenario.roles() == [], "no new controller is elected yet"
+        await scenario.cluster.restart(scenario.node)
+        await scenario.cluster.wait_until_converged(timeout_s=5)
+        assert scenario.roles()
 
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)
 
 
-def test_after_a_thaw_without_a_fault_nothing_was_lost(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
+def test_thaw_without_a_fault_loses_nothing(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
         for number, point in enumerate(("write", "written", "request")):
-            await playing.cluster.wait_until_converged(timeout_s=5)
-            reaching = asyncio.create_task(playing.cluster.crash_points.reach(playing.cluster.nodes, point, 1))
+            await scenario.cluster.wait_until_converged(timeout_s=5)
+            reaching = asyncio.create_task(scenario.cluster.crash_points.reach(scenario.cluster.nodes, point, 1))
             await asyncio.sleep(0)
-            await playing.cluster.create_topic(f"t{number}")
+            await scenario.cluster.create_topic(f"t{number}")
             node = await reaching
-            assert playing.cluster.process_state(node) == "S", "whoever asks is told that nobody has paused it"
-            await playing.cluster.crash_points.thaw(node)
-        await playing.cluster.wait_until_converged(timeout_s=5)
+            assert scenario.cluster.process_state(node) == "S", "a frozen node is not reported as paused"
+            await scenario.cluster.crash_points.thaw(node)
+        await scenario.cluster.wait_until_converged(timeout_s=5)
 
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)
 
 
-def test_the_harness_itself_is_never_at_a_point_and_waiting_can_be_given_up(tmp_path: Path) -> None:
-    async def work(playing: Playing) -> None:
-        await playing.cluster.wait_until_converged(timeout_s=5)
+def test_harness_writes_do_not_trigger_and_the_wait_can_be_cancelled(tmp_path: Path) -> None:
+    async def work(scenario: Scenario) -> None:
+        await scenario.cluster.wait_until_converged(timeout_s=5)
         with pytest.raises(TimeoutError):
             async with within(1):
-                reaching = asyncio.create_task(playing.cluster.crash_points.reach(playing.cluster.nodes, "write", 1))
-                await playing.cluster.admin.submit(SetData("/brokers", b""))
+                reaching = asyncio.create_task(scenario.cluster.crash_points.reach(scenario.cluster.nodes, "write", 1))
+                await scenario.cluster.admin.submit(SetData("/brokers", b""))
                 await reaching
-        await playing.cluster.create_topic("t")
-        await playing.cluster.wait_until_converged(timeout_s=5)
+        await scenario.cluster.create_topic("t")
+        await scenario.cluster.wait_until_converged(timeout_s=5)
 
-    play(tmp_path, work)
+    run_scenario(tmp_path, work)

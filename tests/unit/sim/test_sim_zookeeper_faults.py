@@ -1,4 +1,4 @@
-"""Storms of faults on the links of a simulated ZooKeeper: whatever is drawn, these things hold."""
+"""Properties of the simulated ZooKeeper that hold under random storms of link faults."""
 
 from __future__ import annotations
 
@@ -37,14 +37,14 @@ LEGAL = {
 
 @dataclass
 class Client:
-    """A process whose session is renewed when it ends; every write makes a znode of its own, in order."""
+    """A process that reopens its session when it ends. Every write creates a new, numbered znode."""
 
     server: SimZooKeeper
     loop: SimLoop
     session: SimSession | None = None
     state: SessionState = SessionState.CONNECTED
     submitted: int = 0
-    answers: list[tuple[int, str]] = field(default_factory=list)
+    results: list[tuple[int, str]] = field(default_factory=list)
     armed: int = 0
     fired: int = 0
     expired: list[int] = field(default_factory=list)
@@ -52,10 +52,10 @@ class Client:
     async def renew(self) -> None:
         self.state = SessionState.CONNECTED
         connector = SimConnector(self.server, self.loop, timeout_ms=2000)
-        self.session = await connector.open(self.hear)
+        self.session = await connector.open(self.on_event)
         self.write()
 
-    def hear(self, event: SessionEvent) -> None:
+    def on_event(self, event: SessionEvent) -> None:
         if isinstance(event, WatchEvent):
             self.fired += 1
             return
@@ -78,7 +78,7 @@ class Client:
         def note(_: object) -> None:
             failure = future.exception()
             assert failure is None or isinstance(failure, ConnectionLossError | SessionExpiredError)
-            self.answers.append((number, "done" if failure is None else type(failure).__name__))
+            self.results.append((number, "done" if failure is None else type(failure).__name__))
             assert failure is not None or future.result() == Created(f"/{self.loop.name}-{number}")
 
         future.add_done_callback(note)
@@ -90,19 +90,19 @@ class Client:
 
 
 def storm(seed: int) -> tuple[SimZooKeeper, list[Client]]:
-    draw = NamedRng(seed).stream("storm")
+    rng = NamedRng(seed).stream("storm")
     with Scheduler() as scheduler:
         server = SimZooKeeper(scheduler, NamedRng(seed))
-        server.removal_delay_us = draw.choice((0, 0, SECOND))
+        server.removal_delay_us = rng.choice((0, 0, SECOND))
         clients = [Client(server, scheduler.process(name)) for name in CLIENTS]
         for client in clients:
             client.loop.create_task(client.renew())
         stopped = False
         for _ in range(300):
-            scheduler.run(scheduler.now_us + draw.choice((0, 50, 100, 200, 300, 1000, 50_000, 400_000)))
-            client = draw.choice(clients)
+            scheduler.run(scheduler.now_us + rng.choice((0, 50, 100, 200, 300, 1000, 50_000, 400_000)))
+            client = rng.choice(clients)
             link = server.link(client.loop.name)
-            match draw.randrange(14):
+            match rng.randrange(14):
                 case 0:
                     link.cut()
                 case 1:
@@ -119,16 +119,16 @@ def storm(seed: int) -> tuple[SimZooKeeper, list[Client]]:
                     with suppress(KeyError):
                         server.expire(client.session.session_id)
                 case 8:
-                    link.delay_us = draw.choice((0, 100, 5000, 300_000))
+                    link.delay_us = rng.choice((0, 100, 5000, 300_000))
                 case 9:
                     (server.start if stopped else server.stop)()
                     stopped = not stopped
-                case 10 if draw.random() < 0.3:
-                    link.follow(draw.choice((0, 1000, 500_000)))
+                case 10 if rng.random() < 0.3:
+                    link.follow(rng.choice((0, 1000, 500_000)))
                 case 11:
                     client.watch()
                 case _:
-                    for _ in range(draw.randint(1, 4)):
+                    for _ in range(rng.randint(1, 4)):
                         client.write()
         if stopped:
             server.start()
@@ -141,32 +141,34 @@ def storm(seed: int) -> tuple[SimZooKeeper, list[Client]]:
             assert client.session is not None
             assert client.session.state == SessionState.CONNECTED
             assert client.loop.errors == []
-            answer = client.session.submit(GetData("/"))
+            result = client.session.submit(GetData("/"))
             scheduler.run(scheduler.now_us + 2 * SECOND)
-            assert isinstance(answer.result(), Node)
+            assert isinstance(result.result(), Node)
         assert server.loop.errors == []
         return server, clients
 
 
 @pytest.mark.parametrize("seed", [*range(1, 16), 33])
-def test_after_every_storm(seed: int) -> None:
+def test_properties_hold_after_a_storm(seed: int) -> None:
     server, clients = storm(seed)
     txns = [txn for _, txn in server.txns]
     assert [txn.zxid for txn in txns] == list(range(1, len(txns) + 1))
-    made: dict[str, int] = {}
+    created: dict[str, int] = {}
     for txn in txns:
         for op in txn.ops:
             assert op.path is not None
-            assert op.path not in made, "a request had its effect twice"
-            made[op.path] = txn.zxid
+            assert op.path not in created, "a request was applied twice"
+            created[op.path] = txn.zxid
     ended = {txn.session: txn.zxid for txn in txns if txn.type == "close-session"}
-    assert all(txn.zxid < ended.get(txn.session, len(txns) + 1) for txn in txns if txn.ops), "a write after the end"
+    assert all(txn.zxid < ended.get(txn.session, len(txns) + 1) for txn in txns if txn.ops), (
+        "a write after its session ended"
+    )
     for client in clients:
         name = client.loop.name
-        assert [number for number, _ in client.answers] == list(range(client.submitted)), "each answered once, in order"
-        own = [made[path] for path in (f"/{name}-{number}" for number in range(client.submitted)) if path in made]
+        assert [number for number, _ in client.results] == list(range(client.submitted)), "each answered once, in order"
+        own = [created[path] for path in (f"/{name}-{number}" for number in range(client.submitted)) if path in created]
         assert own == sorted(own), "a session's requests are done in order"
-        assert all(f"/{name}-{number}" in made for number, answer in client.answers if answer == "done")
+        assert all(f"/{name}-{number}" in created for number, result in client.results if result == "done")
         assert client.fired <= client.armed
         assert set(client.expired) <= set(ended)
     live = set(server.sessions)
@@ -175,17 +177,17 @@ def test_after_every_storm(seed: int) -> None:
         assert follower.replica.tree.znodes.keys() == server.tree.znodes.keys()
 
 
-def test_storms_lose_requests_before_and_after_their_effect_and_end_sessions() -> None:
+def test_storms_lose_applied_and_unapplied_requests_and_expire_sessions() -> None:
     lost = {True: 0, False: 0}
     ended = 0
     for seed in range(1, 11):
         server, clients = storm(seed)
-        made = {op.path for _, txn in server.txns for op in txn.ops}
+        created = {op.path for _, txn in server.txns for op in txn.ops}
         ended += sum(len(client.expired) for client in clients)
         for client in clients:
-            for number, answer in client.answers:
-                if answer == "ConnectionLossError":
-                    lost[f"/{client.loop.name}-{number}" in made] += 1
+            for number, result in client.results:
+                if result == "ConnectionLossError":
+                    lost[f"/{client.loop.name}-{number}" in created] += 1
     assert lost[True] > 10
     assert lost[False] > 10
     assert ended > 20

@@ -1,4 +1,4 @@
-"""A follower that lags has no real server to be compared with: it is held to its rules."""
+"""The guarantees of a lagging follower, which the differential tests cannot compare with a real server."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class World:
         self.scheduler = scheduler
         self.server = SimZooKeeper(scheduler, NamedRng(1))
         self.loop: SimLoop = scheduler.process("clients")
-        self.heard: list[SessionEvent | object] = []
+        self.events: list[SessionEvent | object] = []
         self.near = self._open("near")
         self.server.link("far").follow(LAG_US)
         self.far = self._open("far")
@@ -49,18 +49,18 @@ class World:
     def _open(self, link: str) -> SimSession:
         async def work() -> SimSession:
             connector = SimConnector(self.server, self.loop, timeout_ms=30_000, link=link)
-            return await connector.open(self.heard.append)
+            return await connector.open(self.events.append)
 
         return self.scheduler.run_until_complete(self.loop.create_task(work()))
 
-    def ask(self, session: SimSession, request: Request) -> object:
+    def request(self, session: SimSession, request: Request) -> object:
         async def work() -> object:
             return await session.submit(request)
 
         return self.scheduler.run_until_complete(self.loop.create_task(work()))
 
     def data(self, session: SimSession, path: str) -> bytes:
-        node = self.ask(session, GetData(path))
+        node = self.request(session, GetData(path))
         assert isinstance(node, Node)
         return node.data
 
@@ -77,7 +77,7 @@ def world() -> Iterator[World]:
 def test_a_read_sees_what_was_written_before_the_lag(world: World) -> None:
     seen = []
     for value in (b"1", b"2", b"3", b"4"):
-        world.ask(world.near, SetData("/", value))
+        world.request(world.near, SetData("/", value))
         world.after(0.4)
         assert world.data(world.near, "/") == value
         seen.append(world.data(world.far, "/"))
@@ -86,16 +86,16 @@ def test_a_read_sees_what_was_written_before_the_lag(world: World) -> None:
     assert world.data(world.far, "/") == b"4"
 
 
-def test_every_kind_of_read_is_of_the_past(world: World) -> None:
-    world.ask(world.near, Create("/x", b"1"))
-    assert world.ask(world.far, Exists("/x")) is None
+def test_every_kind_of_read_is_stale(world: World) -> None:
+    world.request(world.near, Create("/x", b"1"))
+    assert world.request(world.far, Exists("/x")) is None
     with pytest.raises(NoNodeError):
-        world.ask(world.far, GetChildren("/x"))
-    (answer,) = world.ask(world.far, MultiRead((GetData("/x"),)))  # type: ignore[misc]
-    assert isinstance(answer, NoNodeError)
+        world.request(world.far, GetChildren("/x"))
+    (result,) = world.request(world.far, MultiRead((GetData("/x"),)))  # type: ignore[misc]
+    assert isinstance(result, NoNodeError)
 
 
-def test_the_answer_to_a_write_comes_when_its_writer_can_read_it(world: World) -> None:
+def test_write_is_answered_once_the_follower_has_applied_it(world: World) -> None:
     began_us = world.scheduler.now_us
     write, read = world.far.submit(SetData("/", b"mine")), world.far.submit(GetData("/"))
     world.after(0.9)
@@ -110,56 +110,56 @@ def test_the_answer_to_a_write_comes_when_its_writer_can_read_it(world: World) -
     assert world.scheduler.now_us - began_us < LAG_US + SECOND // 4
 
 
-def test_a_write_is_decided_by_the_leader_not_by_what_its_writer_sees(world: World) -> None:
-    world.ask(world.near, Create("/x"))
-    assert world.ask(world.far, Exists("/x")) is None
+def test_write_is_checked_against_the_leaders_state(world: World) -> None:
+    world.request(world.near, Create("/x"))
+    assert world.request(world.far, Exists("/x")) is None
     with pytest.raises(Exception, match="NodeExists"):
-        world.ask(world.far, Create("/x"))
-    assert world.ask(world.far, Exists("/x")) is not None
+        world.request(world.far, Create("/x"))
+    assert world.request(world.far, Exists("/x")) is not None
 
 
-def test_a_watch_fires_when_the_follower_has_the_write_and_before_it_can_be_read(world: World) -> None:
-    assert world.ask(world.far, Exists("/x", watch=True)) is None
-    world.ask(world.near, Create("/x"))
+def test_watch_fires_when_the_follower_applies_the_write_and_before_reads_see_it(world: World) -> None:
+    assert world.request(world.far, Exists("/x", watch=True)) is None
+    world.request(world.near, Create("/x"))
     world.after(0.9)
-    assert world.heard == []
-    world.far.submit(SetData("/", b"")).add_done_callback(lambda future: world.heard.append("written"))
-    world.far.submit(Exists("/x")).add_done_callback(lambda future: world.heard.append(future.result() is not None))
+    assert world.events == []
+    world.far.submit(SetData("/", b"")).add_done_callback(lambda future: world.events.append("written"))
+    world.far.submit(Exists("/x")).add_done_callback(lambda future: world.events.append(future.result() is not None))
     world.after(3)
-    assert world.heard == [WatchEvent(WatchKind.CREATED, "/x"), "written", True]
+    assert world.events == [WatchEvent(WatchKind.CREATED, "/x"), "written", True]
 
 
-def test_another_lag_keeps_the_order(world: World) -> None:
-    world.ask(world.near, SetData("/", b"1"))
+def test_changing_the_lag_keeps_the_order(world: World) -> None:
+    world.request(world.near, SetData("/", b"1"))
     world.server.link("far").follow(5 * LAG_US)
     world.after(2)
     assert world.data(world.far, "/") == b""
-    world.ask(world.near, SetData("/", b"2"))
+    world.request(world.near, SetData("/", b"2"))
     world.server.link("far").follow(0)
     world.after(0)
     assert world.data(world.far, "/") == b"2"
 
 
-def test_a_follower_that_begins_late_has_all_that_was_before(world: World) -> None:
-    world.ask(world.near, Create("/x", b"old", ephemeral=True))
-    world.ask(world.near, Create("/y"))
-    world.ask(world.near, Delete("/y"))
+def test_late_follower_has_all_earlier_transactions(world: World) -> None:
+    world.request(world.near, Create("/x", b"old", ephemeral=True))
+    world.request(world.near, Create("/y"))
+    world.request(world.near, Delete("/y"))
     world.server.link("near").follow(LAG_US)
     world.after(1)
     assert world.data(world.near, "/x") == b"old"
-    assert world.ask(world.near, Exists("/y")) is None
+    assert world.request(world.near, Exists("/y")) is None
 
 
 def test_a_restart_of_the_server_does_not_stop_the_follower(world: World) -> None:
-    assert isinstance(world.ask(world.near, Create("/x")), Created)
+    assert isinstance(world.request(world.near, Create("/x")), Created)
     world.server.stop()
     world.server.start()
     world.after(3)
-    assert world.ask(world.far, Exists("/x")) is not None
+    assert world.request(world.far, Exists("/x")) is not None
 
 
 @pytest.mark.parametrize("seed", range(1, 6))
-def test_what_a_session_sees_never_goes_back_and_ends_at_the_leaders_state(seed: int) -> None:
+def test_reads_are_monotonic_and_converge_to_the_leader(seed: int) -> None:
     with Scheduler() as scheduler:
         server = SimZooKeeper(scheduler, NamedRng(seed))
         server.link("B").follow(3000)
@@ -168,8 +168,8 @@ def test_what_a_session_sees_never_goes_back_and_ends_at_the_leaders_state(seed:
         scheduler.run(scheduler.now_us + SECOND)
         follower = server.link("B").follower
         assert follower is not None
-        ours, theirs = follower.replica.tree.znodes, server.tree.znodes
-        assert {path: ours[path].read() for path in ours} == {path: theirs[path].read() for path in theirs}
+        copy, leader = follower.replica.tree.znodes, server.tree.znodes
+        assert {path: copy[path].read() for path in copy} == {path: leader[path].read() for path in leader}
     seen: dict[str, int] = {}
     reads = [re.match(r"B: GetData\(path='(\S+)', .*Stat\(\[(\d+), (\d+)", line) for line in lines]
     for path, czxid, mzxid in [read.groups() for read in reads if read]:

@@ -1,4 +1,4 @@
-"""Messages of any content: their bytes are those of another codec, damaged ones are refused, and entries are spliced."""
+"""Random messages encode as in kafka-python, damaged ones are rejected, and cached entries are reused."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from tests.tools.wire_messages import KafkaPython, random_message, whole
 
 CONTENTS = {path.stem: whole(json.loads(path.read_text(encoding="utf-8"))) for path in sorted(SCHEMAS.glob("*.json"))}
 SEEDS = 20
-"""So many messages of each kind, over all its versions; a few at least of each."""
+"""The number of messages of each type, spread over its versions with at least three per version."""
 
 
 def samples(name: str, version: int | None = None, first: int = 0) -> Iterator[Any]:
@@ -47,14 +47,14 @@ def bodies(name: str) -> Iterator[tuple[Any, int, bytes]]:
 
 
 @pytest.mark.parametrize("name", CONTENTS)
-def test_another_codec_makes_the_same_bytes(name: str) -> None:
+def test_kafka_python_produces_the_same_bytes(name: str) -> None:
     other = KafkaPython(CONTENTS[name])
     for _, version, body in bodies(name):
         assert other.same_again(body, version) == body
 
 
-def test_the_other_codec_changes_nothing_for_its_own_clients() -> None:
-    """They find the class of an answer by a weak reference, in a table that each new class enters."""
+def test_comparison_does_not_affect_kafka_python_clients() -> None:
+    """kafka-python finds response classes in a table of weak references, which every new class enters."""
     before = {key: KafkaPython.class_of_response(key) for key in (0, 3, 18)}
     KafkaPython(CONTENTS["MetadataResponse"])
     KafkaPython(CONTENTS["ApiVersionsResponse"])
@@ -63,7 +63,7 @@ def test_the_other_codec_changes_nothing_for_its_own_clients() -> None:
 
 
 @pytest.mark.parametrize("name", CONTENTS)
-def test_what_is_read_is_what_was_written(name: str) -> None:
+def test_round_trip(name: str) -> None:
     kind = getattr(messages, name)
     for message, version, body in bodies(name):
         assert decode(kind, body, version) == message
@@ -71,7 +71,7 @@ def test_what_is_read_is_what_was_written(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", CONTENTS)
-def test_half_a_body_is_refused(name: str) -> None:
+def test_rejects_truncated_body(name: str) -> None:
     kind = getattr(messages, name)
     for _, version, body in bodies(name):
         for length in sorted({*range(min(len(body), 40)), *range(max(0, len(body) - 40), len(body))}):
@@ -80,13 +80,13 @@ def test_half_a_body_is_refused(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", CONTENTS)
-def test_damaged_bytes_are_refused_or_another_message(name: str) -> None:
-    kind, draw = getattr(messages, name), NamedRng(7).stream("messages")
+def test_damaged_bytes_decode_or_raise_malformed_message_error(name: str) -> None:
+    kind, rng = getattr(messages, name), NamedRng(7).stream("messages")
     for _, version, whole_body in bodies(name):
         for _ in range(20):
             body = bytearray(whole_body or b"\0")
-            for _ in range(draw.choice((1, 1, 3))):
-                body[draw.randrange(min(len(body), 500))] = draw.choice((0, 1, 0x7F, 0x80, 0xFF, draw.randrange(256)))
+            for _ in range(rng.choice((1, 1, 3))):
+                body[rng.randrange(min(len(body), 500))] = rng.choice((0, 1, 0x7F, 0x80, 0xFF, rng.randrange(256)))
             try:
                 decode(kind, bytes(body), version)
             except MalformedMessageError:
@@ -98,7 +98,7 @@ def test_damaged_bytes_are_refused_or_another_message(name: str) -> None:
     [b"\xff\xff\xff\xff\x07", b"\xff\xff\xff\xff\x0f", b"\xff" * 200_000, b"\x80" * 200_000, b"\x00"],
     ids=["2**31", "2**32", "endless ones", "endless zeros", "null"],
 )
-def test_a_length_is_not_believed(count: bytes) -> None:
+def test_huge_length_allocates_no_memory(count: bytes) -> None:
     tracemalloc.start()
     try:
         with pytest.raises(MalformedMessageError):
@@ -108,12 +108,12 @@ def test_a_length_is_not_believed(count: bytes) -> None:
         tracemalloc.stop()
 
 
-def test_tagged_fields_of_others_are_skipped() -> None:
+def test_skips_unknown_tagged_fields() -> None:
     bare = encode(StopReplicaResponse(error_code=3, partition_errors=[]), 4)
     assert bare.endswith(b"\0")
     tagged = bare[:-1] + b"\x02" + b"\x00\x03abc" + b"\x85\x01\x81\x01" + b"x" * 129
     assert decode(StopReplicaResponse, tagged, 4) == StopReplicaResponse(error_code=3, partition_errors=[])
-    with pytest.raises(MalformedMessageError, match="129 bytes announced"):
+    with pytest.raises(MalformedMessageError, match="expected 129 bytes"):
         decode(StopReplicaResponse, tagged[:-1], 4)
 
 
@@ -125,10 +125,10 @@ def test_a_field_is_required_unless_the_schema_has_a_default() -> None:
     )
 
 
-def test_null_is_not_written_where_a_version_has_none() -> None:
+def test_rejects_null_in_a_version_that_forbids_it() -> None:
     every_topic = MetadataRequest(topics=None)
     assert encode(every_topic, 1)[:4] == b"\xff" * 4
-    with pytest.raises(ValueError, match="null, in a version"):
+    with pytest.raises(ValueError, match="does not allow null"):
         encode(every_topic, 0)
 
 
@@ -139,7 +139,7 @@ def leader_and_isr(states: list[LeaderAndIsrPartitionState], broker_epoch: int) 
     )
 
 
-def test_an_entry_that_was_encoded_once_is_spliced_into_each_request() -> None:
+def test_cached_entry_encodes_like_a_fresh_one() -> None:
     def states() -> list[LeaderAndIsrPartitionState]:
         topics = next(f for f in CONTENTS["LeaderAndIsrRequest"]["fields"] if f["name"] == "TopicStates")
         content, rng = topics["fields"][2], NamedRng(5).stream("messages")
@@ -153,7 +153,7 @@ def test_an_entry_that_was_encoded_once_is_spliced_into_each_request() -> None:
         assert decode(LeaderAndIsrRequest, body, 7) == leader_and_isr(once, epoch)
 
 
-def test_the_bytes_of_an_entry_are_made_once() -> None:
+def test_cached_bytes_are_used() -> None:
     (state,) = (
         decode(LeaderAndIsrRequest, encode(next(m for m in samples("LeaderAndIsrRequest") if m.topic_states), 7), 7)
         .topic_states[0]
@@ -164,7 +164,7 @@ def test_the_bytes_of_an_entry_are_made_once() -> None:
     assert encode(leader_and_isr([state], 1), 7).count(b"spliced") == 1
 
 
-def test_an_update_for_many_brokers_is_read_once() -> None:
+def test_update_for_many_brokers_is_decoded_once() -> None:
     first = next(message for message in samples("UpdateMetadataRequest") if message.topic_states)
     second = replace(first, broker_epoch=first.broker_epoch ^ 1)
     read = [decode(UpdateMetadataRequest, encode(message, 8), 8) for message in (first, second)]

@@ -1,4 +1,4 @@
-"""The compiler: what is checked in is what it makes, other schemas than ours, and what it does not know."""
+"""The schema compiler: its checked-in output, every supported type, and its errors."""
 
 from __future__ import annotations
 
@@ -57,12 +57,12 @@ EVERYTHING: dict[str, Any] = {
         {"name": "Ready", "type": "bool", "versions": "3+", "taggedVersions": "3+", "tag": 3, "default": "true"}
     ],
 }  # fmt: skip
-"""Every type and form that the compiler knows, in four layouts."""
+"""Every type and feature that the compiler supports, in four layouts."""
 
 
 @pytest.fixture
 def everything() -> Iterator[Any]:
-    """The class that is made of it."""
+    """The class compiled from EVERYTHING."""
     module = types.ModuleType("everything_response")
     sys.modules[module.__name__] = module  # where dataclasses look types up
     try:
@@ -72,18 +72,18 @@ def everything() -> Iterator[Any]:
         del sys.modules[module.__name__]
 
 
-def test_no_module_is_left_of_a_schema_that_is_gone() -> None:
-    """That each is what its schema says is a test of tests/meta."""
+def test_generated_modules_match_the_schema_files() -> None:
+    """tests/meta checks the content of each module."""
     assert sorted(path.name for path in MESSAGES.glob("*.py")) == sorted(modules(load_schemas()))
 
 
-def test_every_type_and_form_has_the_bytes_of_another_codec(everything: Any) -> None:
+def test_every_type_encodes_as_in_kafka_python(everything: Any) -> None:
     other = KafkaPython(EVERYTHING)
     for seed in range(60):
         message = random_message(everything, EVERYTHING, NamedRng(seed).stream("messages"))
         for version in everything.LAYOUTS:
             if version == 2 and message.epochs is None:
-                continue  # only version 3 can say so
+                continue  # only version 3 allows null here
             body = encode(message, version)
             assert other.same_again(body, version) == body
             assert encode(decode(everything, body, version), version) == body
@@ -91,7 +91,7 @@ def test_every_type_and_form_has_the_bytes_of_another_codec(everything: Any) -> 
                 decode(everything, body[:-1], version)
 
 
-def test_only_the_newest_version_splices(everything: Any) -> None:
+def test_cached_entries_do_not_affect_older_versions(everything: Any) -> None:
     plain, spliced = (random_message(everything, EVERYTHING, NamedRng(4).stream("messages")) for _ in range(2))
     assert plain.items and plain == spliced
     for item in spliced.items:
@@ -100,7 +100,7 @@ def test_only_the_newest_version_splices(everything: Any) -> None:
         assert encode(spliced, version) == encode(plain, version)
 
 
-def test_what_a_version_lacks_has_its_default(everything: Any) -> None:
+def test_field_missing_from_a_version_gets_its_default(everything: Any) -> None:
     message = random_message(everything, EVERYTHING, NamedRng(3).stream("messages"))
     oldest = decode(everything, encode(message, 0), 0)
     assert (oldest.share, oldest.id, oldest.records) == (0.0, bytes(16), None)
@@ -117,7 +117,7 @@ def test_what_a_version_lacks_has_its_default(everything: Any) -> None:
         ({"name": "Ids", "type": "[]uuid", "versions": "1"}, "an array of uuid"),
     ],
 )
-def test_what_the_compiler_does_not_know_is_said(field: dict[str, Any], missing: str) -> None:
+def test_names_the_unsupported_feature(field: dict[str, Any], missing: str) -> None:
     content = {"apiKey": 1, "type": "request", "name": "XRequest", "validVersions": "1", "flexibleVersions": "1+"}
     with pytest.raises(UsageError, match=f"XRequest.{field['name'].lower()}: .*{missing}"):
         parse_schema(content | {"fields": [field]})
@@ -135,7 +135,7 @@ def loaded(folder: Path, *contents: dict[str, Any]) -> tuple[MessageSchema, ...]
     return load_schemas(folder)
 
 
-def test_two_files_are_an_api_with_a_row_in_the_table(tmp_path: Path) -> None:
+def test_request_and_response_files_define_an_api(tmp_path: Path) -> None:
     files = modules(loaded(tmp_path, schema_of("PingRequest"), schema_of("PingResponse")))
     assert sorted(files) == ["__init__.py", "ping_request.py", "ping_response.py"]
     assert "    PING = 1\n" in files["__init__.py"]
@@ -146,26 +146,26 @@ def test_two_files_are_an_api_with_a_row_in_the_table(tmp_path: Path) -> None:
     ("contents", "why"),
     [
         ([schema_of("PingRequest")], "PingRequest has no counterpart"),
-        ([schema_of("PingRequest"), schema_of("PongRequest")], "not the two messages of one API"),
-        ([schema_of("PingRequest"), schema_of("PingResponse", {"validVersions": "2"})], "in the same versions"),
+        ([schema_of("PingRequest"), schema_of("PongRequest")], "not a request and response"),
+        ([schema_of("PingRequest"), schema_of("PingResponse", {"validVersions": "2"})], "of the same API and versions"),
         ([schema_of("PingRequest"), schema_of("PongResponse", api_key=2)], "PingRequest and PongResponse"),
     ],
 )
-def test_half_an_api_is_refused(tmp_path: Path, contents: list[dict[str, Any]], why: str) -> None:
+def test_rejects_unmatched_request_or_response(tmp_path: Path, contents: list[dict[str, Any]], why: str) -> None:
     with pytest.raises(UsageError, match=why):
         loaded(tmp_path, *contents)
 
 
-def test_a_file_that_is_no_schema_is_named(tmp_path: Path) -> None:
+def test_names_an_invalid_schema_file(tmp_path: Path) -> None:
     (tmp_path / "Bad.json").write_text("{", encoding="utf-8")
-    with pytest.raises(UsageError, match=r"Bad\.json.*no JSON"):
+    with pytest.raises(UsageError, match=r"Bad\.json.*invalid JSON"):
         load_schemas(tmp_path)
     (tmp_path / "Bad.json").write_text("{}", encoding="utf-8")
-    with pytest.raises(UsageError, match=r"Bad\.json.*no schema of a message"):
+    with pytest.raises(UsageError, match=r"Bad\.json.*invalid message schema"):
         load_schemas(tmp_path)
 
 
-def test_two_structs_of_one_name_are_refused(tmp_path: Path) -> None:
+def test_rejects_duplicate_struct_name(tmp_path: Path) -> None:
     field = {"name": "Items", "type": "[]Item", "versions": "1", "fields": []}
     with pytest.raises(UsageError, match="both have a struct Item"):
         modules(loaded(tmp_path, *(schema_of(name, {"fields": [field]}) for name in ("PingRequest", "PingResponse"))))

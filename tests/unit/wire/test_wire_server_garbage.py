@@ -1,4 +1,4 @@
-"""A connection on which anything is said: each frame is answered, or refused with a sentence and the connection's end."""
+"""Fuzzes the server: each frame is either answered, or rejected with a message and a closed connection."""
 
 from __future__ import annotations
 
@@ -21,11 +21,11 @@ from pytest_kcontroller.wire.server import Service, serve
 from tests.tools.wire_messages import random_message, whole
 
 CONTENTS = {key: whole(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text())) for key, api in APIS.items()}
-ANSWERS = {key: error_response(api.response, ErrorCode.NONE) for key, api in APIS.items()}
+RESPONSES = {key: error_response(api.response, ErrorCode.NONE) for key, api in APIS.items()}
 
 
-class SaidStream:
-    """The end of a connection on which the other end has said `data`, and no more."""
+class CannedStream:
+    """A stream on which the peer has sent `data` and then closed."""
 
     peer = "a client"
 
@@ -51,24 +51,24 @@ class SaidStream:
         self.closed = True
 
 
-def served(data: bytes) -> tuple[SaidStream, list[str]]:
-    """What became of it. Raises what nobody expects."""
+def served(data: bytes) -> tuple[CannedStream, list[str]]:
+    """Serves `data`, and returns the stream and the rejection messages. Unexpected exceptions propagate."""
 
     def handler(key: int) -> Any:
         async def handle(request: Any) -> Any:
-            return ANSWERS[key]
+            return RESPONSES[key]
 
         return handle
 
-    stream, refused = SaidStream(data), list[str]()
-    service = Service(handlers={key: handler(key) for key in APIS}, on_rejected=refused.append)
+    stream, rejected = CannedStream(data), list[str]()
+    service = Service(handlers={key: handler(key) for key in APIS}, on_rejected=rejected.append)
     asyncio.run(serve(stream, service))
-    return stream, refused
+    return stream, rejected
 
 
 @st.composite
 def frames(draw: Any) -> bytes:
-    """A request of any API and version, as a client would send it, with some bytes that are not what they were."""
+    """Generates a valid request of any API and version, then corrupts some bytes and may truncate it."""
     key = draw(st.sampled_from(sorted(APIS)))
     api = APIS[key]
     version = draw(st.integers(api.min_version, api.max_version))
@@ -83,25 +83,25 @@ def frames(draw: Any) -> bytes:
 
 @settings(max_examples=300, deadline=None, suppress_health_check=[HealthCheck.too_slow])
 @given(frames())
-def test_a_damaged_request_is_answered_or_refused(frame: bytes) -> None:
-    stream, refused = served(frame)
+def test_damaged_request_is_answered_or_rejected(frame: bytes) -> None:
+    stream, rejected = served(frame)
     assert stream.closed
-    assert stream.answered + len(refused) == 1
-    assert all(why.startswith("a client sent ") for why in refused)
+    assert stream.answered + len(rejected) == 1
+    assert all(why.startswith("a client sent ") for why in rejected)
 
 
 @settings(max_examples=100, deadline=None)
 @given(st.binary(max_size=200))
-def test_bytes_that_are_no_request_end_the_connection(data: bytes) -> None:
-    stream, refused = served(data)
+def test_random_bytes_close_the_connection(data: bytes) -> None:
+    stream, rejected = served(data)
     assert stream.closed
-    assert len(refused) <= 1
+    assert len(rejected) <= 1
 
 
-def test_what_comes_behind_a_refused_request_is_not_read() -> None:
+def test_nothing_is_read_after_a_rejected_request() -> None:
     body = encode(random_message(APIS[3].request, CONTENTS[3], NamedRng(1).stream("request"), 9), 9)
     good = framed_request(3, 9, 7, b"c", body)
     bad = (4).to_bytes(4, "big") + b"\0\3\0\x09"
-    stream, refused = served(good + good + bad + good)
-    assert (stream.answered, len(refused)) == (2, 1)
-    assert "too short for a header" in refused[0]
+    stream, rejected = served(good + good + bad + good)
+    assert (stream.answered, len(rejected)) == (2, 1)
+    assert "too short for a header" in rejected[0]

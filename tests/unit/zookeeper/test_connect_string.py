@@ -1,4 +1,4 @@
-"""Connect strings: what ZooKeeper's own clients take, and nothing else."""
+"""Connect strings are accepted exactly where ZooKeeper's own clients accept them."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ def test_servers_and_chroot(text: str, hosts: str, chroot: str, prefixes: list[s
     [
         ("a/kc", "'a' is not HOST:PORT"),
         ("a:1,/kc", "'' is not HOST:PORT"),
-        ("a:1/kc/", "the path '/kc/' has no znode ''"),
-        ("a:1//kc", "has no znode ''"),
-        ("a:1/x/../y", r"has no znode '\.\.'"),
-        ("a:1/.", r"has no znode '\.'"),
-        ("a:1/x\x1b", "has no znode"),
-        ("a:1/zookeeper/quota", "/zookeeper is the server's own"),
+        ("a:1/kc/", "the path '/kc/' has an invalid component ''"),
+        ("a:1//kc", "has an invalid component ''"),
+        ("a:1/x/../y", r"has an invalid component '\.\.'"),
+        ("a:1/.", r"has an invalid component '\.'"),
+        ("a:1/x\x1b", "has an invalid component"),
+        ("a:1/zookeeper/quota", "/zookeeper is reserved by ZooKeeper"),
     ],
 )
-def test_what_is_none_says_why(text: str, why: str) -> None:
+def test_rejects_invalid_connect_string(text: str, why: str) -> None:
     with pytest.raises(ValueError, match=why):
         ConnectString.parse(text)

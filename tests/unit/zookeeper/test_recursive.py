@@ -1,4 +1,4 @@
-"""Znodes are deleted with all that is below them, on a simulated ZooKeeper that others write to."""
+"""Recursive deletion on a simulated ZooKeeper with concurrent writers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ TREES = [f"/admin/t{number}" for number in range(3)]
 
 @pytest.fixture
 def box() -> Iterator[ControllerBox]:
-    """Its controller is the one that deletes; three trees of 14 znodes."""
+    """A controller that does the deleting, and three trees of 14 znodes."""
     with ControllerBox(brokers=(1,), chunk_ops=10) as box:
         box.start()
         for tree in TREES:
@@ -32,48 +32,48 @@ def delete(box: ControllerBox, *paths: str, version: int | None = None) -> None:
     box.act(delete_recursively(term.store, paths, fence=fence))
 
 
-def left(box: ControllerBox) -> list[str]:
+def remaining(box: ControllerBox) -> list[str]:
     return [name for name in box.children("/admin") if name.startswith("t")]
 
 
-def test_all_that_is_below_goes_first_in_multis_of_many(box: ControllerBox) -> None:
+def test_deletes_children_first_in_batched_multis(box: ControllerBox) -> None:
     delete(box, *TREES[:2], "/admin/none")
-    assert left(box) == ["t2"]
-    gone = [str(op.path) for op in box.written() if op.type == "delete"]
-    assert len(gone) == 28
-    assert all(gone.index(path) < gone.index(path.rpartition("/")[0]) for path in gone if path.count("/") > 2)
+    assert remaining(box) == ["t2"]
+    deleted = [str(op.path) for op in box.written() if op.type == "delete"]
+    assert len(deleted) == 28
+    assert all(deleted.index(path) < deleted.index(path.rpartition("/")[0]) for path in deleted if path.count("/") > 2)
     assert len(box.requests(Multi)) == 3
 
 
-def test_nothing_goes_behind_a_fence_that_is_shut(box: ControllerBox) -> None:
+def test_stale_fence_deletes_nothing(box: ControllerBox) -> None:
     with pytest.raises(FencedError):
         delete(box, *TREES, version=7)
-    assert left(box) == ["t0", "t1", "t2"]
+    assert remaining(box) == ["t0", "t1", "t2"]
     assert box.written() == []
 
 
-def test_what_others_make_and_delete_meanwhile_is_no_hindrance(box: ControllerBox) -> None:
+def test_tolerates_concurrent_creates_and_deletes(box: ControllerBox) -> None:
     term = box.controller.term
     assert term is not None
-    task = box.begin(_after(box, term.context.epoch_version))
+    task = box.begin(_delete_with_interference(box, term.context.epoch_version))
     assert task.result() is None
-    assert left(box) == ["t1", "t2"]
+    assert remaining(box) == ["t1", "t2"]
 
 
-async def _after(box: ControllerBox, version: int) -> None:
-    """Between the look at the tree and its deletion a znode comes, and another one goes."""
+async def _delete_with_interference(box: ControllerBox, version: int) -> None:
+    """Deletes a tree while another writer adds one znode and removes another between the scan and the deletion."""
     term = box.controller.term
     assert term is not None
     store, interfered = term.store, []
     children_of = store.children_of
 
-    async def look(paths: list[str]) -> list[tuple[str, ...] | None]:
+    async def interfering_children_of(paths: list[str]) -> list[tuple[str, ...] | None]:
         found = await children_of(paths)
-        if not interfered and not any(found):  # the last level has been seen
+        if not interfered and not any(found):  # the scan has reached the last level
             interfered.append(True)
             await store.write_all([Create("/admin/t0/5/late"), Delete("/admin/t0/7")])
         return found
 
-    store.children_of = look  # type: ignore[method-assign, assignment]
+    store.children_of = interfering_children_of  # type: ignore[method-assign, assignment]
     await delete_recursively(store, ["/admin/t0"], fence=Fence(version))
     assert interfered

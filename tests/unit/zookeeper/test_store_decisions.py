@@ -1,4 +1,4 @@
-"""What Store decides without ZooKeeper: how writes are cut into chunks, what a znode that was read back means."""
+"""The pure functions of Store: chunking, and the interpretation of results and read-back znodes."""
 
 from __future__ import annotations
 
@@ -34,12 +34,14 @@ from pytest_kcontroller.zookeeper.store import (
     _change,
     _chunks,
     _outcome,
-    _own,
-    _refusal,
+    _without_fence,
+    _outcome_of_error,
     fenced,
 )
 
-STAT = Stat(czxid=5, mzxid=6, pzxid=5, ctime_ms=0, mtime_ms=0, version=3, cversion=0, ephemeral_owner=0, children=0)
+STAT = Stat(
+    czxid=5, mzxid=6, pzxid=5, ctime_ms=0, mtime_ms=0, version=3, cversion=0, ephemeral_without_fenceer=0, children=0
+)
 
 
 def node(version: int, data: bytes) -> Node:
@@ -77,7 +79,7 @@ def test_chunks_keep_order_and_limits_and_are_no_smaller_than_needed(
 
 
 @pytest.mark.parametrize(
-    ("op", "there", "outcome"),
+    ("op", "current", "outcome"),
     [
         (Create("/a", b"x"), None, None),
         (Create("/a", b"x"), node(0, b"x"), Written(0)),
@@ -96,12 +98,12 @@ def test_chunks_keep_order_and_limits_and_are_no_smaller_than_needed(
         (Delete("/a"), node(4, b""), None),
     ],
 )
-def test_what_was_read_back_means(op: EachOp, there: Node | None, outcome: WriteResult | None) -> None:
-    assert _outcome(op, there) == outcome
+def test_outcome_of_read_back(op: EachOp, current: Node | None, outcome: WriteResult | None) -> None:
+    assert _outcome(op, current) == outcome
 
 
 @pytest.mark.parametrize(
-    ("op", "said", "refusal"),
+    ("op", "error", "expected"),
     [
         (Create("/a/b"), NoNodeError(), Stale(None)),
         (Create("/a/b"), NoChildrenForEphemeralsError(), Stale(None)),
@@ -113,25 +115,25 @@ def test_what_was_read_back_means(op: EachOp, there: Node | None, outcome: Write
         (SetData("/a", b"", 1), None, None),
     ],
 )
-def test_what_zookeeper_refuses_for_good_is_not_sent_for_ever(op: EachOp, said: object, refusal: Stale | None) -> None:
-    assert _refusal(op, None, said) == refusal
+def test_permanent_errors_are_not_retried(op: EachOp, error: object, expected: Stale | None) -> None:
+    assert _outcome_of_error(op, None, error) == expected
 
 
-def test_an_error_that_nobody_expects_is_raised() -> None:
+def test_unexpected_error_is_raised() -> None:
     with pytest.raises(UnexpectedZkError):
-        _refusal(Create("/a"), None, UnexpectedZkError(-114, "/a"))
+        _outcome_of_error(Create("/a"), None, UnexpectedZkError(-114, "/a"))
 
 
-def test_results_are_told_apart_by_what_was_sent() -> None:
+def test_fence_result_is_stripped_only_if_a_fence_was_sent() -> None:
     ops = (Create("/a"),)
     fence = Fence(4)
-    assert _own((None, "made"), fenced(ops, fence), ops, fence) == ("made",)
-    assert _own(("made",), ops, ops, fence) == ("made",)
+    assert _without_fence((None, "made"), fenced(ops, fence), ops, fence) == ("made",)
+    assert _without_fence(("made",), ops, ops, fence) == ("made",)
     failed = BadVersionError("/a")
-    assert _own((failed,), ops, ops, fence) == (failed,)
-    assert _own((RolledBackError(), failed), fenced(ops, fence), ops, fence) == (failed,)
+    assert _without_fence((failed,), ops, ops, fence) == (failed,)
+    assert _without_fence((RolledBackError(), failed), fenced(ops, fence), ops, fence) == (failed,)
     with pytest.raises(FencedError):
-        _own((BadVersionError("/controller_epoch"), RolledBackError()), fenced(ops, fence), ops, fence)
+        _without_fence((BadVersionError("/controller_epoch"), RolledBackError()), fenced(ops, fence), ops, fence)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The JSON of Kafka's znodes: what is written is Kafka's to the byte, what is read may be older, newer or corrupt."""
+"""Kafka's znode formats: encoding is byte-identical to Kafka's, and decoding handles older, newer and corrupt data."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_a_state_is_written_as_kafka_writes_it() -> None:
 
 @given(states)
 @example(replace(STATE, isr=()))
-def test_a_state_is_compact_json_and_comes_back(state: LeaderAndIsr) -> None:
+def test_state_round_trips_as_compact_json(state: LeaderAndIsr) -> None:
     data = encode_state(state)
     assert json.dumps(json.loads(data), separators=(",", ":")).encode() == data
     assert decode_state(TP, data, state.partition_epoch) == state
@@ -83,25 +83,25 @@ def test_the_order_of_keys_spaces_and_unknown_keys_do_not_matter(data: bytes) ->
 @pytest.mark.parametrize(
     ("data", "why"),
     [
-        (b"", "is no JSON"),
-        (WRITTEN[:-1], "is no JSON"),
-        (WRITTEN + b"}", "is no JSON"),
-        (WRITTEN.replace(b":7", b":07"), "is no JSON"),
-        (WRITTEN.replace(b":7", b":" + b"7" * 5000), "is no JSON"),
-        (WRITTEN.replace(b"[1,2]", b"[1,]"), "is no JSON"),
-        (WRITTEN.replace(b"[1,2]", b"[1,02]"), "is no JSON"),
-        (WRITTEN.replace(b"[1,2]", b"[1,[2]]"), "is no partition state"),
-        (WRITTEN.replace(b"[1,2]", b"[1,null]"), "is no partition state"),
-        (WRITTEN.replace(b"[1,2]", b'["x"]'), "is no partition state"),
-        (WRITTEN.replace(b"[1,2]", b"[1,2147483648]"), "is no partition state"),
-        (WRITTEN.replace(b'"leader":1', b'"leader":2147483648'), "is no partition state"),
-        (WRITTEN.replace(b'"leader":1,', b""), "is no partition state"),
-        (WRITTEN.replace(b'"leader":1', b'"leader":null'), "is no partition state"),
-        (b"[1]", "is no JSON object"),
-        (b"\xff", "is no JSON"),
+        (b"", "is not valid JSON"),
+        (WRITTEN[:-1], "is not valid JSON"),
+        (WRITTEN + b"}", "is not valid JSON"),
+        (WRITTEN.replace(b":7", b":07"), "is not valid JSON"),
+        (WRITTEN.replace(b":7", b":" + b"7" * 5000), "is not valid JSON"),
+        (WRITTEN.replace(b"[1,2]", b"[1,]"), "is not valid JSON"),
+        (WRITTEN.replace(b"[1,2]", b"[1,02]"), "is not valid JSON"),
+        (WRITTEN.replace(b"[1,2]", b"[1,[2]]"), "is not a valid partition state"),
+        (WRITTEN.replace(b"[1,2]", b"[1,null]"), "is not a valid partition state"),
+        (WRITTEN.replace(b"[1,2]", b'["x"]'), "is not a valid partition state"),
+        (WRITTEN.replace(b"[1,2]", b"[1,2147483648]"), "is not a valid partition state"),
+        (WRITTEN.replace(b'"leader":1', b'"leader":2147483648'), "is not a valid partition state"),
+        (WRITTEN.replace(b'"leader":1,', b""), "is not a valid partition state"),
+        (WRITTEN.replace(b'"leader":1', b'"leader":null'), "is not a valid partition state"),
+        (b"[1]", "is not a JSON object"),
+        (b"\xff", "is not valid JSON"),
     ],
 )
-def test_a_corrupt_state_is_told_with_its_path(data: bytes, why: str) -> None:
+def test_corrupt_state_error_has_the_path(data: bytes, why: str) -> None:
     with pytest.raises(CorruptZnodeError) as raised:
         decode_state(TP, data, 9)
     assert (raised.value.path, raised.value.data) == (PATH, data)
@@ -117,8 +117,8 @@ def outcome(decode: Any, data: bytes) -> object:
 
 
 @given(states, st.data())
-def test_the_short_way_reads_what_json_reads(state: LeaderAndIsr, draw: st.DataObject) -> None:
-    """Also of a state in which some bytes are others."""
+def test_fast_path_agrees_with_the_general_decoder(state: LeaderAndIsr, draw: st.DataObject) -> None:
+    """This also holds for states with corrupted bytes."""
     data = bytearray(encode_state(state))
     for _ in range(draw.draw(st.integers(0, 3))):
         at = draw.draw(st.integers(0, len(data) - 1))
@@ -163,7 +163,7 @@ def test_a_topic_is_written_as_kafka_writes_it() -> None:
         b'{"version":2,"partitions":{"10":[2],"9":[1]},"adding_replicas":null}',
     ],
 )
-def test_older_topics_have_no_id_and_partitions_come_by_number(data: bytes) -> None:
+def test_older_topics_have_no_id_and_sorted_partitions(data: bytes) -> None:
     topic = decode_topic("t", data)
     assert topic == TopicState(name="t", partitions={9: Assignment((1,)), 10: Assignment((2,))})
     assert list(topic.partitions) == [9, 10]
@@ -183,18 +183,18 @@ def test_older_topics_have_no_id_and_partitions_come_by_number(data: bytes) -> N
         b'{"partitions":{"2147483648":[1]}}',
     ],
 )
-def test_a_corrupt_topic_is_told_with_its_path(data: bytes) -> None:
-    with pytest.raises(CorruptZnodeError, match=r"znode /brokers/topics/t: is no assignment"):
+def test_corrupt_topic_error_has_the_path(data: bytes) -> None:
+    with pytest.raises(CorruptZnodeError, match=r"znode /brokers/topics/t: is not a valid assignment"):
         decode_topic("t", data)
 
 
 @pytest.mark.parametrize("topic_id", ["", "xyz", "!" * 22, "A" * 23, "\u00fc" * 22, 5])
-def test_a_topic_id_that_no_request_takes_is_corrupt(topic_id: object) -> None:
-    with pytest.raises(CorruptZnodeError, match="is no topic id"):
+def test_rejects_invalid_topic_id(topic_id: object) -> None:
+    with pytest.raises(CorruptZnodeError, match="is not a valid topic id"):
         decode_topic("t", json.dumps({"partitions": {"0": [1]}, "topic_id": topic_id}).encode())
 
 
-# --- the others
+# --- other znodes
 
 
 def test_a_registration_is_written_as_kafka_writes_it() -> None:
@@ -210,7 +210,7 @@ def test_a_registration_is_written_as_kafka_writes_it() -> None:
 @pytest.mark.parametrize(
     ("name", "broker"), [("7", 7), ("\u00b2", None), ("\u0663", None), ("x", None), ("9" * 11, None)]
 )
-def test_a_child_of_brokers_ids_that_is_no_number_is_no_broker(name: str, broker: int | None) -> None:
+def test_broker_of_accepts_only_decimal_ids(name: str, broker: int | None) -> None:
     assert broker_of(name) == broker
 
 
@@ -228,7 +228,7 @@ def test_a_child_of_brokers_ids_that_is_no_number_is_no_broker(name: str, broker
         b"1",
     ],
 )
-def test_a_corrupt_registration_is_told_with_its_path(data: bytes) -> None:
+def test_corrupt_registration_error_has_the_path(data: bytes) -> None:
     with pytest.raises(CorruptZnodeError, match=r"znode /brokers/ids/1: "):
         decode_broker(1, data, 77)
 
@@ -275,7 +275,7 @@ def test_reassignments_are_written_as_kafka_writes_them() -> None:
     assert decode_reassignments(written) == {TP: (1, 2)}
 
 
-def test_of_a_partition_that_is_to_be_reassigned_twice_the_last_counts() -> None:
+def test_last_reassignment_of_a_partition_wins() -> None:
     twice = [{"topic": "t", "partition": 0, "replicas": [broker]} for broker in (1, 2)]
     assert decode_reassignments(json.dumps({"version": 1, "partitions": twice}).encode()) == {TP: (2,)}
 
@@ -295,6 +295,6 @@ def test_of_a_partition_that_is_to_be_reassigned_twice_the_last_counts() -> None
         b'{"partitions":[{"topic":"t","partition":0,"replicas":[4294967296]}]}',
     ],
 )
-def test_corrupt_reassignments_are_told_with_their_path(data: bytes) -> None:
+def test_corrupt_reassignment_error_has_the_path(data: bytes) -> None:
     with pytest.raises(CorruptZnodeError, match="znode /admin/reassign_partitions"):
         decode_reassignments(data)
