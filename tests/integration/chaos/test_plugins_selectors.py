@@ -1,5 +1,7 @@
-"""A leader selector of a user that hangs, raises or answers with garbage: no leader in ZooKeeper's log is a bad one, the
-cluster recovers as ever, the run ends, and an invariant says who was stuck, and where."""
+"""A user's selector that hangs, raises or returns garbage never elects a bad leader or delays recovery.
+
+The run completes, and an invariant names the selector and the line where it was stuck.
+"""
 
 from __future__ import annotations
 
@@ -53,13 +55,13 @@ duration_s = 1
 """
 
 MINE = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
-NO_ANSWER = f"the call did not return within {scaled(0.2):g} s; it was stuck at"
+TIMED_OUT = f"the call did not return within {scaled(0.2):g} s; it was stuck at"
 STUCK = "in the check at node start; the selector is disabled for all terms"
 
 
-def played(directory: Path, selectors: str, *options: str, backend: str = "sim") -> tuple[int, dict[str, Any]]:
-    """The status, and what was found of the one run."""
-    session_ms = 1000 if backend == "sim" else 6000  # a busy machine loses short ones by itself
+def run_campaign(directory: Path, selectors: str, *options: str, backend: str = "sim") -> tuple[int, dict[str, Any]]:
+    """Runs the campaign, and returns the exit status and the verdicts of its only run."""
+    session_ms = 1000 if backend == "sim" else 6000  # short sessions expire on a busy machine
     (directory / "led.toml").write_text(CAMPAIGN.format(selectors=selectors, session_ms=session_ms))
     run = ["campaign", "run", str(directory / "led.toml"), "--backend", backend, "--out", str(directory / "runs")]
     status = main([*run, *options])
@@ -73,9 +75,9 @@ def recovery_us(verdicts: dict[str, Any]) -> int:
 
 
 @pytest.fixture(scope="module")
-def stock_us(tmp_path_factory: pytest.TempPathFactory) -> int:
-    """How long the stock selectors take."""
-    status, verdicts = played(tmp_path_factory.mktemp("stock"), "")
+def builtin_recovery_us(tmp_path_factory: pytest.TempPathFactory) -> int:
+    """The recovery time with the built-in selectors."""
+    status, verdicts = run_campaign(tmp_path_factory.mktemp("stock"), "")
     assert status == 0
     return recovery_us(verdicts)
 
@@ -86,13 +88,13 @@ def stock_us(tmp_path_factory: pytest.TempPathFactory) -> int:
         (
             "kct_led_spins",
             "while True: pass",
-            f"{NO_ANSWER} kct_led_spins.py:10",
+            f"{TIMED_OUT} kct_led_spins.py:10",
             STUCK,
         ),
         (
             "kct_led_sleeps",
             "time.sleep(9)",
-            f"{NO_ANSWER} kct_led_sleeps.py:10; it cannot be interrupted and keeps running in a background thread",
+            f"{TIMED_OUT} kct_led_sleeps.py:10; it cannot be interrupted and keeps running in a background thread",
             STUCK,
         ),
         ("kct_led_raises", "raise ValueError('no idea')", "the selector raised ValueError('no idea')", ""),
@@ -107,12 +109,18 @@ def stock_us(tmp_path_factory: pytest.TempPathFactory) -> int:
         ),
     ],
 )
-def test_the_stock_rule_decides_and_the_invariant_says_who_was_stuck(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, stock_us: int, name: str, body: str, begins: str, ends: str
+def test_falls_back_to_builtin_selector_and_reports_the_failure(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    builtin_recovery_us: int,
+    name: str,
+    body: str,
+    begins: str,
+    ends: str,
 ) -> None:
     (tmp_path / f"{name}.py").write_text(PLUGIN.format(body=body))
     monkeypatch.syspath_prepend(str(tmp_path))
-    status, verdicts = played(tmp_path, MINE, "--plugin", name)
+    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", name)
     assert status == 1
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
@@ -120,21 +128,21 @@ def test_the_stock_rule_decides_and_the_invariant_says_who_was_stuck(
     _, _, why = entries["selectors-answer"]["seen"].partition("and the stock rule decided; the first: ")
     assert "of mine could not be used" in entries["selectors-answer"]["seen"]
     assert (why[: len(begins)], why[len(why) - len(ends) :]) == (begins, ends)
-    assert recovery_us(verdicts) == stock_us, "with the stock selectors, of the same seed: their rule decides, at once"
+    assert recovery_us(verdicts) == builtin_recovery_us, "the fallback adds no recovery time"
 
 
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
-def test_one_that_hangs_in_an_election_of_real_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """It has passed its trial. How long the recovery takes is measured in benchmarks/stuck.py."""
+def test_selector_that_hangs_in_an_election_on_real_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The selector passes the start-up check. benchmarks/stuck.py measures the recovery time."""
     (tmp_path / "kct_led_later.py").write_text(PLUGIN.format(body="while partition.topic == 't': pass"))
     monkeypatch.syspath_prepend(str(tmp_path))
-    status, verdicts = played(tmp_path, MINE, "--plugin", "kct_led_later", backend="process")
+    status, verdicts = run_campaign(tmp_path, MINE, "--plugin", "kct_led_later", backend="process")
     assert status == 1
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
     assert entries["leader-in-isr"]["verdict"] == "held", "by ZooKeeper's own log"
     assert (
-        f"{NO_ANSWER} kct_led_later.py:10; the selector is disabled for this term"
+        f"{TIMED_OUT} kct_led_later.py:10; the selector is disabled for this term"
         in entries["selectors-answer"]["seen"]
     )

@@ -1,4 +1,4 @@
-"""An assignment strategy of a user that is wrong: `striped` decides, and an invariant says so by name."""
+"""If a user's assignment strategy fails, `striped` places the replicas and an invariant names the strategy."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ replication_factor = 3
 """
 
 
-def play(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str) -> int:
+def run_campaign(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str) -> int:
     (tmp_path / f"{name}.py").write_text(PLUGIN.format(body=body))
     (tmp_path / "placed.toml").write_text(CAMPAIGN)
     monkeypatch.syspath_prepend(str(tmp_path))
@@ -74,10 +74,10 @@ def play(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str) 
         ),
     ],
 )
-def test_striped_decides_and_strategies_answer_is_violated(
+def test_falls_back_to_striped_and_violates_strategies_answer(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str, body: str, why: str
 ) -> None:
-    assert play(tmp_path, monkeypatch, name, body) == 1
+    assert run_campaign(tmp_path, monkeypatch, name, body) == 1
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["strategies-answer"]
@@ -86,10 +86,10 @@ def test_striped_decides_and_strategies_answer_is_violated(
     assert entries["strategies-answer"]["witness"]["topic"] == "t"
 
 
-def test_a_strategy_that_never_answers_is_asked_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_strategy_is_called_only_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     more = '[[topics]]\nname = "u"\npartitions = 1\nreplication_factor = 1\n'
     monkeypatch.setattr(sys.modules[__name__], "CAMPAIGN", CAMPAIGN + more)
-    assert play(tmp_path, monkeypatch, "kct_hanging", "while True: pass") == 1
+    assert run_campaign(tmp_path, monkeypatch, "kct_hanging", "while True: pass") == 1
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["strategies-answer"]
@@ -98,10 +98,10 @@ def test_a_strategy_that_never_answers_is_asked_once(tmp_path: Path, monkeypatch
     assert entries["strategies-answer"]["seen"].endswith("; the strategy is disabled")
 
 
-def test_an_assignment_error_refuses_the_topic(
+def test_assignment_error_rejects_the_topic(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    """Where it is one of the campaign's own, that seed cannot be played, and the others are."""
+    """Seeds whose initial topic is rejected end with an environment error. The other seeds still run."""
     body = """
         if draw(2):
             raise InvalidReplicationFactorError('not on a Sunday')
@@ -109,12 +109,12 @@ def test_an_assignment_error_refuses_the_topic(
     more = "[thresholds]\nfaults_applied = 0\noperations_ok = 0\n"
     some = CAMPAIGN.replace("duration_s = 2", 'duration_s = 2\nseeds = "1..4"') + more
     monkeypatch.setattr(sys.modules[__name__], "CAMPAIGN", some)
-    assert play(tmp_path, monkeypatch, "kct_refusing", body.strip()) == 6
-    said = capsys.readouterr()
-    assert "Traceback" not in said.err
+    assert run_campaign(tmp_path, monkeypatch, "kct_refusing", body.strip()) == 6
+    output = capsys.readouterr()
+    assert "Traceback" not in output.err
     verdicts = [json.loads(path.read_text())["overall"] for path in tmp_path.glob("runs/placed/*/verdicts.json")]
     assert len(verdicts) == 4
     assert sorted(set(verdicts)) == ["environment", "held"]
-    told = "the topic 't' of the campaign was refused by the assignment strategy mine: not on a Sunday"
-    assert told in said.out
-    assert f"environment in {verdicts.count('environment')} of 4 runs: {told}" in said.out
+    message = "the topic 't' of the campaign was refused by the assignment strategy mine: not on a Sunday"
+    assert message in output.out
+    assert f"environment in {verdicts.count('environment')} of 4 runs: {message}" in output.out

@@ -34,14 +34,12 @@ from pytest_kcontroller.zookeeper.store import (
     _change,
     _chunks,
     _outcome,
-    _without_fence,
     _outcome_of_error,
+    _without_fence,
     fenced,
 )
 
-STAT = Stat(
-    czxid=5, mzxid=6, pzxid=5, ctime_ms=0, mtime_ms=0, version=3, cversion=0, ephemeral_without_fenceer=0, children=0
-)
+STAT = Stat(czxid=5, mzxid=6, pzxid=5, ctime_ms=0, mtime_ms=0, version=3, cversion=0, ephemeral_owner=0, children=0)
 
 
 def node(version: int, data: bytes) -> Node:
