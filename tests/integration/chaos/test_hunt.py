@@ -236,7 +236,12 @@ def test_a_mutant_that_no_run_reaches_is_not_called_a_survivor(tmp_path: Path) -
 @pytest.mark.parametrize(
     ("campaign", "exits", "status", "said"),
     [
-        (DRAWN, 7, 2, "cannot be drawn: ZeroDivisionError('of mine')\n  -> the same again: kcontroller campaign run "),
+        (
+            DRAWN,
+            7,
+            2,
+            "cannot be generated: ZeroDivisionError('of mine')\n  -> the same again: kcontroller campaign run ",
+        ),
         (
             WRITTEN,
             7,

@@ -115,6 +115,6 @@ def test_assignment_error_rejects_the_topic(
     verdicts = [json.loads(path.read_text())["overall"] for path in tmp_path.glob("runs/placed/*/verdicts.json")]
     assert len(verdicts) == 4
     assert sorted(set(verdicts)) == ["environment", "held"]
-    message = "the topic 't' of the campaign was refused by the assignment strategy mine: not on a Sunday"
+    message = "the campaign's topic 't' was rejected by the assignment strategy mine: not on a Sunday"
     assert message in output.out
     assert f"environment in {verdicts.count('environment')} of 4 runs: {message}" in output.out

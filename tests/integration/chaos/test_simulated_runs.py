@@ -158,7 +158,7 @@ def test_who_is_not_the_controller_is_not_deposed(tmp_path: Path) -> None:
     file.write_text(head + '[[faults]]\nkind = "depose"\ntarget = "others"\nat_s = 1\n')
     done = play(tmp_path, file, "--seeds", 1)
     assert done.returncode == 6, done.stdout + done.stderr
-    assert "has no /controller that could be deleted: that belongs to the session 0x" in done.stdout
+    assert "does not own /controller: it belongs to session 0x" in done.stdout
     (run,) = runs(tmp_path).values()
     made = [op for op in (run / "history" / "zookeeper.jsonl").read_text().splitlines() if '"path":"/controller"' in op]
     assert len(made) == 1, "whoever was the controller is it still"
@@ -334,7 +334,7 @@ def test_a_drawn_fault_on_a_node_that_is_not_connected_is_no_failure_of_the_host
     assert result.verdict == "held", result.details["parts"]
     (history,) = tmp_path.rglob("engine.jsonl")
     whys = [json.loads(line).get("why") or "" for line in history.read_text().splitlines()]
-    assert any(why.endswith("is not connected to ZooKeeper now, so it cannot lose it") for why in whys), whys
+    assert any(why.endswith("is not connected to ZooKeeper") for why in whys), whys
 
 
 def test_a_run_that_is_interrupted_while_its_history_is_written_is_whole(

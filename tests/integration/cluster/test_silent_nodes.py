@@ -116,7 +116,7 @@ def test_that_nobody_knows_all_nodes_before_the_first_topic_is_in_the_history(tm
         run = ForgetfulRun(World(scheduler, 1), loop, ClusterSettings(nodes=3, session_timeout_ms=1000), tmp_path)
         scheduler.run_until_complete(loop.create_task(perform(run, work)))
         (missed,) = run.history().of(TriggerMissed)
-    assert TriggerMissed.text.format(**missed) == "that a controller knows all nodes did not happen in 10.0 s"
+    assert TriggerMissed.text.format(**missed) == "registration of all nodes with a controller did not happen in 10.0 s"
 
 
 def test_faults_are_injected_and_observed_without_a_word_of_a_node(tmp_path: Path) -> None:

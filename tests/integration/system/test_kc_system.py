@@ -399,20 +399,18 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
         UsageError, match=r'latency: this backend has no .*\n  -> name {peers} .*; or use mode="zookeeper"'
     ):
         system.chaos.inject("latency", target="node:0", delay_ms=1)
-    with pytest.raises(
-        UsageError, match=r"there is nothing called 'zk'\n  -> a node's number, 'zookeeper' or 'client'"
-    ):
+    with pytest.raises(UsageError, match=r"unknown endpoint 'zk'\n  -> use a node id, 'zookeeper' or 'client'"):
         system.net.cut(0, "zk")
     for wrong, said in {
-        "owner-of:/x/": "'owner-of:/x/' names no znode: no part of a path is empty",
-        "owner-of:/x/*": "'owner-of:/x/\\*' names no znode: .* no pattern",
-        "owner_of:/x": "'owner_of:/x' is no target\n  -> did you mean `owner-of:/a/znode`",
-        "controller": "the target 'controller' is of nodes of ours\n  -> one of owner-of:/a/znode, random, node:N",
-        None: 'pause has no target\n  -> say target="owner-of:/a/znode", or random or node:N',
+        "owner-of:/x/": "'owner-of:/x/' is not a znode path: a path segment cannot be empty",
+        "owner-of:/x/*": "'owner-of:/x/\\*' is not a znode path: .* not a pattern",
+        "owner_of:/x": "unknown target 'owner_of:/x'\n  -> did you mean `owner-of:/a/znode`",
+        "controller": "the target 'controller' needs built-in nodes\n  -> use one of owner-of:/a/znode, random, node:N",
+        None: 'pause needs a target\n  -> pass target="owner-of:/a/znode", or random or node:N',
     }.items():
         with pytest.raises(UsageError, match=said):
             system.chaos.inject("pause", target=wrong)
-    with pytest.raises(UsageError, match="there is no fault 'freeze'\n  -> available: ") as offered:
+    with pytest.raises(UsageError, match="unknown fault 'freeze'\n  -> available: ") as offered:
         system.chaos.inject("freeze", target="random")
     assert "pause" in str(offered.value) and "depose" not in str(offered.value)
     for path in ("x/y", "/x/", "/x/*"):

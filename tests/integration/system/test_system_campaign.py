@@ -177,6 +177,6 @@ def test_a_bounce_that_is_slower_than_the_session_says_both_times(tmp_path: Path
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 6, done.stdout + done.stderr
     (fault,) = verdicts(only_run(tmp_path / "runs"))["faults"]
-    said = re.search(r"had ended: it took (\d+) ms to start, and a session lives 3000 ms", fault["why"])
+    said = re.search(r"had expired: it took (\d+) ms to start, and the session timeout is 3000 ms", fault["why"])
     assert said is not None, fault["why"]
     assert int(said[1]) > 3000

@@ -118,7 +118,7 @@ def test_the_largest_seed_can_be_planned_and_played(capsys: pytest.CaptureFixtur
     assert main(["campaign", "plan", str(SMOKE), "--seed", str(MAX_SEED)]) == 0
     assert f"--seeds {MAX_SEED}\n" in capsys.readouterr().out
     assert parse_seeds(f"{MAX_SEED - 1}..{MAX_SEED}") == (MAX_SEED - 1, MAX_SEED)
-    with pytest.raises(ValueError, match=f"{MAX_SEED + 1} is no seed: 0 to {MAX_SEED}"):
+    with pytest.raises(ValueError, match=f"{MAX_SEED + 1} is not a valid seed: use 0 to {MAX_SEED}"):
         parse_seeds(f"{MAX_SEED}..{MAX_SEED + 1}")
 
 

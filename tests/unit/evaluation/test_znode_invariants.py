@@ -553,7 +553,7 @@ BAD = [
     ('kind = "one_owner"', "c.toml:10: `invariants.path`", "the key `path` is missing"),
     ('kind = "one_owner"\npath = "a"', "c.toml:12: `invariants.path`", "must start with `/`"),
     ('kind = "one_owner"\npath = "/a/**/b"', "c.toml:12: `invariants.path`", "only as the whole last name"),
-    ('kind = "one_owner"\npath = 7', "c.toml:12: `invariants.path`", "7 is not a text"),
+    ('kind = "one_owner"\npath = 7', "c.toml:12: `invariants.path`", "7 is not a string"),
     ('kind = "one_owner"\npath = "/a"\nwithin_s = 1', "c.toml:13: `invariants.within_s`", "one_owner has no key"),
     ('kind = "ephemeral_back_within"\npath = "/a/*"\nwithin_s = 0', "c.toml:13: `invariants.within_s`", "less than"),
     (
@@ -561,7 +561,11 @@ BAD = [
         "c.toml:13: `invariants.written_path`",
         "not a valid znode path",
     ),
-    ('kind = "one_owner"\npath = "/a"\n[[invariants]]\nkind = "one_owner"\npath = "/a"', "c.toml:13", "is there twice"),
+    (
+        'kind = "one_owner"\npath = "/a"\n[[invariants]]\nkind = "one_owner"\npath = "/a"',
+        "c.toml:13",
+        "duplicate invariant",
+    ),
     (
         'kind = "one_owner"\npath = "/a"\n[[expected]]\ninvariant = "one-owner(/b)"\nreason = "x"\nuntil = 2027-01-01',
         "c.toml:14: `expected.invariant`",
