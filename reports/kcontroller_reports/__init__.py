@@ -1,4 +1,4 @@
-"""From many run directories to one report, with Spark: `kcontroller report`.
+"""Builds one report from many run directories with Spark, for `kcontroller report`.
 
-Nothing here is to be imported by others; what is promised are the files that a report consists of (docs/report.md).
+This package is internal. Only the files of a report are a stable interface (docs/report.md).
 """

@@ -1,4 +1,4 @@
-"""What the names on a page mean: the invariants, faults and mutants of this project, in the words of their catalogue."""
+"""Descriptions of the built-in invariants, faults and mutants that a report mentions."""
 
 from __future__ import annotations
 
@@ -8,84 +8,73 @@ from functools import cache
 
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.kind import docstring_summary
+from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import KINDS
 from kcontroller_reports.summary import Summary
 
 
 @dataclass(frozen=True, slots=True)
-class Meaning:
-    """`anchor` is where the page says it; `facts` are label and text."""
+class Description:
+    """`anchor` is the HTML id of the description. `facts` are (label, text) pairs."""
 
     anchor: str
     name: str
-    what: str
+    text: str
     facts: tuple[tuple[str, str], ...]
 
 
 @cache
-def _known() -> dict[str, dict[str, Meaning]]:
+def _builtin() -> dict[str, dict[str, Description]]:
     from kcontroller_chaos.catalogue.loading import MUTANTS
     from pytest_kcontroller.plugin.manager import load_plugins
 
-    known = load_catalogue(installed=False)  # a broken plugin of somebody's is no reason to have no report
+    catalogue = load_catalogue(installed=False)  # a broken third-party plugin must not prevent a report
     mutants = load_plugins((MUTANTS,), installed=False).mutants
+    invariants: list[tuple[str, str, Invariant | type[Invariant]]] = [
+        *((one.name, one.summary, one) for one in catalogue.invariants),
+        *((cls.rule, docstring_summary(cls), cls) for classes in KINDS.values() for cls in classes),
+    ]
     return {
         "invariant": {
-            one.name: _meaning(
-                "invariant",
-                one.name,
-                one.summary,
-                ("must hold", one.expected),
-                ("kind", one.kind),
-                ("source", one.source),
+            name: _description(
+                "invariant", name, text, ("expected", one.expected), ("kind", one.kind), ("source", one.source)
             )
-            for one in known.invariants
-        }
-        | {
-            one.rule: _meaning(
-                "invariant",
-                one.rule,
-                docstring_summary(one),
-                ("must hold", one.expected),
-                ("kind", one.kind),
-                ("source", one.source),
-            )
-            for classes in KINDS.values()
-            for one in classes
+            for name, text, one in invariants
         },
         "fault": {
-            kind.name: _meaning("fault", kind.name, kind.summary, *kind.mode_help.items())
-            for kind in known.kinds.values()
+            kind.name: _description("fault", kind.name, kind.summary, *kind.mode_help.items())
+            for kind in catalogue.kinds.values()
         },
         "mutant": {
-            name: _meaning("mutant", name, one.description, ("breaks", ", ".join(one.breaks)), ("source", one.source))
+            name: _description(
+                "mutant", name, one.description, ("breaks", ", ".join(one.breaks)), ("source", one.source)
+            )
             for name, one in ((name, mutants.get(name)) for name in mutants.names)
         },
     }
 
 
-def _meaning(sort: str, name: str, what: str, *facts: tuple[str, str]) -> Meaning:
-    anchor = f"{sort}-{re.sub('[^A-Za-z0-9-]', '-', name)}"
-    return Meaning(anchor, name, what, tuple((label, text) for label, text in facts if text))
+def _description(category: str, name: str, summary: str, *facts: tuple[str, str]) -> Description:
+    anchor = f"{category}-{re.sub('[^A-Za-z0-9-]', '-', name)}"
+    return Description(anchor, name, summary, tuple((label, text) for label, text in facts if text))
 
 
-def meaning(sort: str, name: str | None) -> Meaning | None:
-    """Of an invariant (one of a file by its rule), a fault (by its kind, with or without its mode) or a mutant; None: a
-    plugin of somebody's."""
-    end = {"fault": ":", "invariant": "("}.get(sort)
-    return _known()[sort].get((name or "").partition(end)[0] if end else name or "")
+def describe(category: str, name: str | None) -> Description | None:
+    """Looks up an invariant, fault or mutant, ignoring a znode path or fault mode. Returns None for a plugin's."""
+    end = {"fault": ":", "invariant": "("}.get(category)
+    return _builtin()[category].get((name or "").partition(end)[0] if end else name or "")
 
 
-def meanings(summary: Summary) -> tuple[tuple[str, tuple[Meaning, ...]], ...]:
-    """The ones that this report names."""
+def descriptions(summary: Summary) -> tuple[tuple[str, tuple[Description, ...]], ...]:
+    """Returns the descriptions of the names in this report, by category."""
     names: dict[str, list[str | None]] = {
         "invariant": [row.invariant for row in summary.invariants],
         "fault": [row.fault for row in summary.fault_kinds],
         "mutant": [run.mutant for run in summary.runs],
     }
-    found = []
-    for sort, several in names.items():
-        told = {one.name: one for name in several if (one := meaning(sort, name))}
-        if told:
-            found.append((f"{sort}s", tuple(told[name] for name in sorted(told))))
-    return tuple(found)
+    result = []
+    for category, used in names.items():
+        by_name = {one.name: one for name in used if (one := describe(category, name))}
+        if by_name:
+            result.append((f"{category}s", tuple(by_name[name] for name in sorted(by_name))))
+    return tuple(result)

@@ -1,7 +1,7 @@
-"""What all plots share: matplotlib draws with stand-in colours, the page decides what they are.
+"""Shared plotting code. matplotlib draws with placeholder colours, which become CSS variables.
 
-A stand-in becomes a CSS variable, so one picture serves light, dark and print. The SVG is text without dates, and
-its ids are its own, so that the same input gives the same bytes and many pictures live in one page.
+One SVG therefore serves light mode, dark mode and print. It contains no dates and has unique ids, so the same input
+gives the same bytes and a page can hold many plots.
 """
 
 from __future__ import annotations
@@ -23,14 +23,14 @@ from matplotlib.figure import Figure
 
 from pytest_kcontroller.model.text import printable
 
-logging.getLogger("matplotlib").setLevel(logging.ERROR)  # the terminal is for what people asked
+logging.getLogger("matplotlib").setLevel(logging.ERROR)  # keep its warnings out of the terminal
 
 _NAMES: Final = ("text", "soft", "line", "page", "violated", "zombie")
-KIND_COLOURS: Final = 8  # as many as can be told apart by colour-blind people (Okabe and Ito)
+KIND_COLOURS: Final = 8  # the size of the colour-blind safe Okabe-Ito palette
 NODE_COLOURS: Final = 12
-#: Of lines only: dots and circles are hundreds of curves in each picture.
+#: Lines only: dots and circles would add hundreds of curves to each plot.
 _HATCHES: Final = ("////", "\\\\\\\\", "----", "xxxx", "||||", "++++", "//", "xx", "")
-#: In the order in which they came: a new one goes to the end, so that the others keep what they look like.
+#: Append new kinds at the end, so that existing ones keep their colour and hatch.
 _KNOWN_KINDS: Final = (
     "kill",
     "pause",
@@ -70,13 +70,13 @@ _KNOWN_KINDS: Final = (
     "disk_full",
 )
 
-_STAND_INS: Final = {
+_PLACEHOLDERS: Final = {
     **{name: f"#0a00{number:02x}" for number, name in enumerate(_NAMES)},
     **{f"kind-{number}": f"#0b00{number:02x}" for number in range(KIND_COLOURS)},
     **{f"node-{number}": f"#0c00{number:02x}" for number in range(NODE_COLOURS)},
 }
-_VARIABLES: Final = {colour: f"var(--{name})" for name, colour in _STAND_INS.items()}
-TEXT, SOFT, LINE, PAGE, VIOLATED, ZOMBIE = (_STAND_INS[name] for name in _NAMES)
+_VARIABLES: Final = {colour: f"var(--{name})" for name, colour in _PLACEHOLDERS.items()}
+TEXT, SOFT, LINE, PAGE, VIOLATED, ZOMBIE = (_PLACEHOLDERS[name] for name in _NAMES)
 
 _RC: Final[dict[Any, Any]] = {
     "svg.fonttype": "none",
@@ -84,7 +84,7 @@ _RC: Final[dict[Any, Any]] = {
     "font.family": "sans-serif",
     "font.sans-serif": ["DejaVu Sans"],
     "font.size": 8.5,
-    "text.parse_math": False,  # a dollar in a name is a dollar
+    "text.parse_math": False,  # a dollar sign in a name is literal
     "text.color": TEXT,
     "axes.edgecolor": LINE,
     "axes.labelcolor": SOFT,
@@ -99,65 +99,65 @@ _RC: Final[dict[Any, Any]] = {
 
 
 class Kinds:
-    """The colour and hatch of each kind of fault: the same in every plot of a report, and in every report."""
+    """The colour and hatch of each kind of fault. They are the same in every plot and every report."""
 
     def __init__(self, kinds: Sequence[str]) -> None:
         known = [*_KNOWN_KINDS, *sorted(set(kinds) - set(_KNOWN_KINDS))]
         self._number = {kind: number for number, kind in enumerate(known)}
 
     def name(self, kind: str) -> str:
-        """Of its CSS variable."""
+        """Returns the name of the kind's CSS variable."""
         return f"kind-{self._number.get(kind, 0) % KIND_COLOURS}"
 
     def colour(self, kind: str) -> str:
-        return _STAND_INS[self.name(kind)]
+        return _PLACEHOLDERS[self.name(kind)]
 
     def hatch(self, kind: str) -> str:
         return _HATCHES[self._number.get(kind, 0) % len(_HATCHES)]
 
 
 def node_colour(node: int | None) -> str:
-    return LINE if node is None else _STAND_INS[f"node-{node % NODE_COLOURS}"]
+    return LINE if node is None else _PLACEHOLDERS[f"node-{node % NODE_COLOURS}"]
 
 
 @contextmanager
 def figure(width: float, height: float, *, left: float, bottom: float = 0.45, top: float = 0.1) -> Iterator[Axes]:
-    """Axes of a new figure; sizes in inches. Settings of the person's own matplotlib do not count."""
+    """Yields the axes of a new figure, with sizes in inches. The user's matplotlib settings are ignored."""
     with matplotlib.rc_context(), warnings.catch_warnings():
         matplotlib.rcdefaults()
         matplotlib.rcParams.update(_RC)
         warnings.filterwarnings("ignore", message="Glyph .* missing from")  # the browser has the fonts
-        drawn = Figure(figsize=(width, height), facecolor="none")
-        FigureCanvasSVG(drawn)
+        fig = Figure(figsize=(width, height), facecolor="none")
+        FigureCanvasSVG(fig)
         box = (left / width, bottom / height, 1 - (left + 0.15) / width, 1 - (bottom + top) / height)
-        axes = drawn.add_axes(box)
+        axes = fig.add_axes(box)
         axes.set_facecolor("none")
         yield axes
 
 
 def svg(axes: Axes, *, label: str) -> str:
-    """The figure of these axes as an inline `<svg>`."""
+    """Returns the figure as an inline `<svg>` element."""
     file = io.StringIO()
     axes.get_figure(root=True).savefig(  # type: ignore[union-attr]
         file, format="svg", transparent=True, metadata=dict.fromkeys(("Creator", "Date", "Format", "Type"))
     )
-    drawn = file.getvalue()
-    drawn = drawn[drawn.index("<svg") :].strip()
-    drawn = re.sub(r"\s*<metadata>.*?</metadata>", "", drawn, count=1, flags=re.DOTALL)
-    drawn = re.sub(r"\s*<style type=\"text/css\">.*?</style>", "", drawn, count=1, flags=re.DOTALL)
-    drawn = re.sub(r"<!--.*?-->\s*", "", drawn, flags=re.DOTALL)
-    drawn = re.sub(r' (?:width|height)="[\d.]+pt"', "", drawn, count=2)
-    drawn = re.sub(r">\s*\n\s*<", "><", drawn)
-    own = "p" + hashlib.sha256((label + drawn).encode()).hexdigest()[:8]
-    drawn = re.sub(r"<[^>]*>", lambda tag: _tag(tag.group(), own), drawn)  # never the texts between them
-    return drawn.replace("<svg ", f'<svg role="img" aria-label="{html.escape(printable(label))}" ', 1)
+    markup = file.getvalue()
+    markup = markup[markup.index("<svg") :].strip()
+    markup = re.sub(r"\s*<metadata>.*?</metadata>", "", markup, count=1, flags=re.DOTALL)
+    markup = re.sub(r"\s*<style type=\"text/css\">.*?</style>", "", markup, count=1, flags=re.DOTALL)
+    markup = re.sub(r"<!--.*?-->\s*", "", markup, flags=re.DOTALL)
+    markup = re.sub(r' (?:width|height)="[\d.]+pt"', "", markup, count=2)
+    markup = re.sub(r">\s*\n\s*<", "><", markup)
+    prefix = "p" + hashlib.sha256((label + markup).encode()).hexdigest()[:8]
+    markup = re.sub(r"<[^>]*>", lambda tag: _tag(tag.group(), prefix), markup)  # only tags, not the text between them
+    return markup.replace("<svg ", f'<svg role="img" aria-label="{html.escape(printable(label))}" ', 1)
 
 
 _UNUSED_ID: Final = re.compile(r' id="(?:figure|axes|patch|text|line2d|matplotlib\.axis|xtick|ytick)_\d+"')
-_TOO_EXACT: Final = re.compile(r"(?<=[ \"(,])(-?\d+\.\d\d)\d+")
+_EXCESS_DIGITS: Final = re.compile(r"(?<=[ \"(,])(-?\d+\.\d\d)\d+")
 
 
-def _tag(tag: str, own: str) -> str:
-    tag = _TOO_EXACT.sub(r"\1", _UNUSED_ID.sub("", re.sub(r"\s*\n\s*", " ", tag)))
-    tag = re.sub(r'( id="|url\(#|xlink:href="#)', rf"\g<1>{own}-", tag)
+def _tag(tag: str, prefix: str) -> str:
+    tag = _EXCESS_DIGITS.sub(r"\1", _UNUSED_ID.sub("", re.sub(r"\s*\n\s*", " ", tag)))
+    tag = re.sub(r'( id="|url\(#|xlink:href="#)', rf"\g<1>{prefix}-", tag)
     return re.sub(r"#[0-9a-f]{6}", lambda colour: _VARIABLES.get(colour.group(), colour.group()), tag)

@@ -1,4 +1,4 @@
-"""Runs that did not hold, grouped by cause: what was broken first, with what was broken after it folded under it."""
+"""Groups failed runs by cause. The cause is a run's first violation; later violations are listed under it."""
 
 from __future__ import annotations
 
@@ -8,13 +8,14 @@ from dataclasses import dataclass
 from pyspark.sql import Column, DataFrame, Row, Window
 from pyspark.sql import functions as F
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.figures import fault_name, without_numbers
 from kcontroller_reports.tables import PARTS, VERDICTS, Tables
 
 
 @dataclass(frozen=True, slots=True)
 class Consequence:
-    """An invariant that was broken later in a run whose first violation is another one; `runs`: in so many of them."""
+    """An invariant that was violated after the cause, in this number of `runs`."""
 
     invariant: str
     kind: str | None
@@ -26,13 +27,13 @@ class Consequence:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """Runs of one setup that did not hold for one cause, with the first of them as the example."""
+    """The runs of one setup that failed for the same cause. The other fields describe the first of them."""
 
     setup: str
     verdict: str
     cause: str
     runs: int
-    known: int  # in so many of them it is expected
+    known: int  # the number of runs in which the campaign expects it
     campaign: str
     campaign_file: str | None
     seed: int | None
@@ -48,41 +49,44 @@ class Failure:
     witness: str | None
     began_us: int | None
     parts: dict[str, str | None]
-    faults: tuple[str, ...]  # those of the example that were applied by then, in that order
+    faults: tuple[str, ...]  # the example's faults that were applied before the violation, in order
     consequences: tuple[Consequence, ...]
 
 
-_SHOWN = ("expected", "seen", "where", "kind", "witness", "began_us")
-_ENTRY = ("invariant", *_SHOWN, "known")
+_DETAILS = ("expected", "seen", "where", "kind", "witness", "began_us")
+_ENTRY = ("invariant", *_DETAILS, "known")
 _EXAMPLE = (
     "campaign", "seed", "run", "directory", "campaign_file", "backend", "mutant", "noop_fault",
-    "cause", *_SHOWN, "parts", "faults", "rest",
+    "cause", *_DETAILS, "parts", "faults", "rest",
 )  # fmt: skip
 
 
 def failures(tables: Tables) -> tuple[Failure, ...]:
-    """The worst first."""
-    return tuple(_failure(row) for row in sorted(failure_rows(tables).collect(), key=_weight))
+    """Returns the failures, worst first."""
+    return tuple(_failure(row) for row in sorted(failure_rows(tables).collect(), key=_sort_key))
 
 
 def failure_rows(tables: Tables) -> DataFrame:
-    """One row per setup, verdict and cause: how many runs, and as the example the first one, of those whose files are whole
-    if there is one. Unfinished runs are no failure. Numbers in a reason (ids, times) make no cause of its own; the name of
-    an invariant is one as it stands: it may have the path of a znode in it.
+    """Returns one row per setup, verdict and cause, with the number of runs and the first undamaged run as the example.
+
+    Unfinished runs are not failures. Reasons that differ only in numbers, such as ids and times, are one cause.
+    Invariant names are compared exactly, because they may contain a znode path.
     """
-    said = F.coalesce("first.invariant", "detail")
-    cause = F.when(F.col("verdict") == "violated", said).otherwise(F.coalesce("damage", "detail"))
+    violation = F.coalesce("first.invariant", "detail")
+    cause = F.when(F.col("verdict") == Outcome.VIOLATED, violation).otherwise(F.coalesce("damage", "detail"))
     return (
-        tables.runs.where((F.col("verdict") != "held") & ~((F.col("verdict") == "unknown") & F.col("unfinished")))
-        # In a run that is not violated a broken liveness invariant is no finding: its environment failed.
+        tables.runs.where(
+            (F.col("verdict") != Outcome.HELD) & ~((F.col("verdict") == Outcome.UNKNOWN) & F.col("unfinished"))
+        )
+        # A liveness violation does not count if the run's environment failed.
         .join(
-            tables.invariants.transform(broken_of_run).withColumn("verdict", F.lit("violated")),
+            tables.invariants.transform(violations_by_run).withColumn("verdict", F.lit(Outcome.VIOLATED)),
             ["directory", "verdict"],
             "left",
         )
-        .join(tables.faults.transform(faults_of_run), "directory", "left")
-        .withColumn("cause", F.coalesce(cause, F.lit("the run does not say why")))
-        .select("*", *(F.col(f"first.{name}").alias(name) for name in _SHOWN))
+        .join(tables.faults.transform(faults_by_run), "directory", "left")
+        .withColumn("cause", F.coalesce(cause, F.lit("no reason was recorded")))
+        .select("*", *(F.col(f"first.{name}").alias(name) for name in _DETAILS))
         .withColumn("parts", F.struct(*[F.col(name) for name in PARTS]))
         .groupBy("setup", "verdict", F.coalesce("first.invariant", without_numbers(F.col("cause"))).alias("alike"))
         .agg(
@@ -97,9 +101,10 @@ def failure_rows(tables: Tables) -> DataFrame:
     )
 
 
-def broken_of_run(invariants: DataFrame) -> DataFrame:
-    """`first`: what was broken first in a run, and `rest`: what was broken after it. What the campaign file expects comes
-    after what it does not, what must never happen (safety) before what should have come about in the end, then by time."""
+def violations_by_run(invariants: DataFrame) -> DataFrame:
+    """Returns each run's `first` violation and the `rest`: unexpected before known, safety before liveness, then by
+    time.
+    """
     order = Window.partitionBy("directory").orderBy(
         _known("known"),
         F.coalesce(F.col("kind") == "liveness", F.lit(False)),
@@ -107,7 +112,7 @@ def broken_of_run(invariants: DataFrame) -> DataFrame:
         "invariant",
     )
     return (
-        invariants.where(F.col("verdict") == "violated")
+        invariants.where(F.col("verdict") == Outcome.VIOLATED)
         .select("directory", F.row_number().over(order).alias("number"), F.struct(*_ENTRY).alias("entry"))
         .groupBy("directory")
         .agg(F.array_sort(F.collect_list(F.struct("number", "entry"))).alias("all"))
@@ -123,8 +128,8 @@ def _known(name: str) -> Column:
     return F.coalesce(F.col(name) != "", F.lit(False))
 
 
-def faults_of_run(faults: DataFrame) -> DataFrame:
-    """`faults` of each run in the order in which they were applied: when, and `kill (node 1)`."""
+def faults_by_run(faults: DataFrame) -> DataFrame:
+    """Returns each run's `faults` in the order of application, each with its time and a name such as `kill (node 1)`."""
     on = F.when(F.col("node").isNotNull(), F.concat(F.lit(" (node "), "node", F.lit(")"))).otherwise("")
     return (
         faults.where(F.col("applied_us").isNotNull())
@@ -139,9 +144,8 @@ def faults_of_run(faults: DataFrame) -> DataFrame:
     )
 
 
-def _weight(row: Row) -> tuple[int, bool, bool, bool, int, str, str]:
-    """What is expected in all its runs comes after what is not, mutants after the code as it is, and what should have come
-    about in the end (liveness) after what must never happen."""
+def _sort_key(row: Row) -> tuple[int, bool, bool, bool, int, str, str]:
+    """Orders by verdict, then unexpected before known, unmodified code before mutants, and safety before liveness."""
     known, liveness = row["known"] == row["runs"], row["kind"] == "liveness"
     altered = bool(row["mutant"] or row["noop_fault"])
     return VERDICTS.index(row["verdict"]), known, altered, liveness, -row["runs"], row["cause"], row["setup"]
@@ -161,11 +165,11 @@ def _failure(row: Row) -> Failure:
 
 
 def _consequences(row: Row) -> tuple[Consequence, ...]:
-    """In how many runs each; what was seen is told of the example, if it was broken there."""
-    told = {entry["invariant"]: entry.asDict() for entry in row["rest"] or ()}
-    found = []
+    """Counts the runs of each later violation, and takes its details from the example if it occurred there."""
+    by_name = {entry["invariant"]: entry.asDict() for entry in row["rest"] or ()}
+    result = []
     for name, runs in sorted(Counter(row["after"] or ()).items(), key=lambda item: (-item[1], item[0])):
-        entry = told.get(name, {})
+        entry = by_name.get(name, {})
         facts = {key: entry.get(key) for key in ("kind", "seen", "where", "began_us")}
-        found.append(Consequence(invariant=name, runs=runs, **facts))
-    return tuple(found)
+        result.append(Consequence(invariant=name, runs=runs, **facts))
+    return tuple(result)

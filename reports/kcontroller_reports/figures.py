@@ -1,44 +1,45 @@
-"""Figures of many runs: recoveries, faults and invariants, one row per setup and name. Never over more than one setup."""
+"""Aggregates recoveries, faults and invariants over many runs. No row combines different setups."""
 
 from __future__ import annotations
 
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as F
 
-from kcontroller_reports.formatting import SKIPPED
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.recovery import SKIPPED
 from pytest_kcontroller.model.text import NUMBER
 
-#: From how many values on a percentile says something; below, only the largest value is shown, with n.
+#: The minimum number of values for each percentile. With fewer, only the maximum is shown.
 NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99 = 3, 20, 100
 _PERCENTILES = (("p50", 0.5), ("p95", 0.95), ("p99", 0.99))
 
 
 def fault_name() -> Column:
-    """Its kind and mode."""
+    """The kind and mode, as in `session_expiry:natural`."""
     return F.concat_ws(":", "kind", "mode")
 
 
 def without_numbers(text: Column) -> Column:
-    """What equal failures of different seeds have in common, as the terminal sees it."""
+    """Masks numbers as the CLI does, so that the same failure has the same text for every seed."""
     return F.regexp_replace(text, NUMBER, "#")
 
 
 def recovery_rows(faults: DataFrame) -> DataFrame:
-    """One row per setup, kind and mode of fault. What a run says of its recoveries stands: yes, no, nothing to recover."""
+    """Returns one row per setup, fault kind and mode. A recovery without an end counts as infinitely long."""
     ended = F.col("recovery_us").isNotNull()
-    by_now = F.coalesce("recovered", F.when(ended, F.lit("yes")).otherwise("no"))
-    recovered = F.when(F.col("start_us").isNotNull(), by_now)
-    took = F.when(ended & (recovered == "yes"), F.col("recovery_us").cast("double")).when(
+    recorded = F.coalesce("recovered", F.when(ended, F.lit("yes")).otherwise("no"))
+    recovered = F.when(F.col("start_us").isNotNull(), recorded)
+    duration = F.when(ended & (recovered == "yes"), F.col("recovery_us").cast("double")).when(
         recovered != "nothing to recover", F.lit(float("inf"))
     )
     return (
-        faults.withColumns({"fault": fault_name(), "recovered": recovered, "took": took})
+        faults.withColumns({"fault": fault_name(), "recovered": recovered, "took": duration})
         .groupBy("setup", "fault")
         .agg(
             F.count("took").alias("n"),
-            F.count_if(F.col("took") == float("inf")).alias("endless"),
+            F.count_if(F.col("took") == float("inf")).alias("not_ended"),
             F.count_if(F.col("recovered") == "nothing to recover").alias("idle"),
-            # Observed values (nearest rank), exact: with few values an interpolated one would be invented.
+            # Nearest rank: with few values, interpolation would report a time that was never observed.
             *[
                 F.expr(f"percentile_disc({part}) WITHIN GROUP (ORDER BY took)").alias(name)
                 for name, part in _PERCENTILES
@@ -51,7 +52,7 @@ def recovery_rows(faults: DataFrame) -> DataFrame:
             "setup",
             "fault",
             "n",
-            "endless",
+            "not_ended",
             "idle",
             F.when(F.col("n") >= NEEDED_FOR_P50, F.col("p50")).alias("p50_us"),
             F.when(F.col("n") >= NEEDED_FOR_P95, F.col("p95")).alias("p95_us"),
@@ -63,7 +64,7 @@ def recovery_rows(faults: DataFrame) -> DataFrame:
 
 
 def fault_kind_rows(faults: DataFrame) -> DataFrame:
-    """One row per setup, kind and mode: how many were asked for, skipped, applied, observed and healed, and the delays."""
+    """Returns one row per setup, fault kind and mode, with the count and the delays of each step."""
     apply, observe = F.col("applied_us") - F.col("asked_us"), F.col("observed_us") - F.col("applied_us")
     delays = [("apply", apply), ("observe", observe)]
     return (
@@ -82,8 +83,8 @@ def fault_kind_rows(faults: DataFrame) -> DataFrame:
     )
 
 
-def fault_trouble_rows(faults: DataFrame) -> DataFrame:
-    """One row per setup, kind and reason of failing, as its first run says it; one that was skipped has not failed."""
+def fault_failure_rows(faults: DataFrame) -> DataFrame:
+    """Returns one row per setup, fault and failure reason, worded as in its first run. Skipped faults are not failures."""
     why = F.when(F.col("why") != "", F.col("why"))
     reason = F.coalesce(why, F.col("status"))
     failed = why.isNotNull() | F.coalesce(F.col("status").startswith("not-"), F.lit(False))
@@ -96,9 +97,9 @@ def fault_trouble_rows(faults: DataFrame) -> DataFrame:
 
 
 def invariant_rows(invariants: DataFrame) -> DataFrame:
-    """One row per setup and invariant: in how many runs it held, and what it had to go on."""
+    """Returns one row per setup and invariant, with the number of runs per verdict and the total number of checks."""
     never = F.coalesce("checks", F.lit(1)) == 0
-    verdict = F.when(never & (F.col("verdict") == "held"), "never exercised").otherwise(F.col("verdict"))
+    verdict = F.when(never & (F.col("verdict") == Outcome.HELD), Outcome.NEVER_EXERCISED).otherwise(F.col("verdict"))
     names = (("held", "held"), ("violated", "violated"), ("unknown", "unknown"), ("never", "never exercised"))
     return (
         invariants.withColumn("verdict", verdict)

@@ -1,4 +1,4 @@
-"""How values are said to people, the same in the terminal, on the page, in Markdown and in XML."""
+"""Formats values consistently for the terminal, HTML, Markdown and XML."""
 
 from __future__ import annotations
 
@@ -6,21 +6,20 @@ import math
 
 from pytest_kcontroller.model.text import printable
 
-#: The status of a drawn fault that had nothing to hit.
-SKIPPED = "skipped"
 
-
-def short(text: str, longest: int) -> str:
-    """One printable line of at most `longest` characters, cut in its middle: names differ at their ends."""
+def shorten(text: str, max_length: int) -> str:
+    """Returns one printable line of at most `max_length` characters. The middle is cut, because names differ at their
+    ends.
+    """
     line = printable(text)
-    if len(line) <= longest:
+    if len(line) <= max_length:
         return line
-    head = (longest - 1) // 2
-    return f"{line[:head]}…{line[len(line) - (longest - 1 - head) :]}"
+    head = (max_length - 1) // 2
+    return f"{line[:head]}…{line[len(line) - (max_length - 1 - head) :]}"
 
 
 def seconds(us: float | None) -> str:
-    """Microseconds for people: `0.41 s`, `36.0 s`, `41 min`."""
+    """Formats microseconds as `0.41 s`, `36.0 s` or `41 min`."""
     if us is None:
         return ""
     if math.isinf(us):
@@ -34,21 +33,21 @@ def seconds(us: float | None) -> str:
 
 
 def milliseconds(us: float | None) -> str:
-    """A delay: `3.1 ms`, `0.41 s`."""
+    """Formats a short delay as `3.1 ms` or `0.41 s`."""
     if us is None:
         return ""
     return f"{us / 1000:.1f} ms" if us < 100_000 else seconds(us)
 
 
-def moment(us: int | None) -> str:
-    """A run time: `3.567 s`."""
+def run_time(us: int | None) -> str:
+    """Formats a run time as `3.567 s`."""
     return "" if us is None else f"{us / 1_000_000:.3f} s"
 
 
 def as_sentence(text: str) -> str:
-    """Its first letter is a capital one; names in it stay as they are."""
+    """Capitalises the first letter only, so that names keep their case."""
     return f"{text[:1].upper()}{text[1:]}"
 
 
-def counted(number: int, noun: str, plural: str = "") -> str:
+def pluralize(number: int, noun: str, plural: str = "") -> str:
     return f"{number} {noun if number == 1 else plural or noun + 's'}"

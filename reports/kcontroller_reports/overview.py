@@ -1,6 +1,6 @@
-"""The first thing a person reads: header, verdict, failures, recovery. In the terminal and, line for line, on the page.
+"""The overview that opens a report in the terminal and on the page: header, verdicts, failures and recovery times.
 
-Words before numbers, every number with what it is out of, every failure with a cause and a command, no line without data.
+Every count comes with its total, every failure with a cause and a replay command, and empty lines are left out.
 """
 
 from __future__ import annotations
@@ -11,16 +11,20 @@ import textwrap
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.failures import Failure
-from kcontroller_reports.formatting import counted, seconds
+from kcontroller_reports.formatting import pluralize, seconds
 from kcontroller_reports.summary import OUTCOMES, Recovery, Summary
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
-#: What the recovery columns mean until clients write records.
-RECOVERY_ENDS = "ends when the new state is in ZooKeeper and its leader has answered LeaderAndIsr"
+RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"
+NO_END_NOTE = (
+    '"No end seen" means that the new controller never finished its failover or a new leader never responded, usually '
+    "because another fault interrupted it, or that the run did not converge. It does not affect the verdict."
+)
 
-_SHOWN_FAILURES = 10
-_SHOWN_FAULTS = 4
+_MAX_FAILURES = 10
+_MAX_FAULTS = 4
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,7 +51,7 @@ class RecoveryLine:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryLines:
-    """The recoveries of one setup. `idle` says after which faults there was nothing to recover."""
+    """The recovery table of one setup. `idle` lists the faults after which there was nothing to recover."""
 
     setup: str
     rows: tuple[RecoveryLine, ...]
@@ -55,28 +59,29 @@ class RecoveryLines:
 
 
 @dataclass(frozen=True, slots=True)
-class Block:
-    title: str  # which campaigns
+class Overview:
+    title: str  # the campaign names
     header: tuple[str, ...]
     verdicts: tuple[tuple[str, str], ...]  # (outcome, "1 of 4 runs violated")
-    setups: tuple[tuple[str, ...], ...]  # a row of cells for each setup below a head; empty if there is only one
-    judged: tuple[tuple[str, str], ...]  # (setup, how much there was to judge)
+    setups: tuple[tuple[str, ...], ...]  # a header and one row per setup; empty if there is only one setup
+    coverage: tuple[tuple[str, str], ...]  # (setup, how much was tested)
     failures: tuple[FailureLines, ...]
     recovery: tuple[RecoveryLines, ...]
+    no_end_note: str  # empty if every recovery ended
     remarks: tuple[str, ...]
 
 
-def make_block(summary: Summary) -> Block:
+def build_overview(summary: Summary) -> Overview:
     labels = {setup.name: setup.label for setup in summary.setups}
-    of = {setup.name: len(setup.runs) for setup in summary.setups}
-    return Block(
-        title=_title(summary),
+    totals = {setup.name: len(setup.runs) for setup in summary.setups}
+    return Overview(
+        title=_named("campaign", (run.campaign for run in summary.runs)),
         header=_header(summary),
         verdicts=_verdicts(summary),
         setups=_setups(summary),
-        judged=tuple((setup.label, ", ".join(setup.judged)) for setup in summary.setups if setup.judged),
+        coverage=tuple((setup.label, ", ".join(setup.coverage)) for setup in summary.setups if setup.coverage),
         failures=tuple(
-            _failure(number, failure, of[failure.setup], labels[failure.setup])
+            _failure(number, failure, totals[failure.setup], labels[failure.setup])
             for number, failure in enumerate(summary.failures, 1)
         ),
         recovery=tuple(
@@ -84,40 +89,38 @@ def make_block(summary: Summary) -> Block:
             for setup in summary.setups
             if (lines := _recoveries(setup.label, [row for row in summary.recovery if row.setup == setup.name]))
         ),
+        no_end_note=NO_END_NOTE if any(row.not_ended for row in summary.recovery) else "",
         remarks=summary.remarks,
     )
 
 
-def block_text(block: Block, *, width: int = 118) -> str:
-    """The block for a terminal, without a line end at its end. Control characters in names are shown, not sent."""
-    lines = [*_wrapped("kcontroller  " + "  ·  ".join((block.title, *block.header)), width)]
-    lines += _wrapped("VERDICT  " + " · ".join(text for _, text in block.verdicts), width)
-    lines += _table(block.setups, left=(0,))
-    for setup, judged in block.judged:
-        lines += _wrapped(f"JUDGED  {f'with {setup}: ' if setup else ''}{judged}", width)
-    for failure in block.failures[:_SHOWN_FAILURES]:
+def block_text(overview: Overview, *, width: int = 118) -> str:
+    """Formats the overview for a terminal, without a final newline. Control characters are escaped."""
+    lines = [*_wrapped("kcontroller  " + "  ·  ".join((overview.title, *overview.header)), width)]
+    lines += _wrapped("VERDICT  " + " · ".join(text for _, text in overview.verdicts), width)
+    lines += _table(overview.setups, left=(0,))
+    for setup, coverage in overview.coverage:
+        lines += _wrapped(f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}", width)
+    for failure in overview.failures[:_MAX_FAILURES]:
         lines += _wrapped(f"  {failure.number}. {failure.title}", width, indent=5)
         for detail in failure.details:
             lines += _wrapped(f"     {detail}", width, indent=7)
         if failure.command:
             lines.append(f"     -> {failure.command}")
-    if len(block.failures) > _SHOWN_FAILURES:
-        lines.append(f"  and {len(block.failures) - _SHOWN_FAILURES} more in report.html")
-    for recovery in block.recovery:
-        of = f" with {recovery.setup}" if recovery.setup else ""
-        lines.append(f"Recovery{of} ({RECOVERY_ENDS})")
+    if len(overview.failures) > _MAX_FAILURES:
+        lines.append(f"  and {len(overview.failures) - _MAX_FAILURES} more in report.html")
+    for recovery in overview.recovery:
+        suffix = f" with {recovery.setup}" if recovery.setup else ""
+        lines.append(f"Recovery{suffix} ({RECOVERY_ENDS})")
         lines += _recovery_text(recovery.rows)
         lines += _wrapped(f"  {recovery.idle}", width, indent=4) if recovery.idle else []
+    lines += _wrapped(overview.no_end_note, width, indent=0) if overview.no_end_note else []
     return "\n".join(printable(line, longest=10 * MAX_LENGTH) for line in lines)
 
 
 def replay_command(directory: str, seed: int | None) -> str | None:
-    """How to see a run again: its directory holds campaign, seed and schedule, unless run.json is damaged."""
+    """Returns None if there is no seed, because run.json is then damaged and the run cannot be replayed."""
     return None if seed is None else shlex.join(["kcontroller", "replay", directory])
-
-
-def _title(summary: Summary) -> str:
-    return _named("campaign", (run.campaign for run in summary.runs))
 
 
 def _header(summary: Summary) -> tuple[str, ...]:
@@ -135,7 +138,7 @@ def _header(summary: Summary) -> tuple[str, ...]:
             _of_some("kafka_compat", [run.kafka_compat for run in runs], plural="kafka_compat"),
             _of_some("mutant", [run.mutant for run in runs], plural="mutants"),
             _of_some("without the fault", [run.noop_fault for run in runs], plural="without the faults"),
-            counted(len(runs), "run") + (f", {seconds(total)}" if total else ""),
+            pluralize(len(runs), "run") + (f", {seconds(total)}" if total else ""),
         )
         if part
     )
@@ -145,13 +148,13 @@ _DATE = re.compile(r"(\d{4}-\d\d-\d\d)T(\d\d:\d\d)")
 
 
 def dates(starts: Iterable[str | None]) -> str:
-    """From the first start to the last, by the clocks of the hosts, in UTC: `2026-01-02 03:04 to 05:06 UTC`."""
-    found = sorted(match.groups() for start in starts if start and (match := _DATE.match(start)))
-    if not found:
+    """Formats the range of start times by the hosts' clocks, as in `2026-01-02 03:04 to 05:06 UTC`."""
+    times = sorted(match.groups() for start in starts if start and (match := _DATE.match(start)))
+    if not times:
         return ""
-    (day, time), (last_day, last_time) = found[0], found[-1]
+    (day, time), (last_day, last_time) = times[0], times[-1]
     until = last_time if day == last_day else f"{last_day} {last_time}"
-    return f"{day} {time}{'' if found[0] == found[-1] else f' to {until}'} UTC"
+    return f"{day} {time}{'' if times[0] == times[-1] else f' to {until}'} UTC"
 
 
 def _named(word: str, values: Iterable[str], plural: str = "") -> str:
@@ -162,9 +165,11 @@ def _named(word: str, values: Iterable[str], plural: str = "") -> str:
 
 
 def _of_some(word: str, values: Sequence[str | None], plural: str) -> str:
-    """What not every run has, and how many have it: the others must not pass for runs of a mutant."""
+    """Like `_named`, but adds the number of runs if only some have a value, so that the others are not taken for
+    mutants.
+    """
     given = [value for value in values if value]
-    count = f" in {len(given)} run{'' if len(given) == 1 else 's'}" if 0 < len(given) < len(values) else ""
+    count = f" in {pluralize(len(given), 'run')}" if 0 < len(given) < len(values) else ""
     return f"{_named(word, given, plural)}{count}"
 
 
@@ -182,44 +187,44 @@ _OUTCOMES = {"unfinished": "did not finish"}
 
 
 def _verdicts(summary: Summary) -> tuple[tuple[str, str], ...]:
-    """A run that did not finish is a headline only if there is nothing else: it says nothing about what was tried."""
+    """Unfinished runs come last, because they are no evidence about the system under test."""
     total = len(summary.runs)
     counts = [(outcome, summary.count(outcome)) for outcome in OUTCOMES]
     present = sorted(((outcome, count) for outcome, count in counts if count), key=lambda one: one[0] == "unfinished")
     (first, count), *others = present
     known = f" ({summary.known} of them known)" if summary.known else ""
     return (
-        (first, f"{count} of {counted(total, 'run')} {_OUTCOMES.get(first, first)}{known}"),
+        (first, f"{count} of {pluralize(total, 'run')} {_OUTCOMES.get(first, first)}{known}"),
         *((outcome, f"{count} {_OUTCOMES.get(outcome, outcome)}") for outcome, count in others),
     )
 
 
 def _setups(summary: Summary) -> tuple[tuple[str, ...], ...]:
-    """What ran, how often, and what came of it; a column for each outcome that there is."""
+    """Returns a table with one row per setup and one column per outcome that occurred."""
     if len(summary.setups) < 2:
         return ()
-    there = [outcome for outcome in OUTCOMES if summary.count(outcome)]
+    occurred = [outcome for outcome in OUTCOMES if summary.count(outcome)]
     rows = [
-        (setup.label, str(len(setup.runs)), *(str(setup.count(outcome) or "") for outcome in there))
+        (setup.label, str(len(setup.runs)), *(str(setup.count(outcome) or "") for outcome in occurred))
         for setup in summary.setups
     ]
-    return (("what ran", "runs", *there), *rows)
+    return (("setup", "runs", *occurred), *rows)
 
 
-def _failure(number: int, failure: Failure, of: int, setup: str) -> FailureLines:
-    title = failure.cause if failure.verdict == "violated" else f"{failure.verdict}: {failure.cause}"
-    under = list(failure.faults[-_SHOWN_FAULTS:])
-    if len(failure.faults) > _SHOWN_FAULTS:
-        under.insert(0, f"{len(failure.faults) - _SHOWN_FAULTS} earlier")
+def _failure(number: int, failure: Failure, total: int, setup: str) -> FailureLines:
+    title = failure.cause if failure.verdict == Outcome.VIOLATED else f"{failure.verdict}: {failure.cause}"
+    faults = list(failure.faults[-_MAX_FAULTS:])
+    if len(failure.faults) > _MAX_FAULTS:
+        faults.insert(0, f"{len(failure.faults) - _MAX_FAULTS} earlier")
     after = [f"{one.invariant} (in {one.runs})" for one in failure.consequences]
     details = [
-        f"in {failure.runs} of {counted(of, 'run')}{f' with {setup}' if setup else ''}, first in {failure.directory}",
-        f"known: the campaign file expects it in {failure.known} of them" if failure.known else "",
-        f"under: {' + '.join(under)}" if under else "",
+        f"in {failure.runs} of {pluralize(total, 'run')}{f' with {setup}' if setup else ''}, first in {failure.directory}",
+        f"known: the campaign expects it in {failure.known} of them" if failure.known else "",
+        f"faults: {' + '.join(faults)}" if faults else "",
         f"where: {failure.where}" if failure.where else "",
         f"expected: {failure.expected}" if failure.expected else "",
         f"seen: {failure.seen}" if failure.seen else "",
-        f"after it, in the same runs: {', '.join(after)}" if after else "",
+        f"also violated later: {', '.join(after)}" if after else "",
     ]
     return FailureLines(
         number, failure.verdict, title, tuple(filter(None, details)), replay_command(failure.directory, failure.seed)
@@ -228,13 +233,13 @@ def _failure(number: int, failure: Failure, of: int, setup: str) -> FailureLines
 
 def _recoveries(setup: str, rows: Sequence[Recovery]) -> RecoveryLines | None:
     idle = ", ".join(f"{row.fault} ({row.idle})" for row in rows if not row.n)
-    told = tuple(_recovery(row) for row in rows if row.n)
-    return RecoveryLines(setup, told, f"nothing to recover after: {idle}" if idle else "") if rows else None
+    lines = tuple(_recovery(row) for row in rows if row.n)
+    return RecoveryLines(setup, lines, f"nothing to recover after: {idle}" if idle else "") if rows else None
 
 
 def _recovery(row: Recovery) -> RecoveryLine:
     notes = (
-        f"{row.endless} with no end seen" if row.endless else "",
+        f"{row.not_ended} with no end seen" if row.not_ended else "",
         f"{row.idle} more with nothing to recover" if row.idle else "",
     )
     return RecoveryLine(
@@ -258,7 +263,7 @@ def _recovery_text(rows: Sequence[RecoveryLine]) -> list[str]:
 
 
 def _table(rows: Sequence[Sequence[str]], left: Sequence[int]) -> list[str]:
-    """Lines of aligned cells; the columns `left` are text, the others numbers."""
+    """Returns aligned lines. The columns in `left` are left-aligned, the others right-aligned."""
     widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))] if rows else []
     return [
         "  "

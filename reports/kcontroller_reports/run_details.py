@@ -1,4 +1,4 @@
-"""What the page tells of single runs: a card per failure, and the timeline of each failing run and of one that held."""
+"""The per-run parts of the page: a card for each failure, and the timelines of failed and passing runs."""
 
 from __future__ import annotations
 
@@ -8,26 +8,27 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.drawing import Kinds
 from kcontroller_reports.failures import Consequence, Failure
-from kcontroller_reports.overview import Block, FailureLines
+from kcontroller_reports.overview import FailureLines, Overview
 from kcontroller_reports.plots import NARROW, WIDE, View, timeline_svg
 from kcontroller_reports.summary import OUTCOMES, SHOWN_FAILURES, Fault, Run, Summary
-from kcontroller_reports.timelines import Moment, Timeline, Window, read_timeline
+from kcontroller_reports.timelines import Timeline, Window, WindowEvent, read_timeline
 from pytest_kcontroller.model.text import format_item
 
-#: More pictures make a page that is slow to open.
+#: More plots would make the page slow to open.
 SHOWN_FAILING_RUNS, SHOWN_HELD_RUNS = 10, 5
-#: A picture of more bytes is left out: a hostile or endless history, not a run that a person reads.
-_LARGEST_SVG = 400_000
+#: A larger plot, in bytes, comes from a pathological history and is left out.
+_MAX_SVG_BYTES = 400_000
 _ZOOMS_US = (20_000, 50_000, 200_000, 500_000, 1_000_000)
-#: So many events of a window stand open, before and after its witness; the others are folded.
+#: The number of events before and after the witness that are shown without expanding.
 _BEFORE, _AFTER = 8, 4
 
 
 @dataclass(frozen=True, slots=True)
-class Story:
-    """A run with its timeline, or the reason why there is none."""
+class RunPlot:
+    """A run with its timeline plot, or with the reason why that is `missing`."""
 
     anchor: str
     run: Run
@@ -37,83 +38,86 @@ class Story:
 
 
 @dataclass(frozen=True, slots=True)
-class Around:
-    """A decisive window: its events in three parts, of which `near` is not folded, and its picture for wide and small
-    screens."""
+class WindowView:
+    """A failure window, with plots for wide and narrow screens. Of its events, only `near` is shown without expanding."""
 
     window: Window
-    before: tuple[Moment, ...]
-    near: tuple[Moment, ...]
-    after: tuple[Moment, ...]
+    before: tuple[WindowEvent, ...]
+    near: tuple[WindowEvent, ...]
+    after: tuple[WindowEvent, ...]
     wide: str
     narrow: str
 
 
 @dataclass(frozen=True, slots=True)
 class Card:
-    """A failure with what happened around it, and around what was broken after it."""
+    """A failure with its window, and the windows of later violations in the same run."""
 
     lines: FailureLines
     failure: Failure
     faults: tuple[Fault, ...]
     skipped: tuple[tuple[str, int], ...]
     witness: tuple[tuple[str, str], ...]
-    around: Around | None
-    consequences: tuple[tuple[Consequence, Around | None], ...]
+    around: WindowView | None
+    consequences: tuple[tuple[Consequence, WindowView | None], ...]
     anchor: str | None
 
 
 @dataclass(frozen=True, slots=True)
-class Stories:
+class RunDetails:
     cards: tuple[Card, ...]
-    stories: tuple[Story, ...]
-    failing: int  # runs that did not hold, of which at most SHOWN_FAILING_RUNS are drawn
+    plots: tuple[RunPlot, ...]
+    failing: int  # the number of failed runs, of which at most SHOWN_FAILING_RUNS are plotted
 
 
-def make_stories(summary: Summary, block: Block, kinds: Kinds) -> Stories:
-    """Reads the timelines of the runs that are shown, and draws them."""
-    failing = [run for run in summary.runs if run.outcome not in ("held", "unfinished")]
-    stories = [_story(f"run-{number}", run, kinds) for number, run in enumerate(_shown_runs(summary, failing), start=1)]
-    known = {story.run.directory: story for story in stories}
-    cards = [
-        _card(lines, failure, summary.failure_faults[failure.directory], known.get(failure.directory), kinds)
-        for lines, failure in zip(block.failures, summary.failures[:SHOWN_FAILURES], strict=False)
+def build_run_details(summary: Summary, overview: Overview, kinds: Kinds) -> RunDetails:
+    """Reads and plots the timelines of the runs that the page shows."""
+    failing = [run for run in summary.runs if run.outcome not in (Outcome.HELD, "unfinished")]
+    plots = [
+        _run_plot(f"run-{number}", run, kinds) for number, run in enumerate(_shown_runs(summary, failing), start=1)
     ]
-    return Stories(tuple(cards), tuple(stories), len(failing))
+    by_directory = {entry.run.directory: entry for entry in plots}
+    cards = [
+        _card(lines, failure, summary.failure_faults[failure.directory], by_directory.get(failure.directory), kinds)
+        for lines, failure in zip(overview.failures, summary.failures[:SHOWN_FAILURES], strict=False)
+    ]
+    return RunDetails(tuple(cards), tuple(plots), len(failing))
 
 
 def _shown_runs(summary: Summary, failing: Sequence[Run]) -> list[Run]:
-    """The examples of the failures, then other failing runs, the worst first; then one that held of each campaign."""
+    """Selects the failures' examples, then other failed runs, worst first, then one passing run per campaign."""
     examples = {failure.directory: number for number, failure in enumerate(summary.failures[:SHOWN_FAILURES])}
     worst = sorted(failing, key=lambda run: (examples.get(run.directory, SHOWN_FAILURES), OUTCOMES.index(run.outcome)))[
         :SHOWN_FAILING_RUNS
     ]
     held: dict[str, Run] = {}
     for run in summary.runs:
-        if run.verdict == "held":
+        if run.verdict == Outcome.HELD:
             held.setdefault(run.campaign, run)
     return [*worst, *list(held.values())[:SHOWN_HELD_RUNS]]
 
 
-def _story(anchor: str, run: Run, kinds: Kinds) -> Story:
+def _run_plot(anchor: str, run: Run, kinds: Kinds) -> RunPlot:
     timeline = read_timeline(Path(run.directory))
     if isinstance(timeline, str):
-        return Story(anchor, run, None, "", timeline)
+        return RunPlot(anchor, run, None, "", timeline)
     if not (timeline.controllers or timeline.owners or timeline.sessions):
-        return Story(anchor, run, None, "", "its history is empty: nothing was recorded before it ended")
+        return RunPlot(anchor, run, None, "", "the history is empty")
     label = f"timeline of {run.campaign}, seed {run.seed}"
-    drawn = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label)
-    if len(drawn) > _LARGEST_SVG:
-        return Story(anchor, run, timeline, "", "too many changes for one picture; the table has the first of them")
-    return Story(anchor, run, timeline, drawn, "")
+    plot = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label)
+    if len(plot) > _MAX_SVG_BYTES:
+        return RunPlot(anchor, run, timeline, "", "there are too many changes to plot; the tables show the first ones")
+    return RunPlot(anchor, run, timeline, plot, "")
 
 
-def _card(lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], story: Story | None, kinds: Kinds) -> Card:
-    timeline = story.timeline if story else None
+def _card(
+    lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: Kinds
+) -> Card:
+    timeline = plot_of_run.timeline if plot_of_run else None
     window = _window(failure, faults, timeline) if timeline else None
 
-    def around(window: Window | None) -> Around | None:
-        return _around(timeline, window, kinds) if timeline and window else None
+    def around(window: Window | None) -> WindowView | None:
+        return _window_view(timeline, window, kinds) if timeline and window else None
 
     return Card(
         lines=lines,
@@ -126,11 +130,11 @@ def _card(lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], stor
             (one, around(timeline.window("invariant", one.invariant) if timeline else None))
             for one in failure.consequences
         ),
-        anchor=story.anchor if story else None,
+        anchor=plot_of_run.anchor if plot_of_run else None,
     )
 
 
-def _around(timeline: Timeline, window: Window, kinds: Kinds) -> Around:
+def _window_view(timeline: Timeline, window: Window, kinds: Kinds) -> WindowView:
     at = next((n for n, event in enumerate(window.events) if event.witness and event.t_us >= window.at_us), None)
     if at is None:
         at = next((n for n, event in enumerate(window.events) if event.t_us >= window.at_us), len(window.events))
@@ -143,29 +147,29 @@ def _around(timeline: Timeline, window: Window, kinds: Kinds) -> Around:
     half_us = _zoom(window, near)
     begin, end = max(window.from_us, window.at_us - half_us), min(window.to_us, window.at_us + half_us)
     wide, narrow = (
-        timeline_svg(timeline, kinds, View(begin, end, paper, window), label=f"around {window.name}{on}")
-        for paper, on in ((WIDE, ""), (NARROW, ", for a small screen"))
+        timeline_svg(timeline, kinds, View(begin, end, layout, window), label=f"around {window.name}{on}")
+        for layout, on in ((WIDE, ""), (NARROW, ", for a small screen"))
     )
-    pictures = (drawn if len(drawn) <= _LARGEST_SVG else "" for drawn in (wide, narrow))
-    return Around(window, before, near, after, *pictures)
+    plots = (plot if len(plot) <= _MAX_SVG_BYTES else "" for plot in (wide, narrow))
+    return WindowView(window, before, near, after, *plots)
 
 
 def _window(failure: Failure, faults: Sequence[Fault], timeline: Timeline) -> Window | None:
-    if failure.verdict == "violated":
+    if failure.verdict == Outcome.VIOLATED:
         return timeline.window("invariant", failure.cause)
-    found = (timeline.window("fault", fault.fault) for fault in faults if fault.failed)
-    return next((window for window in found if window is not None), None)
+    windows = (timeline.window("fault", fault.fault) for fault in faults if fault.failed)
+    return next((window for window in windows if window is not None), None)
 
 
-def _zoom(window: Window, near: Sequence[Moment]) -> int:
-    """Half of the drawn time: the shortest that shows the events that led to the witness."""
-    led_to_it = max((window.at_us - event.t_us for event in near if event.t_us <= window.at_us), default=0)
-    whole = max(window.at_us - window.from_us, window.to_us - window.at_us)
-    return next((half_us for half_us in _ZOOMS_US if half_us >= led_to_it), whole)
+def _zoom(window: Window, near: Sequence[WindowEvent]) -> int:
+    """Returns half of the shortest time range that shows the events leading up to the witness."""
+    lead_us = max((window.at_us - event.t_us for event in near if event.t_us <= window.at_us), default=0)
+    full_us = max(window.at_us - window.from_us, window.to_us - window.at_us)
+    return next((half_us for half_us in _ZOOMS_US if half_us >= lead_us), full_us)
 
 
 def _pairs(witness: str | None) -> tuple[tuple[str, str], ...]:
-    """The fields of a witness, which is JSON, in words; one that is no object is shown as it stands."""
+    """Formats the fields of a JSON witness. A witness that is not an object is shown unchanged."""
     if not witness:
         return ()
     try:

@@ -1,4 +1,4 @@
-"""Which run directories there are under the given ones. A run is a directory with a `run.json` (docs/formats.md)."""
+"""Finds run directories, which are the directories that contain a `run.json` (docs/formats.md)."""
 
 from __future__ import annotations
 
@@ -10,131 +10,132 @@ from pathlib import Path
 
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.upgrade import NewerSchemaError, is_legacy_history
-from kcontroller_reports.formatting import counted
+from kcontroller_reports.formatting import pluralize
 from pytest_kcontroller.errors import UsageError
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
-    """A run directory: `path` is absolute and free of links, `shown` is how the person would write it.
+class RunLocation:
+    """A run directory. `path` is absolute, with links resolved. `shown` is the path as the user would write it.
 
-    `trouble`: which of its files cannot be read, so that its verdict cannot be looked into.
+    `read_error` names a history file that cannot be read, in which case the verdict cannot be verified.
     """
 
     path: str
     shown: str
-    trouble: str | None = None
+    read_error: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """Run directories in order of their paths, and one sentence for each thing that could not be used."""
+    """The run directories, sorted by path, and a remark for each thing that could not be used."""
 
-    places: tuple[Place, ...]
+    places: tuple[RunLocation, ...]
     remarks: tuple[str, ...]
 
 
 def check_directories(directories: Iterable[Path]) -> None:
-    """Raises UsageError, before any work, if one of them is no directory or cannot be read."""
+    """Raises UsageError if one of the paths is not a readable directory."""
     for top in directories:
         try:
             os.scandir(top).close()
-        except OSError as failed:
-            what = _WORDS.get(failed.errno or 0, f"this directory cannot be read ({failed.strerror})")
-            raise UsageError(what, where=str(top), hint="name directories that hold runs, at any depth") from None
+        except OSError as error:
+            message = _ERRNO_MESSAGES.get(error.errno or 0, f"this directory cannot be read ({error.strerror})")
+            raise UsageError(message, where=str(top), hint="pass directories that contain runs, at any depth") from None
 
 
-_WORDS = {errno.ENOENT: "there is no such directory", errno.ENOTDIR: "this is not a directory"}
+_ERRNO_MESSAGES = {errno.ENOENT: "there is no such directory", errno.ENOTDIR: "this is not a directory"}
 
 
 def find_runs(directories: Iterable[Path]) -> Found:
-    """Looks through `directories` and everything below them; never raises for what it finds there.
+    """Searches the directories recursively. Problems inside them become remarks.
 
     Raises UsageError as `check_directories` does.
     """
-    places: dict[str, Place] = {}
+    places: dict[str, RunLocation] = {}
     remarks: list[str] = []
     tops = list(directories)
     check_directories(tops)
     for top in tops:
-        here = _run_directories(top, remarks)
-        if not here:
-            remarks.append(f"{top}: holds no run (no run.json in it or below it)")
-        for folder in here:
+        folders = _run_directories(top, remarks)
+        if not folders:
+            remarks.append(f"{top}: contains no runs (no run.json at any depth)")
+        for folder in folders:
             path = str(folder.resolve())
             if path in places:
                 remarks.append(f"{folder}: given twice; counted once")
                 continue
-            odd, trouble = _odd_history(folder / "history")
-            remarks.extend(odd)
-            places[path] = Place(path=path, shown=str(folder), trouble=trouble)
+            problems, read_error = _check_history(folder / "history")
+            remarks.extend(problems)
+            places[path] = RunLocation(path=path, shown=str(folder), read_error=read_error)
     return Found(places=tuple(places[path] for path in sorted(places)), remarks=tuple(remarks))
 
 
 def _run_directories(top: Path, remarks: list[str]) -> list[Path]:
-    """Each directory is looked into once. Links to directories are followed last: what has a place of its own here is named
-    by that. Not those to what `top` lies in: nobody asked for all that."""
-    found: list[Path] = []
+    """Visits each directory once. Follows links last, so that a run keeps its real name, and never to a parent of
+    `top`.
+    """
+    result: list[Path] = []
     root, seen = Path(os.path.realpath(top)), set[str]()
     starts = [str(top)]
 
     def unreadable(error: OSError) -> None:
-        remarks.append(f"{error.filename}: cannot be read ({error.strerror}); it was left out")
+        remarks.append(f"{error.filename}: cannot be read ({error.strerror}); skipped")
 
-    for start in starts:  # which grows meanwhile
+    for start in starts:  # the loop appends to this list
         if seen and root.is_relative_to(os.path.realpath(start)):
             continue
-        for folder, below, files in os.walk(start, onerror=unreadable):
+        for folder, subdirs, files in os.walk(start, onerror=unreadable):
             real = os.path.realpath(folder)
             if real in seen:
-                below.clear()
+                subdirs.clear()
                 continue
             seen.add(real)
-            below.sort()
+            subdirs.sort()
             if "run.json" in files:
-                found.append(Path(folder))
-                below.clear()  # a run holds no runs
+                result.append(Path(folder))
+                subdirs.clear()  # runs are not nested
             elif "verdicts.json" in files or "schedule.jsonl" in files:
-                below.clear()
-                remarks.append(f"{folder}: looks like a run but has no run.json; it was left out")
-            paths = (os.path.join(folder, name) for name in below)  # noqa: PTH118
-            starts += [path for path in paths if os.path.islink(path)]  # noqa: PTH114 - of Path it raises for what is closed
-    return found
+                subdirs.clear()
+                remarks.append(f"{folder}: looks like a run but has no run.json; skipped")
+            paths = (os.path.join(folder, name) for name in subdirs)  # noqa: PTH118
+            starts += [path for path in paths if os.path.islink(path)]  # noqa: PTH114 - Path raises without permission
+    return result
 
 
-def _odd_history(history: Path) -> tuple[list[str], str | None]:
-    """A sentence for each thing in a history that is no event, and what cannot be read at all.
+def _check_history(history: Path) -> tuple[list[str], str | None]:
+    """Returns remarks on invalid history lines, and an error if a file cannot be read at all.
 
-    A report is made of what was judged; but who looks there for what happened must know that it is not all there.
+    The report does not use the history, but a reader who looks there must know that it is incomplete.
     """
-    found, trouble = [], None
+    result, read_error = [], None
     try:
         files = sorted(path for path in history.iterdir() if path.suffix == ".jsonl")
     except FileNotFoundError:
         files = []
-    except OSError as failed:
-        return [], f"{history.name} cannot be read ({failed.strerror})"
+    except OSError as error:
+        return [], f"{history.name} cannot be read ({error.strerror})"
     try:
         legacy = is_legacy_history(history)
     except NewerSchemaError:  # reported when run.json is read
         return [], None
     if not files:
-        found.append(f"{history}: there is no history in it; what its run was judged by is gone")
+        result.append(f"{history}: there are no history files, so the verdict cannot be verified")
     for path in files:
         try:
-            found += _odd_lines(path, legacy=legacy)
-        except OSError as failed:
-            trouble = f"{history.name}/{path.name} cannot be read ({failed.strerror})"
-    return found, trouble
+            result += _check_lines(path, legacy=legacy)
+        except OSError as error:
+            read_error = f"{history.name}/{path.name} cannot be read ({error.strerror})"
+    return result, read_error
 
 
-def _odd_lines(path: Path, *, legacy: bool) -> list[str]:
-    read, found = read_lines(path, legacy=legacy), []
-    if read.cut:
+def _check_lines(path: Path, *, legacy: bool) -> list[str]:
+    file, result = read_lines(path, legacy=legacy), []
+    if file.cut:
         why = "its writer was killed, or is still writing"
-        found.append(f"{read.cut}: the last line is cut in half ({why}); it counts as not there")
-    if read.invalid:
-        first, others = read.invalid[0], len(read.invalid) - 1
-        more = f" (and {counted(others, 'more invalid line')})" if others else ""
-        found.append(f"{first.where}: {first.what}{more}")
-    return found
+        result.append(f"{file.cut}: the last line is incomplete ({why}); ignored")
+    if file.invalid:
+        first, others = file.invalid[0], len(file.invalid) - 1
+        more = f" (and {pluralize(others, 'more invalid line')})" if others else ""
+        result.append(f"{first.where}: {first.what}{more}")
+    return result

@@ -1,7 +1,7 @@
-"""What a report says, as one value: computed once by Spark, drawn twice (terminal and page).
+"""The content of a report as one value, which Spark computes once for all output formats.
 
-Times are microseconds. A recovery without an end is infinite, so that it is the largest instead of missing. No figure is
-over more than one setup (backend, mutant, plugins, commit ...): each row says whose it is.
+Times are microseconds. A recovery without an end is infinite, so that it counts as the maximum instead of being
+dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each row names its own.
 """
 
 from __future__ import annotations
@@ -12,20 +12,21 @@ from dataclasses import dataclass
 from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
 
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.failures import Failure, failures
 from kcontroller_reports.figures import (
+    fault_failure_rows,
     fault_kind_rows,
     fault_name,
-    fault_trouble_rows,
     invariant_rows,
     recovery_rows,
 )
-from kcontroller_reports.formatting import SKIPPED
 from kcontroller_reports.tables import PARTS, Tables
 
-#: So many failures are told in full; the tables have all.
+#: The number of failures that are shown in full. The tables have all of them.
 SHOWN_FAILURES = 10
-#: How a run came out: its verdict, and apart from `unknown` that it was killed, interrupted, or is still going on.
+#: The verdicts, plus `unfinished` for an unknown run that was killed, interrupted or is still running.
 OUTCOMES = ("violated", "unknown", "environment", "unfinished", "held")
 
 
@@ -38,14 +39,12 @@ class Run:
     setup: str
     verdict: str
     parts: dict[str, str | None]
-    judged: dict[
-        str, int | None
-    ]  # `injected_count`, `injected_of` ...: how much there was to judge, and how much came about
-    notes: str | None  # what explains what looks odd, such as a clock that was set
+    coverage: dict[str, int | None]  # `injected_count`, `injected_of`, ...: the counts of each part of the verdict
+    notes: str | None  # explanations of anomalies, such as a clock step
     unfinished: bool
-    known: str | None  # why its violations are expected, from the campaign file
-    reason: str | None  # damage, or what the parts of the verdict say
-    overloaded: int  # sessions that ZooKeeper gave up without a fault on them
+    known: str | None  # why the campaign expects its violations
+    reason: str | None  # damaged files, or the details of the verdict's parts
+    overloaded: int  # the number of sessions that expired without a fault
     backend: str | None
     zookeeper: str | None
     kcontroller: str | None
@@ -55,10 +54,10 @@ class Run:
     system: str | None
     selectors: str | None
     assignment: str | None
-    kafka_release: str | None  # the release of Kafka's brokers, where the nodes are some
-    kafka_compat: str | None  # the bugs of Kafka's that nodes of ours have
-    program: str | None  # what `[system]` starts, where the nodes are programs of a user's
-    plugins: str | None  # those that are not ours, with their versions
+    kafka_release: str | None  # if the nodes are Kafka brokers
+    kafka_compat: str | None  # the Kafka bugs that built-in nodes reproduce
+    program: str | None  # the command of `[system]`
+    plugins: str | None  # third-party plugins, with their versions
     campaign_file: str | None
     mutant: str | None
     noop_fault: str | None
@@ -69,33 +68,35 @@ class Run:
 
     @property
     def outcome(self) -> str:
-        return "unfinished" if self.verdict == "unknown" and self.unfinished else self.verdict
+        return "unfinished" if self.verdict == Outcome.UNKNOWN and self.unfinished else self.verdict
 
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """What some runs had in common that figures depend on. `label` has only what tells it from the others in the report."""
+    """The runs that share all settings that affect figures. `label` has only the settings that differ within the
+    report.
+    """
 
     name: str
     label: str
-    altered: bool  # with a mutant, or without a fault: what fails there was made to fail
+    altered: bool  # has a mutant or a disabled fault, so failures are intended
     runs: tuple[Run, ...]
 
     def count(self, outcome: str) -> int:
         return sum(run.outcome == outcome for run in self.runs)
 
     @property
-    def judged(self) -> tuple[str, ...]:
-        """How much there was to judge, over its runs; nothing of runs that do not say so."""
-        found = []
-        for part, words in _JUDGED.items():
-            count, of = (sum(run.judged.get(f"{part}_{what}") or 0 for run in self.runs) for what in ("count", "of"))
+    def coverage(self) -> tuple[str, ...]:
+        """Phrases such as `8 of 10 faults applied`, summed over the runs that record counts."""
+        result = []
+        for part, words in _COVERAGE_LABELS.items():
+            count, of = (sum(run.coverage.get(f"{part}_{what}") or 0 for run in self.runs) for what in ("count", "of"))
             if of:
-                found.append(f"{count:,} of {of:,} {words}")
-        return tuple(found)
+                result.append(f"{count:,} of {of:,} {words}")
+        return tuple(result)
 
 
-_JUDGED = {
+_COVERAGE_LABELS = {
     "injected": "faults applied", "operations": "operations succeeded", "observed": "effects observed",
     "invariants": "invariants exercised", "healed": "faults healed",
 }  # fmt: skip
@@ -119,18 +120,18 @@ class Fault:
 
     @property
     def skipped(self) -> bool:
-        """It had nothing to hit, and counts neither as done nor as failed."""
+        """Whether the fault found no target. It then counts as neither applied nor failed."""
         return self.status == SKIPPED
 
     @property
     def failed(self) -> bool:
-        """It was not applied, not observed or not healed; one that nobody observed is healed all the same."""
+        """Whether any step failed. `status` is not enough, because a fault that was not observed is still healed."""
         return not self.skipped and (bool(self.why) or (self.status or "").startswith("not-"))
 
 
 @dataclass(frozen=True, slots=True)
 class FaultKind:
-    """How often a kind of fault was asked for and worked, and what it took until it was applied and seen."""
+    """How often a kind of fault reached each step, and how long it took to be applied and observed."""
 
     setup: str
     fault: str
@@ -150,8 +151,8 @@ class FaultKind:
 
 
 @dataclass(frozen=True, slots=True)
-class FaultTrouble:
-    """Faults that failed in one way for one reason, with the first run of them."""
+class FaultFailure:
+    """Faults that failed for the same reason, with the directory of the first such run."""
 
     setup: str
     fault: str
@@ -162,12 +163,12 @@ class FaultTrouble:
 
 @dataclass(frozen=True, slots=True)
 class Recovery:
-    """Recovery of one kind of fault: `n` times, of which `endless` were not seen to end; `idle`: nothing was lost."""
+    """The recoveries from one kind of fault. Of `n`, `not_ended` had no end. `idle` more faults had nothing to recover."""
 
     setup: str
     fault: str
     n: int
-    endless: int
+    not_ended: int
     idle: int
     p50_us: float | None
     p95_us: float | None
@@ -185,53 +186,52 @@ class Invariant:
     held: int
     violated: int
     unknown: int
-    never: int  # it had nothing to check
+    never: int  # never exercised
     checks: int
-    example: str | None  # the first run that violated it, else the first in which it is unknown
+    example: str | None  # the first run that violated it, or else the first in which it is unknown
 
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """Every list is in a stable order, what is worst first."""
+    """Every list has a stable order, worst first."""
 
     runs: tuple[Run, ...]
     failures: tuple[Failure, ...]
     recovery: tuple[Recovery, ...]
     invariants: tuple[Invariant, ...]
     fault_kinds: tuple[FaultKind, ...]
-    fault_troubles: tuple[FaultTrouble, ...]
+    fault_failures: tuple[FaultFailure, ...]
     failure_faults: dict[str, tuple[Fault, ...]]  # of the first SHOWN_FAILURES examples, by directory
-    remarks: tuple[str, ...] = ()  # what was odd about files and directories
+    remarks: tuple[str, ...] = ()  # problems with input files and directories
 
     def count(self, outcome: str) -> int:
         return sum(run.outcome == outcome for run in self.runs)
 
     @property
     def known(self) -> int:
-        """Runs that are violated as their campaign file expects."""
+        """The number of runs whose violations are all known failures."""
         return sum(run.known is not None for run in self.runs)
 
     @property
     def setups(self) -> tuple[Setup, ...]:
-        """The code as it is before mutants."""
         return setups(self.runs)
 
 
 DIFFERENCES = {
     "backend": "backend",
     "zookeeper": "ZooKeeper",
-    "kafka_release": "release of Kafka's brokers",
+    "kafka_release": "Kafka release",
     "kafka_compat": "kafka_compat",
     "mutant": "mutant",
-    "noop_fault": "fault left out",
+    "noop_fault": "disabled fault",
     "selectors": "selectors",
     "assignment": "assignment",
     "program": "program of [system]",
-    "plugins": "plugins that are not ours",
+    "plugins": "third-party plugins",
     "commit": "commit",
 }
-"""What makes a setup of its own, and the words for it."""
-_SAID = {
+"""The fields that distinguish setups, and their display names."""
+_LABEL_PREFIXES = {
     "zookeeper": "ZooKeeper ",
     "kafka_release": "Kafka ",
     "kafka_compat": "kafka_compat ",
@@ -246,23 +246,23 @@ _SAID = {
 
 
 def setups(runs: Sequence[Run]) -> tuple[Setup, ...]:
-    """The setups of these runs. Their labels are empty if there is only one."""
+    """Groups runs into setups, unmodified code before mutants. The label is empty if there is only one setup."""
     groups: dict[str, list[Run]] = {}
     for run in runs:
         groups.setdefault(run.setup, []).append(run)
     samples = [group[0] for group in groups.values()]
     differ = [name for name in DIFFERENCES if len({getattr(run, name) for run in samples}) > 1]
     if len({(run.backend, run.zookeeper) for run in samples}) == len({run.backend for run in samples}):
-        differ = [name for name in differ if name != "zookeeper"]  # each backend has its own: its name says enough
+        differ = [name for name in differ if name != "zookeeper"]  # the backend implies the ZooKeeper version
     if len({run.commit for run in samples if run.commit}) < 2 and len(
         {_label(run, differ[:-1]) for run in samples}
     ) == len(samples):
-        differ = [name for name in differ if name != "commit"]  # the only one that is known tells nobody from another
-    found = [
+        differ = [name for name in differ if name != "commit"]  # a single known commit distinguishes nothing
+    result = [
         Setup(name, _label(group[0], differ), bool(group[0].mutant or group[0].noop_fault), tuple(group))
         for name, group in groups.items()
     ]
-    return tuple(sorted(found, key=lambda one: (one.altered, one.name)))
+    return tuple(sorted(result, key=lambda one: (one.altered, one.name)))
 
 
 def _label(run: Run, differ: Sequence[str]) -> str:
@@ -270,18 +270,20 @@ def _label(run: Run, differ: Sequence[str]) -> str:
         return ""
     values = {name: getattr(run, name) for name in ("backend", *(name for name in differ if name != "backend"))}
     words = [
-        f"{_SAID.get(name, '')}{value[:10] if name == 'commit' else value}" for name, value in values.items() if value
+        f"{_LABEL_PREFIXES.get(name, '')}{value[:10] if name == 'commit' else value}"
+        for name, value in values.items()
+        if value
     ]
-    return " · ".join(words) or "a run that does not say what it was"
+    return " · ".join(words) or "unknown setup"
 
 
 def summarize(tables: Tables, remarks: Sequence[str] = ()) -> Summary:
-    """Runs the aggregations; those about failures only if there are some, since each query of Spark costs a second."""
+    """Runs the aggregations. Those for failures run only if needed, because each Spark query takes a second."""
     runs = tuple(_run(row) for row in _collect(tables.runs.transform(run_rows), "campaign", "seed", "run", "directory"))
-    found = failures(tables) if any(run.outcome not in ("held", "unfinished") for run in runs) else ()
+    result = failures(tables) if any(run.outcome not in (Outcome.HELD, "unfinished") for run in runs) else ()
     return Summary(
         runs=runs,
-        failures=found,
+        failures=result,
         recovery=tuple(_recovery(row) for row in _collect(tables.faults.transform(recovery_rows), "setup", "fault")),
         invariants=tuple(sorted(
             (Invariant(**row.asDict()) for row in tables.invariants.transform(invariant_rows).collect()),
@@ -291,20 +293,20 @@ def summarize(tables: Tables, remarks: Sequence[str] = ()) -> Summary:
             (FaultKind(**row.asDict()) for row in tables.faults.transform(fault_kind_rows).collect()),
             key=lambda row: (row.setup, -row.failed, row.fault),
         )),
-        fault_troubles=tuple(sorted(
-            (FaultTrouble(**row.asDict()) for row in tables.faults.transform(fault_trouble_rows).collect()),
+        fault_failures=tuple(sorted(
+            (FaultFailure(**row.asDict()) for row in tables.faults.transform(fault_failure_rows).collect()),
             key=lambda row: (row.setup, -row.n, row.fault, row.why),
         )),
-        failure_faults=_failure_faults(tables.faults, [failure.directory for failure in found[:SHOWN_FAILURES]]),
+        failure_faults=_failure_faults(tables.faults, [failure.directory for failure in result[:SHOWN_FAILURES]]),
         remarks=tuple(remarks),
     )  # fmt: skip
 
 
 def run_rows(runs: DataFrame) -> DataFrame:
-    """The columns of the page."""
+    """Selects the fields of `Run`."""
     return runs.select(
         "campaign", "seed", "run", "directory", "setup", "verdict", F.struct(*PARTS).alias("parts"),
-        F.struct(*[f"{part}_{what}" for part in PARTS for what in ("count", "of")]).alias("judged"),
+        F.struct(*[f"{part}_{what}" for part in PARTS for what in ("count", "of")]).alias("coverage"),
         "notes", "unfinished", "known",
         F.coalesce("damage", "detail").alias("reason"),
         F.coalesce("overloaded", F.lit(0)).alias("overloaded"), "backend", "zookeeper", "kcontroller", "python", "java",
@@ -321,20 +323,20 @@ _FAULT = (
 def _failure_faults(faults: DataFrame, directories: list[str]) -> dict[str, tuple[Fault, ...]]:
     if not directories:
         return {}
-    of_them = faults.where(F.col("directory").isin(directories)).withColumn("name", fault_name()).select(*_FAULT)
-    found = sorted(
-        (Fault(**row.asDict()) for row in of_them.collect()), key=lambda fault: (fault.asked_us or 0, fault.fault)
+    selected = faults.where(F.col("directory").isin(directories)).withColumn("name", fault_name()).select(*_FAULT)
+    result = sorted(
+        (Fault(**row.asDict()) for row in selected.collect()), key=lambda fault: (fault.asked_us or 0, fault.fault)
     )
-    return {directory: tuple(f for f in found if f.directory == directory) for directory in directories}
+    return {directory: tuple(f for f in result if f.directory == directory) for directory in directories}
 
 
 def _collect(rows: DataFrame, *keys: str) -> list[Row]:
-    """Rows by `keys`, nulls first. Sorted here: these few rows are not worth a distributed sort."""
+    """Collects rows sorted by `keys`, nulls first. So few rows are not worth a distributed sort."""
     return sorted(rows.collect(), key=lambda row: [(row[key] is not None, row[key]) for key in keys])
 
 
 def _run(row: Row) -> Run:
-    return Run(**{**row.asDict(), "parts": row["parts"].asDict(), "judged": row["judged"].asDict()})
+    return Run(**{**row.asDict(), "parts": row["parts"].asDict(), "coverage": row["coverage"].asDict()})
 
 
 def _recovery(row: Row) -> Recovery:

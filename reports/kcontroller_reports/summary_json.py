@@ -7,15 +7,15 @@ import math
 from dataclasses import asdict
 from typing import Any
 
-from kcontroller_reports.overview import Block
+from kcontroller_reports.overview import Overview
 from kcontroller_reports.summary import OUTCOMES, Recovery, Run, Summary
 from kcontroller_reports.tables import VERDICTS
 
 SCHEMA_VERSION = 1
 
 
-def summary_json(summary: Summary, block: Block) -> str:
-    """The file. Texts stand as they were found: whoever shows them escapes them."""
+def summary_json(summary: Summary, overview: Overview) -> str:
+    """Returns the file. Text from runs is not escaped; consumers must escape it for display."""
     value = {
         "schema": SCHEMA_VERSION,
         "verdict": _verdict(summary),
@@ -44,7 +44,7 @@ def summary_json(summary: Summary, block: Block) -> str:
                 "consequences": [asdict(one) for one in failure.consequences],
                 "replay": lines.command,
             }
-            for failure, lines in zip(summary.failures, block.failures, strict=True)
+            for failure, lines in zip(summary.failures, overview.failures, strict=True)
         ],
         "invariants": [_without(asdict(row), "never", never_exercised=row.never) for row in summary.invariants],
         "recovery": [_recovery(row) for row in summary.recovery],
@@ -66,15 +66,14 @@ def _without(row: dict[str, Any], name: str, **more: Any) -> dict[str, Any]:
 
 
 def _recovery(row: Recovery) -> dict[str, Any]:
-    """A percentile that is no time (its recovery was not seen to end) is null, as is one that needs more values: `no_value`
-    says for which of the two."""
+    """A percentile is null if it has too few values or falls on a recovery without an end. `no_value` says which."""
     times = {name: getattr(row, name) for name in ("p50_us", "p95_us", "p99_us", "max_us")}
     finite = {name: None if us is None or math.isinf(us) else int(us) for name, us in times.items()}
     return {
         "setup": row.setup,
         "fault": row.fault,
         "n": row.n,
-        "not_ended": row.endless,
+        "not_ended": row.not_ended,
         "nothing_to_recover": row.idle,
         **finite,
         "no_value": {name: _why_null(us) for name, us in times.items() if finite[name] is None},
@@ -94,5 +93,5 @@ def _run(run: Run) -> dict[str, Any]:
 
 
 def _verdict(summary: Summary) -> str:
-    """The worst one; a run that did not finish is unknown."""
+    """Returns the worst verdict. An unfinished run is unknown."""
     return next(run.verdict for name in VERDICTS for run in summary.runs if run.verdict == name)

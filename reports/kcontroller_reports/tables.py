@@ -1,7 +1,7 @@
-"""From run directories to tables: chains of named functions from DataFrame to DataFrame.
+"""Turns run directories into tables, through chains of DataFrame transformations.
 
-The `select` at the end of each is its contract: names and types are those of `schemas`. Rows of a table are ordered by
-the keys of their run and then by their own, so that the same input gives the same bytes.
+Each chain ends by selecting the columns and types of its schema in `schemas`. Rows are written in key order, so that
+the same input gives the same bytes.
 """
 
 from __future__ import annotations
@@ -15,26 +15,25 @@ from pyspark.sql import Column, DataFrame, SparkSession, Window
 from pyspark.sql import functions as F
 from pyspark.sql.types import StringType, StructField, StructType
 
+from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, upgrade_document
 from kcontroller_reports import schemas
-from kcontroller_reports.scan import Place
+from kcontroller_reports.scan import RunLocation
 from pytest_kcontroller.model.text import json_or_none
 
 PARTS = schemas.PARTS
-VERDICTS = ("violated", "unknown", "environment", "held")
+VERDICTS = (Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT, Outcome.HELD)
 
 _INPUTS = StructType(
     [
         StructField(name, StringType())
-        for name in ("path", "directory", "trouble", "run", "run_unread", "verdicts", "verdicts_unread")
+        for name in ("path", "directory", "read_error", "run", "run_unread", "verdicts", "verdicts_unread")
     ]
 )
 
 
 @dataclass(frozen=True, slots=True)
 class Tables:
-    """The four tables of a report."""
-
     runs: DataFrame
     faults: DataFrame
     elections: DataFrame
@@ -45,7 +44,7 @@ class Tables:
 
 
 def build_tables(runs: DataFrame) -> Tables:
-    """The tables of distinct, readable-or-not runs, as `read_runs` and `without_duplicates` give them."""
+    """Builds the tables from the rows of `read_runs`, after duplicates have been removed."""
     return Tables(
         runs=runs.transform(run_table),
         faults=runs.transform(fault_table),
@@ -57,27 +56,27 @@ def build_tables(runs: DataFrame) -> Tables:
 # --- reading ----------------------------------------------------------------------------------------------------
 
 
-def write_inputs(places: Sequence[Place], file: Path) -> None:
-    """One line of JSON per run: where it is, and the texts of its `run.json` and `verdicts.json`.
+def write_inputs(places: Sequence[RunLocation], file: Path) -> None:
+    """Writes one JSON line per run, with its location and the text of its `run.json` and `verdicts.json`.
 
-    Small files one by one are what Spark is slow at: it reads this one file, in one pass, whatever is in the texts.
+    Spark is slow at reading many small files, but reads this one in a single pass.
     """
     with file.open("w", encoding="ascii") as lines:
         for place in places:
-            row = {"path": place.path, "directory": place.shown, "trouble": place.trouble}
+            row = {"path": place.path, "directory": place.shown, "read_error": place.read_error}
             for name in ("run", "verdicts"):
                 row[name], row[f"{name}_unread"] = _text(Path(place.path) / f"{name}.json")
             lines.write(json.dumps(row) + "\n")
 
 
 def _text(file: Path) -> tuple[str | None, str | None]:
-    """The file in the current format (None: it does not exist), and why it cannot be read."""
+    """Returns the file's text in the current format (None if it is missing), and an error if it cannot be read."""
     try:
         text = file.read_bytes().decode("utf-8", "replace")
     except FileNotFoundError:
         return None, None
-    except OSError as failed:
-        return "", f"{file.name} cannot be read ({failed.strerror})"
+    except OSError as error:
+        return "", f"{file.name} cannot be read ({error.strerror})"
     document = json_or_none(text)
     if not isinstance(document, dict):
         return text, None
@@ -89,27 +88,27 @@ def _text(file: Path) -> tuple[str | None, str | None]:
 
 
 def read_runs(spark: SparkSession, inputs: Path) -> DataFrame:
-    """One row per line of `inputs`: directory, its keys, `info` and `answer` as read, `damage`."""
-    # To Spark a path is a pattern otherwise, and one that is escaped may still have no colon.
+    """Returns one row per run, with its keys, run.json as `info`, verdicts.json as `result`, and `damage`."""
+    # Spark would otherwise treat the path as a glob, and an escaped glob still cannot contain a colon.
     texts = spark.read.schema(_INPUTS).option("__globPaths__", False).json(str(inputs.absolute()))
     return (
         texts.withColumns(
-            {"info": _document("run", schemas.RUN_JSON), "answer": _document("verdicts", schemas.VERDICTS_JSON)}
+            {"info": _document("run", schemas.RUN_JSON), "result": _document("verdicts", schemas.VERDICTS_JSON)}
         )
-        .withColumn("answered", F.col("verdicts").isNotNull())
+        .withColumn("has_result", F.col("verdicts").isNotNull())
         .transform(with_keys)
         .transform(with_damage)
-        .select(*schemas.RUN_KEY.fieldNames(), "damage", "answered", "trouble", "info", "answer")
+        .select(*schemas.RUN_KEY.fieldNames(), "damage", "has_result", "read_error", "info", "result")
     )
 
 
 def _document(text: str, schema: StructType) -> Column:
-    """Null if it is no JSON; `schemas.DAMAGED` in it if it is not of this shape."""
+    """Parses JSON. The result is null for invalid JSON, and has `schemas.DAMAGED` set if it does not fit the schema."""
     return F.from_json(text, schema, {"mode": "PERMISSIVE", "columnNameOfCorruptRecord": schemas.DAMAGED})
 
 
 def with_keys(rows: DataFrame) -> DataFrame:
-    """Campaign, run id and seed from `run.json`; where that is damaged, from the names of the folders."""
+    """Adds the campaign, run id and seed from run.json. If that is damaged, the directory names are used."""
     parts = F.split("path", "/")
     return rows.withColumns(
         {
@@ -122,90 +121,90 @@ def with_keys(rows: DataFrame) -> DataFrame:
 
 
 def setup() -> Column:
-    """What ran, in words: all that figures depend on and that is no draw of the seed."""
+    """Describes the settings that affect a run's figures and do not depend on the seed."""
 
-    def said(word: str, value: Column) -> Column:
+    def labelled(word: str, value: Column) -> Column:
         return F.when(value.isNotNull(), F.concat(F.lit(word), value))
 
     return F.concat_ws(
         " · ",
         F.col("info.backend"),
-        said("ZooKeeper ", _zookeeper()),
-        said("Kafka ", _release()),
-        said("kafka_compat ", _compat()),
-        said("mutant ", F.col("info.mutant")),
-        said("without the fault ", F.col("info.noop_fault")),
-        said("selectors ", _pairs("info.selectors")),
-        said("assignment ", _assignment()),
-        said("program ", _program()),
-        said("plugins ", _pairs("info.plugin_versions")),
-        said("commit ", F.substring("info.commit", 1, 10)),
+        labelled("ZooKeeper ", _zookeeper()),
+        labelled("Kafka ", _release()),
+        labelled("kafka_compat ", _compat()),
+        labelled("mutant ", F.col("info.mutant")),
+        labelled("without the fault ", F.col("info.noop_fault")),
+        labelled("selectors ", _pairs("info.selectors")),
+        labelled("assignment ", _assignment()),
+        labelled("program ", _program()),
+        labelled("plugins ", _pairs("info.plugin_versions")),
+        labelled("commit ", F.substring("info.commit", 1, 10)),
     )
 
 
 def _assignment() -> Column:
-    """Of a run whose nodes are brokers: programs of a user's have no replicas to place."""
+    """Null for a user's program, which has no replicas to place."""
     return F.when(F.col("info.system").isNull(), F.col("info.assignment"))
 
 
 def _program() -> Column:
-    """Of the user's: its image, if it has one, and what is started. The directory is another one on each machine."""
+    """The image and command of a user's program. Its directory is left out, because it differs between machines."""
     words = F.concat_ws(" ", "info.system.image", "info.system.command")
     return F.when(F.col("info.system").isNotNull(), words)
 
 
 def _zookeeper() -> Column:
-    """Its version, or the name of its image."""
+    """The version, or the name of the image."""
     return F.col("info.versions.zookeeper")
 
 
 def _release() -> Column:
-    """Of Kafka's brokers, where the nodes are some."""
+    """The Kafka release, if the nodes are Kafka brokers."""
     return F.col("info.versions.kafka")
 
 
 def _compat() -> Column:
-    """What the nodes have of Kafka's bugs; null if they have none, as a run of before says nothing of it."""
+    """The Kafka bugs that the nodes reproduce. Null if there are none, to match older runs, which lack the key."""
     return F.when(F.size("info.kafka_compat") > 0, F.array_join(F.array_sort("info.kafka_compat"), ", "))
 
 
 def with_damage(rows: DataFrame) -> DataFrame:
-    """`damage`: what is wrong with the files of a run, in words; null when nothing is."""
+    """Adds `damage`, which describes problems with a run's files and is null if there are none."""
 
     def broken(document: str) -> Column:
         return F.col(document).isNull() | F.col(f"{document}.{schemas.DAMAGED}").isNotNull()
 
-    strange = ~F.coalesce("answer.overall", F.lit("")).isin(*VERDICTS)
-    about_run = (
+    unrecognised = ~F.coalesce("result.overall", F.lit("")).isin(*VERDICTS)
+    run_damage = (
         F.when(F.col("run_unread").isNotNull(), F.col("run_unread"))
         .when(broken("info"), "run.json is damaged")
         .when(
-            _took() < 0,
-            "run.json says that it ended before it began, as after a clock was set back: its time is not counted",
+            _duration_us() < 0,
+            "run.json ends before it starts, as if the clock was set back, so its duration is not counted",
         )
     )
-    about_answer = (
+    result_damage = (
         F.when(F.col("verdicts_unread").isNotNull(), F.col("verdicts_unread"))
-        .when(~F.col("answered"), "verdicts.json is missing: the run was killed, or is still going on")
-        .when(broken("answer"), "verdicts.json is damaged")
+        .when(~F.col("has_result"), "verdicts.json is missing: the run was killed, or is still running")
+        .when(broken("result"), "verdicts.json is damaged")
         .when(_nameless(), "verdicts.json has a fault or an invariant without a name")
-        .when(strange, "verdicts.json has no verdict that is known here")
+        .when(unrecognised, "verdicts.json has an unrecognised verdict")
     )
-    damage = F.concat_ws("; ", about_run, about_answer, F.col("trouble"))
+    damage = F.concat_ws("; ", run_damage, result_damage, F.col("read_error"))
     return rows.withColumn("damage", F.when(damage != "", damage))
 
 
 def _nameless() -> Column:
-    """Whether an entry of `verdicts.json` does not say what it is about: nothing can be counted under no name."""
-    faults = F.exists("answer.faults", lambda entry: entry["id"].isNull())
-    invariants = F.exists("answer.invariants", lambda entry: entry["name"].isNull())
+    """Whether verdicts.json has a fault or an invariant without a name, which cannot be counted."""
+    faults = F.exists("result.faults", lambda entry: entry["id"].isNull())
+    invariants = F.exists("result.invariants", lambda entry: entry["name"].isNull())
     return F.coalesce(faults, F.lit(False)) | F.coalesce(invariants, F.lit(False))
 
 
 def without_duplicates(rows: DataFrame) -> DataFrame:
-    """Adds `copy_of`: the directory that counts, where the same run (campaign, id, start) was given more than once.
+    """Adds `copy_of`: the directory that is used instead, if a run with the same campaign, id and start occurs twice.
 
-    The one that counts is undamaged if one of them is. A run without a readable start is never taken for a copy.
+    An undamaged copy is preferred. A run without a readable start is never considered a copy.
     """
     same = Window.partitionBy("campaign", "run", "info.started").orderBy(F.col("damage").isNotNull(), "directory")
     first = F.first("directory").over(same)
@@ -217,30 +216,27 @@ def without_duplicates(rows: DataFrame) -> DataFrame:
 
 
 def run_table(rows: DataFrame) -> DataFrame:
-    """One row per run: what it was, what came out, and what is wrong with its files."""
-    part = {name: F.col(f"answer.parts.{name}") for name in PARTS}
-    said = {**part, "operations": F.col("answer.parts.operations")}
-    details = [
-        F.when(value["detail"] != "", F.concat(F.lit(f"{name}: "), value["detail"])) for name, value in said.items()
-    ]
+    """Returns one row per run, with its settings, its verdict and any damage to its files."""
+    part = {name: F.col(f"result.parts.{name}") for name in PARTS}
+    details = [F.when(part[name]["detail"] != "", F.concat(F.lit(f"{name}: "), part[name]["detail"])) for name in PARTS]
     detail = F.concat_ws("; ", *details)
     return rows.withColumns(
         {
             **{name: value["verdict"] for name, value in part.items()},
             **{f"{name}_{what}": value[what] for name, value in part.items() for what in ("count", "of")},
-            "notes": F.when(F.size("answer.notes") > 0, F.concat_ws("; ", "answer.notes")),
+            "notes": F.when(F.size("result.notes") > 0, F.concat_ws("; ", "result.notes")),
             "verdict": verdict(),
-            "unfinished": ~F.col("answered") | ~F.coalesce("answer.ended", F.lit(True)),
-            "known": F.when(F.size("answer.expected") > 0, F.concat_ws("; ", "answer.expected")),
+            "unfinished": ~F.col("has_result") | ~F.coalesce("result.ended", F.lit(True)),
+            "known": F.when(F.size("result.expected") > 0, F.concat_ws("; ", "result.expected")),
             "detail": F.when(detail != "", detail),
-            "overloaded": F.coalesce(F.size("answer.overloaded"), F.lit(0)),
+            "overloaded": F.coalesce(F.size("result.overloaded"), F.lit(0)),
             "zookeeper": _zookeeper(),
             **{name: F.col("info.versions")[name] for name in ("kcontroller", "python", "java")},
             **{name: F.col("info.host")[name] for name in ("cpus", "system")},
             "selectors": _pairs("info.selectors"),
             "campaign_file": F.col("info.campaign.file"),
             "campaign_sha256": F.col("info.campaign.sha256"),
-            "duration_us": F.when(_took() >= 0, _took()),
+            "duration_us": F.when(_duration_us() >= 0, _duration_us()),
             **{
                 name: F.col(f"info.{name}")
                 for name in ("backend", "mutant", "noop_fault", "commit", "started", "ended")
@@ -254,60 +250,60 @@ def run_table(rows: DataFrame) -> DataFrame:
     ).transform(_as(schemas.RUNS))
 
 
-def _took() -> Column:
-    """Microseconds by the clock of the host, which may have been set meanwhile."""
+def _duration_us() -> Column:
+    """The duration in microseconds by the host's wall clock, which may have been stepped during the run."""
     return F.unix_micros(F.to_timestamp("info.ended")) - F.unix_micros(F.to_timestamp("info.started"))
 
 
-def _pairs(of: str) -> Column:
-    """`offline=mine, preferred=noop`; null if there are none."""
-    entries = F.array_sort(F.map_entries(of))
+def _pairs(column: str) -> Column:
+    """Formats a map as `offline=mine, preferred=noop`. Null if it is empty."""
+    entries = F.array_sort(F.map_entries(column))
     text = F.array_join(F.transform(entries, lambda entry: F.concat_ws("=", entry["key"], entry["value"])), ", ")
     return F.when(text != "", text)
 
 
 def verdict() -> Column:
-    """The overall verdict of a run; unknown where `verdicts.json` gives none that can be trusted."""
-    newer = F.coalesce(F.greatest("info.schema", "answer.schema") > SCHEMA, F.lit(False))
-    damaged = F.col(f"answer.{schemas.DAMAGED}").isNotNull()
-    known = F.col("answer.overall").isin(*VERDICTS) & F.col("trouble").isNull()
-    besides = F.col("answer.unexpected")  # a known violation hides nothing that went wrong besides
-    said = F.when(besides.isin("unknown", "environment"), besides).otherwise(F.col("answer.overall"))
-    return F.when(known & ~newer & ~damaged & ~_nameless(), said).otherwise("unknown")
+    """The overall verdict of a run, or unknown if verdicts.json cannot be trusted."""
+    newer = F.coalesce(F.greatest("info.schema", "result.schema") > SCHEMA, F.lit(False))
+    damaged = F.col(f"result.{schemas.DAMAGED}").isNotNull()
+    known = F.col("result.overall").isin(*VERDICTS) & F.col("read_error").isNull()
+    unexpected = F.col("result.unexpected")  # a known violation must not hide another problem
+    overall = F.when(unexpected.isin(Outcome.UNKNOWN, Outcome.ENVIRONMENT), unexpected).otherwise(
+        F.col("result.overall")
+    )
+    return F.when(known & ~newer & ~damaged & ~_nameless(), overall).otherwise(Outcome.UNKNOWN)
 
 
 def fault_table(rows: DataFrame) -> DataFrame:
-    """One row per fault of a run, with what its recovery took."""
+    """Returns one row per fault of a run, with its recovery times."""
     keys = schemas.RUN_KEY.fieldNames()
     faults = (
-        rows.select(*keys, F.explode("answer.faults").alias("of"))
+        rows.select(*keys, F.explode("result.faults").alias("of"))
         .where(F.col("of.id").isNotNull())
         .select(
             *keys, F.col("of.id").alias("fault"), *[f"of.{name}" for name in _names(schemas.FAULTS, "kind", "evidence")]
         )
     )
-    recovery = rows.select(*keys, F.explode("answer.recovery").alias("of")).select(
+    recovery = rows.select(*keys, F.explode("result.recovery").alias("of")).select(
         "directory",
         "of.fault",
         F.col("of.start_us").alias("observed_us"),
         *[f"of.{name}" for name in _names(schemas.FAULTS, "start_us", "recovery_us")],
     )
-    # A fault that hits two nodes is two rows with one id: a recovery belongs to the row whose effect began it.
-    of_row = ["directory", "fault", "observed_us"]
-    return faults.join(recovery.dropDuplicates(of_row), of_row, "left").transform(_as(schemas.FAULTS))
+    # A fault on two nodes has two rows with one id. A recovery belongs to the row whose effect started it.
+    join_keys = ["directory", "fault", "observed_us"]
+    return faults.join(recovery.dropDuplicates(join_keys), join_keys, "left").transform(_as(schemas.FAULTS))
 
 
 def election_table(rows: DataFrame) -> DataFrame:
-    """One row per election of a controller."""
-    return rows.select("*", F.explode("answer.elections").alias("of")).select(
+    return rows.select("*", F.explode("result.elections").alias("of")).select(
         *schemas.RUN_KEY.fieldNames(), "of.*"
     ).transform(_as(schemas.ELECTIONS))  # fmt: skip
 
 
 def invariant_table(rows: DataFrame) -> DataFrame:
-    """One row per invariant and run."""
     return (
-        rows.select(*schemas.RUN_KEY.fieldNames(), F.explode("answer.invariants").alias("of"))
+        rows.select(*schemas.RUN_KEY.fieldNames(), F.explode("result.invariants").alias("of"))
         .where(F.col("of.name").isNotNull())
         .select(*schemas.RUN_KEY.fieldNames(), F.col("of.name").alias("invariant"), "of.*")
         .transform(_as(schemas.INVARIANTS))
@@ -320,7 +316,7 @@ def _names(schema: StructType, first: str, last: str) -> list[str]:
 
 
 def _as(schema: StructType) -> Callable[[DataFrame], DataFrame]:
-    """Exactly these columns, in this order, with these types."""
+    """Selects exactly the schema's columns, in its order and with its types."""
 
     def select(rows: DataFrame) -> DataFrame:
         return rows.select(*[F.col(field.name).cast(field.dataType).alias(field.name) for field in schema.fields])

@@ -1,6 +1,6 @@
-"""timeline.json of one run (docs/formats.md), read for drawing. Whatever is in the file, reading it gives spans or a reason.
+"""Reads a run's timeline.json (docs/formats.md) for plotting. Invalid content gives a message, never an exception.
 
-Only the runs that are shown are read; no number of a report comes from here.
+Only the runs that the page shows are read. No figure in a report depends on this file.
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import Any
 
 from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
 
-#: More is no picture any more.
-MOST_SPANS = 2_000
-_LARGEST_BYTES = 32 * 1024 * 1024
+#: A plot with more spans is unreadable.
+MAX_SPANS = 2_000
+_MAX_BYTES = 32 * 1024 * 1024
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +34,7 @@ class Controller(Span):
 
 @dataclass(frozen=True, slots=True)
 class Owner(Span):
-    """Of a znode of the user's own."""
+    """The owner of a user's znode."""
 
     view: str  # zookeeper, program
     path: str
@@ -62,7 +62,7 @@ class Session(Span):
 
 @dataclass(frozen=True, slots=True)
 class Fault(Span):
-    """From applied (or asked) until healed."""
+    """A fault from the time it was applied (or else requested) until it was healed."""
 
     id: str
     kind: str
@@ -73,7 +73,7 @@ class Fault(Span):
 
 
 @dataclass(frozen=True, slots=True)
-class Moment:
+class WindowEvent:
     t_us: int
     writer: str
     text: str
@@ -86,8 +86,8 @@ class Window(Span):
     name: str
     at_us: int
     left_out: int
-    events: tuple[Moment, ...]
-    partition: str  # what its witness is about; empty: no partition
+    events: tuple[WindowEvent, ...]
+    partition: str  # the witness's partition, or empty
     nodes: tuple[int, ...]
 
 
@@ -102,36 +102,36 @@ class Timeline:
     sessions: tuple[Session, ...]
     faults: tuple[Fault, ...]
     windows: tuple[Window, ...]
-    cut: int  # spans beyond MOST_SPANS
+    cut: int  # the number of spans beyond MAX_SPANS
 
     def window(self, about: str, name: str) -> Window | None:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
 
 
 def read_timeline(run: Path) -> Timeline | str:
-    """The timeline of the run in this directory, or one sentence why there is none."""
+    """Returns the timeline of the run in this directory, or a message that explains why there is none."""
     path = run / "timeline.json"
     try:
-        if path.stat().st_size > _LARGEST_BYTES:
-            return "timeline.json is larger than 32 MiB: not drawn"
+        if path.stat().st_size > _MAX_BYTES:
+            return "timeline.json is larger than 32 MiB"
         value = json.loads(path.read_text(encoding="utf-8"))
         return _timeline(upgrade_document(value, path))
     except NewerSchemaError as newer:
         return f"timeline.json {newer.what}: {newer.hint}"
     except FileNotFoundError:
-        return "there is no timeline.json: the run was killed before it was judged, or is older than this report"
+        return "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
     except (OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return "timeline.json is damaged"
 
 
 def _timeline(value: Mapping[str, Any]) -> Timeline:
     last = _int(value["ended_us"] if value["ended_us"] is not None else value["last_us"])
-    rest = [MOST_SPANS]
+    remaining = [MAX_SPANS]
 
     def rows(name: str, make: Callable[[Any, int], Any]) -> tuple[Any, ...]:
-        found = value[name][: max(0, rest[0])]
-        rest[0] -= len(value[name])
-        return tuple(make(row, last) for row in found)
+        kept = value[name][: max(0, remaining[0])]
+        remaining[0] -= len(value[name])
+        return tuple(make(row, last) for row in kept)
 
     controllers, leaders = rows("controllers", _controller), rows("leaders", _leader)
     owners = rows("owners", _owner)
@@ -150,7 +150,7 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
         sessions=sessions,
         faults=tuple(fault for fault in faults if fault is not None),
         windows=tuple(_window(row) for row in value["windows"]),
-        cut=max(0, -rest[0]),
+        cut=max(0, -remaining[0]),
     )
 
 
@@ -162,40 +162,53 @@ def _span(row: Mapping[str, Any], last: int) -> tuple[int, int]:
 
 def _controller(row: Mapping[str, Any], last: int) -> Controller:
     return Controller(
-        *_span(row, last), _text(row["view"]), _maybe(row["node"]), _maybe(row["epoch"]), _text(row["session"])
+        *_span(row, last),
+        _text(row["view"]),
+        _optional_int(row["node"]),
+        _optional_int(row["epoch"]),
+        _text(row["session"]),
     )
 
 
 def _owner(row: Mapping[str, Any], last: int) -> Owner:
-    words = _text(row["view"]), _text(row["path"])
-    return Owner(*_span(row, last), *words, _maybe(row["node"]), _maybe(row["epoch"]), _text(row["session"]))
+    strings = _text(row["view"]), _text(row["path"])
+    return Owner(
+        *_span(row, last), *strings, _optional_int(row["node"]), _optional_int(row["epoch"]), _text(row["session"])
+    )
 
 
 def _leader(row: Mapping[str, Any], last: int) -> Leader:
     name = f"{_text(row['topic'])}-{_int(row['partition'])}"
-    epochs = _maybe(row["leader_epoch"]), _maybe(row["controller_epoch"])
-    return Leader(*_span(row, last), name, _maybe(row["leader"]), *epochs)
+    epochs = _optional_int(row["leader_epoch"]), _optional_int(row["controller_epoch"])
+    return Leader(*_span(row, last), name, _optional_int(row["leader"]), *epochs)
 
 
 def _session(row: Mapping[str, Any], last: int) -> Session:
-    words = _text(row["session"]), _text(row["state"]), _text(row["ended"])
-    return Session(*_span(row, last), _text(row["view"]), _maybe(row["node"]), *words)
+    strings = _text(row["session"]), _text(row["state"]), _text(row["ended"])
+    return Session(*_span(row, last), _text(row["view"]), _optional_int(row["node"]), *strings)
 
 
 def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
-    """None: it was never asked for, so it is nowhere."""
-    begin = _maybe(row["asked_us"] if row["applied_us"] is None else row["applied_us"])
+    """Returns None for a fault that was never requested."""
+    begin = _optional_int(row["asked_us"] if row["applied_us"] is None else row["applied_us"])
     if begin is None:
         return None
-    healed = _maybe(row["healed_us"])
+    healed = _optional_int(row["healed_us"])
     end = healed if healed is not None else begin if row["applied_us"] is None else last
-    words = _text(row["id"]), _text(row["kind"]), _text(row["mode"])
-    return Fault(begin, max(begin, end), *words, _maybe(row["node"]), _text(row["status"]), _maybe(row["observed_us"]))
+    strings = _text(row["id"]), _text(row["kind"]), _text(row["mode"])
+    return Fault(
+        begin,
+        max(begin, end),
+        *strings,
+        _optional_int(row["node"]),
+        _text(row["status"]),
+        _optional_int(row["observed_us"]),
+    )
 
 
 def _window(row: Mapping[str, Any]) -> Window:
     events = tuple(
-        Moment(_int(event["t_us"]), _text(event["writer"]), _text(event["text"]), event["witness"] is True)
+        WindowEvent(_int(event["t_us"]), _text(event["writer"]), _text(event["text"]), event["witness"] is True)
         for event in row["events"]
     )
     return Window(
@@ -213,11 +226,11 @@ def _window(row: Mapping[str, Any]) -> Window:
 
 def _int(value: Any) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or abs(value) > 10**15:
-        raise ValueError(f"no number: {value!r:.40}")
+        raise ValueError(f"not an integer: {value!r:.40}")
     return value
 
 
-def _maybe(value: Any) -> int | None:
+def _optional_int(value: Any) -> int | None:
     return None if value is None else _int(value)
 
 

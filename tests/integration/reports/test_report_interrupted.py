@@ -1,5 +1,6 @@
-"""`kcontroller report` that is told to end while Spark starts or works, or cannot start it: nothing of it is left, neither
-processes nor directories, and `--json` has its document."""
+"""An interrupted or failed `kcontroller report` leaves no processes or directories, and still prints its `--json`
+document.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +39,7 @@ PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())
 
 
 def jvm_of(process: psutil.Process) -> psutil.Process | None:
-    """Spark's, once there is one."""
+    """Returns Spark's JVM, or None if it has not started yet."""
     for child in process.children(recursive=True):
         try:
             if child.name() == "java" and "org.apache.spark.deploy.SparkSubmit" in child.cmdline():
@@ -48,40 +49,40 @@ def jvm_of(process: psutil.Process) -> psutil.Process | None:
     return None
 
 
-def reporting_of(folder: Path) -> list[str]:
-    """The command, for one run that there is then."""
+def report_command(folder: Path) -> list[str]:
+    """Creates one run and returns the command that reports it."""
     (folder / "short.toml").write_text(CAMPAIGN)
     main(["campaign", "run", str(folder / "short.toml"), "--backend", "sim", "--out", str(folder / "runs")])
     return [sys.executable, "-c", PROGRAM, "report", str(folder / "runs"), "-o", str(folder / "out"), "--json"]
 
 
-def check_document(said: bytes, status: int, runs: int = 1) -> None:
-    """Of a report of so many runs that was not written."""
-    document = json.loads(said)
+def check_document(output: bytes, status: int, runs: int = 1) -> None:
+    """Checks the `--json` output for a report that was not written."""
+    document = json.loads(output)
     jsonschema.validate(document, SCHEMA)
     assert (document["status"], document["runs"], document["files"]) == (status, runs, {})
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
-def test_nothing_is_left(number: signal.Signals, tmp_path: Path) -> None:
+def test_signal_leaves_nothing_behind(number: signal.Signals, tmp_path: Path) -> None:
     temporary = tmp_path / "temporary"
     temporary.mkdir()
-    surroundings = {**os.environ, "TMPDIR": str(temporary)}
+    env = {**os.environ, "TMPDIR": str(temporary)}
     with subprocess.Popen(
-        reporting_of(tmp_path), env=surroundings, stdout=subprocess.PIPE, stderr=subprocess.PIPE
+        report_command(tmp_path), env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as reporting:
         process = psutil.Process(reporting.pid)
         jvm = while_it_runs(reporting, lambda: jvm_of(process))
-        assert VARIABLE in jvm.environ(), "`kcontroller gc` knows it"
+        assert VARIABLE in jvm.environ(), "`kcontroller gc` must be able to find it"
         children = process.children(recursive=True)
         reporting.send_signal(number)
-        said, complaints = reporting.communicate(timeout=scaled(60))
+        output, stderr = reporting.communicate(timeout=scaled(60))
     if number == signal.SIGKILL:
-        assert (reporting.returncode, said) == (-number, b""), complaints
+        assert (reporting.returncode, output) == (-number, b""), stderr
     else:
-        assert reporting.returncode == 130, complaints
-        check_document(said, 130)
+        assert reporting.returncode == 130, stderr
+        check_document(output, 130)
     _, alive = psutil.wait_procs(children, timeout=scaled(30))
     assert not alive
     assert list(temporary.iterdir()) == []
@@ -92,13 +93,13 @@ import os, sys, threading
 from kcontroller_reports import report
 from pytest_kcontroller.cli import main
 
-def signal_once_asked():
-    with open(os.environ["FIFO"], "w"):  # when the JVM has opened it: who has asked for that waits for the answer
+def signal_during_call():
+    with open(os.environ["FIFO"], "w"):  # returns once the JVM has opened it, so the main thread is in a Spark call
         os.kill(os.getpid(), int(os.environ["NUMBER"]))
         threading.Event().wait()
 
 def write_report(spark, *_):
-    threading.Thread(target=signal_once_asked, daemon=True).start()
+    threading.Thread(target=signal_during_call, daemon=True).start()
     spark._jvm.java.nio.file.Files.readAllBytes(spark._jvm.java.io.File(os.environ["FIFO"]).toPath())
 
 report.write_report = write_report
@@ -108,37 +109,37 @@ sys.exit(main())
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_while_spark_works_it_is_one_line(number: signal.Signals, tmp_path: Path) -> None:
+def test_interrupt_during_spark_call_prints_one_line(number: signal.Signals, tmp_path: Path) -> None:
     os.mkfifo(fifo := tmp_path / "fifo")
-    words = [WAITING if word == PROGRAM else word for word in reporting_of(tmp_path)]
-    surroundings = {**os.environ, "FIFO": str(fifo), "NUMBER": str(number.value)}
-    done = subprocess.run(words, env=surroundings, capture_output=True, timeout=scaled(240), check=False)
-    said = [line for line in done.stderr.decode().splitlines() if not line.startswith("...")]
-    assert (done.returncode, said) == (130, ["kcontroller: interrupted"])
+    argv = [WAITING if word == PROGRAM else word for word in report_command(tmp_path)]
+    env = {**os.environ, "FIFO": str(fifo), "NUMBER": str(number.value)}
+    done = subprocess.run(argv, env=env, capture_output=True, timeout=scaled(240), check=False)
+    output = [line for line in done.stderr.decode().splitlines() if not line.startswith("...")]
+    assert (done.returncode, output) == (130, ["kcontroller: interrupted"])
     check_document(done.stdout, 130)
 
 
 @pytest.mark.slow
-def test_where_spark_cannot_start_there_is_a_document_too(tmp_path: Path) -> None:
+def test_prints_json_if_spark_cannot_start(tmp_path: Path) -> None:
     (java := tmp_path / "java").write_text("#!/bin/sh\necho no virtual machine >&2\nexit 1\n")
     java.chmod(0o755)
-    surroundings = {**os.environ, "KCONTROLLER_JAVA": str(java)}
-    done = subprocess.run(reporting_of(tmp_path), env=surroundings, capture_output=True, check=False)
+    env = {**os.environ, "KCONTROLLER_JAVA": str(java)}
+    done = subprocess.run(report_command(tmp_path), env=env, capture_output=True, check=False)
     assert done.returncode == 6
     assert b"a java is here, and does not run" in done.stderr
     check_document(done.stdout, 6)
 
 
 @pytest.mark.slow
-def test_while_runs_are_looked_for_there_is_a_document_too(tmp_path: Path) -> None:
+def test_prints_json_if_interrupted_during_scan(tmp_path: Path) -> None:
     (history := tmp_path / "run" / "history").mkdir(parents=True)
     (tmp_path / "run" / "run.json").touch()
-    os.mkfifo(history / "engine.jsonl")  # nobody writes to it: whoever reads it waits
-    words = [sys.executable, "-c", PROGRAM, "report", str(tmp_path), "-o", str(tmp_path / "out"), "--json"]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reporting:
+    os.mkfifo(history / "engine.jsonl")  # it has no writer, so the scan blocks on it
+    argv = [sys.executable, "-c", PROGRAM, "report", str(tmp_path), "-o", str(tmp_path / "out"), "--json"]
+    with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reporting:
         assert reporting.stderr is not None
         assert reporting.stderr.readline() == b"... looking for runs\n"
         reporting.send_signal(signal.SIGINT)
-        said, complaints = reporting.communicate(timeout=scaled(60))
-    assert reporting.returncode == 130, complaints
-    check_document(said, 130, runs=0)
+        output, stderr = reporting.communicate(timeout=scaled(60))
+    assert reporting.returncode == 130, stderr
+    check_document(output, 130, runs=0)

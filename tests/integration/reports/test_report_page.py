@@ -1,4 +1,4 @@
-"""The report of a hostile history, as files and in a real browser: everything is shown, nothing of it is obeyed."""
+"""The report of a hostile history, as files and in a real browser. Markup is displayed, never interpreted."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Writer:
 
 
 def hostile_run(out: Path) -> Path:
-    """A controller whose session ZooKeeper gave up, and who wrote all the same; names are markup wherever they can be."""
+    """A run in which a controller writes after its session expired. Every name is markup."""
     campaign = {"name": MARKUP.replace("/", "_"), "file": MARKUP, "sha256": ""}
     run = RunDirectory.create(out, campaign, 1, RunStart(10**18, 0), backend="process", mutant=MARKUP)
     history = run.history
@@ -61,42 +61,42 @@ def hostile_run(out: Path) -> Path:
     node(230_000, "zk.state", state="connected", session="0xa")
     txn(300_000, "0xa", **{"/controller": {"brokerid": 1}, "/controller_epoch": 1})
     node(310_000, "controller.elected", epoch=1, epoch_version=1, session="0xa")
-    asked = {"fault": MARKUP, "fault_kind": MARKUP, "mode": NAME, "target": MARKUP, "node": 1, "session": "0xa"}
-    asked |= {"nodes": [1], "sessions": ["0xa"], "zxid": 0, "ends_process": False, "statuses": [], "parameters": {}}
+    fault = {"fault": MARKUP, "fault_kind": MARKUP, "mode": NAME, "target": MARKUP, "node": 1, "session": "0xa"}
+    fault |= {"nodes": [1], "sessions": ["0xa"], "zxid": 0, "ends_process": False, "statuses": [], "parameters": {}}
     for step, t_us in (("asked", 400_000), ("applied", 410_000), ("not-observed", 900_000)):
-        engine(t_us, f"fault.{step}", **asked, why=MARKUP + NAME)
+        engine(t_us, f"fault.{step}", **fault, why=MARKUP + NAME)
     txn(500_000, "0xa", "close-session", cxid=0)
     txn(600_000, "0xb", **{"/controller": {"brokerid": 2}, "/controller_epoch": 2})
     stale = {"controller_epoch": 1, "leader": 1, "isr": [1], "leader_epoch": 0}
     txn(700_000, "0xa", **{f"/brokers/topics/{topic}/partitions/0/state": stale for topic in (NAME, LONG)})
     node(800_000, "controller.resigned", epoch=1, reason=NAME)
     node(800_001, MARKUP, **{MARKUP: NAME})
-    told = read_history(history)  # as `judge` does it, without a log of a real ZooKeeper
-    verdict = evaluate_history(told)
+    events = read_history(history)  # like `evaluate_run`, but without a ZooKeeper log
+    verdict = evaluate_history(events)
     assert verdict["overall"] == "violated"
     write_json(run.path / "verdicts.json", verdict)
-    write_json(run.path / "timeline.json", timeline(told, verdict))
+    write_json(run.path / "timeline.json", timeline(events, verdict))
     run.end(10**18 + 10**9, "violated")
     return run.path
 
 
 @pytest.fixture(scope="module")
-def made(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The report of a hostile run and of one that was killed before it was judged."""
+def report_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """The report of a hostile run and of a run that was killed before it was evaluated."""
     root = tmp_path_factory.mktemp("report")
     hostile_run(root / "runs")
     RunDirectory.create(
         root / "runs", {"name": LONG[:200], "file": NAME, "sha256": ""}, 2, RunStart(10**18, 0), backend="process"
     )
     summary = root / "step-summary.md"
-    summary.write_text("what another step said\n")
+    summary.write_text("output of another step\n")
     program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
     done = subprocess.run(
         [sys.executable, "-c", program, "report", "runs", "-o", "out", "--json"], cwd=root, capture_output=True, text=True,
         timeout=scaled(240), env={**os.environ, "GITHUB_STEP_SUMMARY": str(summary)},
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
-    (root / "said.json").write_text(done.stdout)
+    (root / "output.json").write_text(done.stdout)
     return root / "out"
 
 
@@ -125,16 +125,16 @@ class Tags(HTMLParser):
 
 
 @pytest.mark.slow
-def test_what_makes_a_setup_of_its_own_is_said_as_its_documentation_does(made: Path) -> None:
-    page = "".join(Tags((made / "report.html").read_text(encoding="utf-8")).texts)
-    (said,) = re.findall("never over runs that differ in (.+): each such setup", page)
+def test_setup_fields_match_documentation(report_dir: Path) -> None:
+    page = "".join(Tags((report_dir / "report.html").read_text(encoding="utf-8")).texts)
+    (text_found,) = re.findall("never combine runs that differ in (.+): each such setup", page)
     documented = (Path(__file__).parents[3] / "docs" / "report.md").read_text(encoding="utf-8").replace("`", "")
-    assert f"several: {said.replace(' or ', ', ')}. No figure" in documented.replace("*", "")
+    assert f"several: {text_found.replace(' or ', ', ')}. No figure" in documented.replace("*", "")
 
 
 @pytest.mark.slow
-def test_markup_in_a_history_is_text_on_the_page_and_in_its_pictures(made: Path) -> None:
-    text = (made / "report.html").read_text(encoding="utf-8")
+def test_escapes_markup_in_page_and_plots(report_dir: Path) -> None:
+    text = (report_dir / "report.html").read_text(encoding="utf-8")
     page = Tags(text)
 
     assert not {"script", "img", "image", "iframe", "object", "foreignobject"} & page.tags
@@ -149,36 +149,36 @@ def test_markup_in_a_history_is_text_on_the_page_and_in_its_pictures(made: Path)
 
 
 @pytest.mark.parametrize("name", ["report.html", "report.md", "junit.xml", "summary.json"])
-def test_no_file_holds_characters_that_move_a_cursor_or_turn_a_line(made: Path, name: str) -> None:
-    text = (made / name).read_text(encoding="utf-8")
+def test_files_have_no_control_characters(report_dir: Path, name: str) -> None:
+    text = (report_dir / name).read_text(encoding="utf-8")
     assert not [char for char in text if not char.isprintable() and char != "\n"]
 
 
-def test_markup_is_no_markup_for_github(made: Path) -> None:
-    text = (made / "report.md").read_text(encoding="utf-8")
+def test_escapes_markup_in_markdown(report_dir: Path) -> None:
+    text = (report_dir / "report.md").read_text(encoding="utf-8")
     outside = re.sub(r"```.*?```", "", text, flags=re.DOTALL)
-    ours = re.sub(r"</?(?:details|summary|br)>", "", outside)
-    assert re.findall(r"(?<!\\)[<>]", ours.replace("\\\\", "")) == []
+    stripped = re.sub(r"</?(?:details|summary|br)>", "", outside)
+    assert re.findall(r"(?<!\\)[<>]", stripped.replace("\\\\", "")) == []
     fenced = re.findall(r"```sh\n(.*?)```", text, re.DOTALL)
     assert len(fenced) == 1 and all("kcontroller replay" in block for block in fenced)
     assert not re.search(r"(?<!\\)://", outside), "no link, not even by itself"
     rows = [line for line in text.splitlines() if line.startswith("| violated ")]
-    assert len(re.findall(r"(?<!\\)\|", rows[-1])) == 11, "a bar in a name makes no cell"
+    assert len(re.findall(r"(?<!\\)\|", rows[-1])) == 11, "a pipe in a name must not start a cell"
 
 
-def test_the_json_of_the_command_is_one_document_by_its_schema(made: Path) -> None:
-    said = json.loads((made.parent / "said.json").read_text())
-    jsonschema.validate(said, json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text()))
-    assert (said["runs"], said["files"]["page"]) == (2, "out/report.html")
+def test_json_output_matches_schema(report_dir: Path) -> None:
+    document = json.loads((report_dir.parent / "output.json").read_text())
+    jsonschema.validate(document, json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text()))
+    assert (document["runs"], document["files"]["page"]) == (2, "out/report.html")
 
 
-def test_the_step_summary_is_added_to_what_is_there(made: Path) -> None:
-    summary = (made.parent / "step-summary.md").read_text(encoding="utf-8")
-    assert summary == "what another step said\n\n" + (made / "report.md").read_text(encoding="utf-8")
+def test_appends_to_step_summary(report_dir: Path) -> None:
+    summary = (report_dir.parent / "step-summary.md").read_text(encoding="utf-8")
+    assert summary == "output of another step\n\n" + (report_dir / "report.md").read_text(encoding="utf-8")
 
 
-def test_junit_has_a_case_per_run_with_seed_schedule_and_the_parts_of_its_verdict(made: Path) -> None:
-    root = ElementTree.parse(made / "junit.xml").getroot()
+def test_junit_has_case_per_run_with_seed_schedule_and_parts(report_dir: Path) -> None:
+    root = ElementTree.parse(report_dir / "junit.xml").getroot()
     cases = {case.get("name"): case for case in root.iter("testcase")}
 
     assert (root.get("tests"), root.get("failures"), root.get("errors")) == ("2", "1", "1")
@@ -194,9 +194,9 @@ def test_junit_has_a_case_per_run_with_seed_schedule_and_the_parts_of_its_verdic
     assert error is not None and str(error.get("message")).startswith("verdicts.json is missing")
 
 
-def test_summary_json_is_what_its_schema_says(made: Path) -> None:
+def test_summary_json_matches_schema(report_dir: Path) -> None:
     schema = json.loads((files("kcontroller_reports") / "summary.schema.json").read_text())
-    value = json.loads((made / "summary.json").read_text())
+    value = json.loads((report_dir / "summary.json").read_text())
 
     jsonschema.Draft202012Validator.check_schema(schema)
     jsonschema.validate(value, schema)
@@ -220,15 +220,15 @@ COLOURS = {
 @pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("width", [390, 1400])
-def test_the_page_in_a_browser(made: Path, browser: Any, width: int, scheme: str) -> None:
-    address = (made / "report.html").as_uri()
-    said: list[str] = []
-    asked: list[str] = []
+def test_renders_in_browser(report_dir: Path, browser: Any, width: int, scheme: str) -> None:
+    address = (report_dir / "report.html").as_uri()
+    messages: list[str] = []
+    requests: list[str] = []
     page = browser.new_page(viewport={"width": width, "height": 900}, color_scheme=scheme)
-    page.on("console", lambda message: said.append(message.text))
-    page.on("pageerror", lambda error: said.append(str(error)))
-    page.on("dialog", lambda dialog: said.append(dialog.message))
-    page.on("request", lambda request: asked.append(request.url))
+    page.on("console", lambda message: messages.append(message.text))
+    page.on("pageerror", lambda error: messages.append(str(error)))
+    page.on("dialog", lambda dialog: messages.append(dialog.message))
+    page.on("request", lambda request: requests.append(request.url))
     page.goto(address)
     page.evaluate("document.querySelectorAll('details').forEach(part => part.open = true)")
 
@@ -246,5 +246,5 @@ def test_the_page_in_a_browser(made: Path, browser: Any, width: int, scheme: str
     page.emulate_media(media="print")
     assert page.evaluate("getComputedStyle(document.body).backgroundColor") == COLOURS["light"][0]
     page.close()
-    assert said == []
-    assert asked == [address]
+    assert messages == []
+    assert requests == [address]

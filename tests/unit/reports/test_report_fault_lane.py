@@ -1,4 +1,4 @@
-"""Labels in the fault lane of a timeline never lie on one another, and reading them aloud says nothing that steers."""
+"""Labels in a timeline's fault lane do not overlap, and accessible labels have no control characters."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_reports.drawing import Kinds, figure, svg
-from kcontroller_reports.plots import FaultPlaces
+from kcontroller_reports.plots import FaultLayout
 from kcontroller_reports.timelines import Fault
 
 LETTER_IN = 0.068
-"""Inches; an average letter of a label."""
+"""The average width of a letter, in inches."""
 RUN_US = 10_000_000
 
 
@@ -26,9 +26,9 @@ def fault(number: int, from_us: int, lasts_us: int, name: str) -> Fault:
         st.tuples(st.integers(0, RUN_US), st.integers(0, RUN_US), st.text("ab", min_size=1, max_size=40)), max_size=25
     )
 )
-def test_no_two_labels_or_bars_with_labels_overlap(drawn: list[tuple[int, int, str]]) -> None:
-    faults = [fault(number, *one) for number, one in enumerate(sorted(drawn))]
-    places = FaultPlaces(0, RUN_US)
+def test_labels_and_bars_do_not_overlap(specs: list[tuple[int, int, str]]) -> None:
+    faults = [fault(number, *one) for number, one in enumerate(sorted(specs))]
+    places = FaultLayout(0, RUN_US)
     shown = []
     for one, (row, named) in zip(faults, places.place(faults), strict=True):
         if named:
@@ -42,23 +42,23 @@ def test_no_two_labels_or_bars_with_labels_overlap(drawn: list[tuple[int, int, s
         assert row != other or mine[1] <= theirs[0] or theirs[1] <= mine[0]
 
 
-def test_a_fault_of_a_whole_window_has_its_label_inside() -> None:
-    places = FaultPlaces(0, RUN_US)
+def test_label_goes_where_it_fits() -> None:
+    places = FaultLayout(0, RUN_US)
     assert places.label(fault(1, 0, RUN_US, "whole")) == ("whole-1, kill (node 1)", "inside")
     assert places.label(fault(1, 0, 1, "brief")) == ("brief-1, kill (node 1)", "right")
     assert places.label(fault(1, RUN_US - 1, 1, "late")) == ("late-1, kill (node 1)", "left")
 
 
-def test_a_label_for_readers_has_no_control_characters() -> None:
+def test_aria_label_has_no_control_characters() -> None:
     with figure(2, 1, left=0.5) as axes:
         assert 'aria-label="a\\x1bb"' in svg(axes, label="a\x1bb")
 
 
-def test_a_fault_of_ours_looks_the_same_whatever_else_a_report_has() -> None:
-    ours = list(load_catalogue(installed=False).kinds)
-    together = Kinds(ours)
-    for kind in ours:
+def test_builtin_fault_style_is_independent_of_other_faults() -> None:
+    builtin = list(load_catalogue(installed=False).kinds)
+    together = Kinds(builtin)
+    for kind in builtin:
         alone = Kinds([kind])
-        what = f"{kind} is not among the known kinds of drawing.py"
-        assert (alone.name(kind), alone.hatch(kind)) == (together.name(kind), together.hatch(kind)), what
-    assert len({(together.name(kind), together.hatch(kind)) for kind in ours}) == len(ours)
+        message = f"{kind} is not among the known kinds of drawing.py"
+        assert (alone.name(kind), alone.hatch(kind)) == (together.name(kind), together.hatch(kind)), message
+    assert len({(together.name(kind), together.hatch(kind)) for kind in builtin}) == len(builtin)

@@ -1,4 +1,4 @@
-"""Which run directories a report finds, and what it says of damage, without Spark."""
+"""Finding run directories and reporting damage, without Spark."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ def run_with(root: Path, **history: str) -> Path:
     return folder
 
 
-def test_a_half_history_line_is_named_with_file_and_line(tmp_path: Path) -> None:
+def test_reports_incomplete_last_line(tmp_path: Path) -> None:
     history = run_with(tmp_path, engine=EVENT, node=f'{EVENT}{{"se')
     found = find_runs([tmp_path])
     assert len(found.places) == 1
     (remark,) = found.remarks
     why = "its writer was killed, or is still writing"
-    assert remark == f"{history / 'node.jsonl'}:2: the last line is cut in half ({why}); it counts as not there"
+    assert remark == f"{history / 'node.jsonl'}:2: the last line is incomplete ({why}); ignored"
 
 
 @pytest.mark.parametrize(
-    ("odd", "what"),
+    ("invalid", "what"),
     [
         *((line, "is not a history event") for line in ("[1,2]", "", "null", "\ud7ff", '{"seq":0}{"seq":1}')),
         (
@@ -42,47 +42,47 @@ def test_a_half_history_line_is_named_with_file_and_line(tmp_path: Path) -> None
         ('{"writer":"a","seq":0,"t_us":1,"kind":"run.failed"}', "invalid run.failed event: `error` is missing"),
     ],
 )
-def test_a_line_that_is_no_event_is_named_with_file_and_line(tmp_path: Path, odd: str, what: str) -> None:
-    history = run_with(tmp_path, engine=f"{EVENT}{odd}\n{EVENT}{odd}\n")
+def test_reports_invalid_line_with_file_and_number(tmp_path: Path, invalid: str, what: str) -> None:
+    history = run_with(tmp_path, engine=f"{EVENT}{invalid}\n{EVENT}{invalid}\n")
     assert find_runs([tmp_path]).remarks == (f"{history / 'engine.jsonl'}:2: {what} (and 1 more invalid line)",)
 
 
-def test_an_event_is_told_however_its_line_is_written(tmp_path: Path) -> None:
+def test_accepts_any_key_order_and_spacing(tmp_path: Path) -> None:
     run_with(tmp_path, engine='{"kind": "x", "t_us": 5, "seq": 0, "writer": "a\\u00e9"}\n')
     assert find_runs([tmp_path]).remarks == ()
 
 
-def test_a_run_without_a_history_is_named(tmp_path: Path) -> None:
+def test_reports_missing_history(tmp_path: Path) -> None:
     history = run_with(tmp_path)
     (remark,) = find_runs([tmp_path]).remarks
-    assert remark.startswith(f"{history}: there is no history in it")
+    assert remark.startswith(f"{history}: there are no history files")
 
 
-def test_a_file_that_cannot_be_read_is_named_and_the_run_counts(tmp_path: Path) -> None:
+def test_run_with_unreadable_file_still_counts(tmp_path: Path) -> None:
     history = run_with(tmp_path, engine=EVENT)
     (history / "node-1.jsonl").mkdir()
     (place,) = find_runs([tmp_path]).places
-    assert place.trouble == "history/node-1.jsonl cannot be read (Is a directory)"
+    assert place.read_error == "history/node-1.jsonl cannot be read (Is a directory)"
 
 
 @pytest.mark.parametrize(
     ("name", "why"), [("missing", "there is no such directory"), ("file", "this is not a directory")]
 )
-def test_a_name_of_no_directory_is_a_mistake_whatever_else_is_given(tmp_path: Path, name: str, why: str) -> None:
+def test_rejects_path_that_is_not_a_directory(tmp_path: Path, name: str, why: str) -> None:
     run_with(tmp_path, engine=EVENT)
     (tmp_path / "file").touch()
     with pytest.raises(UsageError, match=why):
         find_runs([tmp_path / "run", tmp_path / name])
 
 
-def test_links_to_directories_are_followed_and_each_run_counts_once_by_its_own_name(tmp_path: Path) -> None:
+def test_follows_links_and_counts_each_run_once(tmp_path: Path) -> None:
     top, elsewhere = tmp_path / "all" / "runs", tmp_path / "elsewhere"
     for folder in (top / "here", elsewhere, tmp_path / "all" / "beside"):
         run_with(folder, engine=EVENT)
     (top / "a-latest").symlink_to(top / "here" / "run")
     (top / "shard").symlink_to(elsewhere)
     (elsewhere / "loop").symlink_to(elsewhere)
-    (top / "up").symlink_to("..")  # what is beside the given directory was not given
+    (top / "up").symlink_to("..")  # siblings of the given directory must not be included
     found = find_runs([top])
     assert [place.shown for place in found.places] == [str(top / "here/run"), str(top / "shard/run")]
     assert found.remarks == ()

@@ -1,4 +1,4 @@
-"""Where a report may be written and what it may read, for somebody who may not do everything; how it gets there."""
+"""Permissions on a report's input and output directories, and the replacement of an older report."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ NOBODY = 65534
 
 @pytest.fixture
 def place() -> Iterator[Path]:
-    """A directory that is ours, while we are nobody: root may do everything."""
+    """A directory owned by an unprivileged user, as whom the test runs, because root bypasses permissions."""
     with tempfile.TemporaryDirectory(dir="/tmp") as folder:  # TMPDIR may be closed to others
         root = os.geteuid() == 0
         if root:
@@ -45,80 +45,80 @@ def run_in(folder: Path) -> Path:
     return folder / "run"
 
 
-# --- to read --------------------------------------------------------------------------------------------------------
+# --- input ---
 
 
-def test_a_directory_that_cannot_be_read_is_a_mistake(place: Path) -> None:
+def test_rejects_unreadable_directory(place: Path) -> None:
     run_in(place / "runs")
     closed(place / "runs")
     for given in (place / "runs", place / "runs" / "run"):
-        with pytest.raises(UsageError, match=r"this directory cannot be read \(Permission denied\)") as said:
+        with pytest.raises(UsageError, match=r"this directory cannot be read \(Permission denied\)") as raised:
             find_runs([given])
-        assert said.value.where == str(given)
+        assert raised.value.where == str(given)
 
 
 @pytest.mark.parametrize("mode", [0o000, 0o400])
-def test_below_the_given_one_it_is_left_out_with_a_sentence(place: Path, mode: int) -> None:
+def test_skips_unreadable_subdirectory_with_remark(place: Path, mode: int) -> None:
     run_in(place / "runs")
     run_in(place / "runs" / "closed" / "more")
     folder = closed(place / "runs" / "closed", mode)
     found = find_runs([place / "runs"])
     assert [Path(one.shown).name for one in found.places] == ["run"]
     left_out = folder if mode == 0 else folder / "more"
-    assert f"{left_out}: cannot be read (Permission denied); it was left out" in found.remarks
+    assert f"{left_out}: cannot be read (Permission denied); skipped" in found.remarks
 
 
 @pytest.mark.parametrize("mode", [0o000, 0o300])
-def test_a_history_that_cannot_be_read_is_not_called_gone(place: Path, mode: int) -> None:
+def test_unreadable_history_is_not_reported_as_missing(place: Path, mode: int) -> None:
     closed(run_in(place) / "history", mode)
     found = find_runs([place])
-    assert [one.trouble for one in found.places] == ["history cannot be read (Permission denied)"]
+    assert [one.read_error for one in found.places] == ["history cannot be read (Permission denied)"]
     assert found.remarks == ()
 
 
-# --- to write -------------------------------------------------------------------------------------------------------
+# --- output ---
 
 
 @pytest.mark.parametrize(
     ("name", "mode", "why"),
     [
-        ("out/report", 0o000, "it cannot be looked into"),
-        ("out", 0o300, "it cannot be looked into"),
-        ("out", 0o500, "nothing can be written there"),
-        ("out/report", 0o500, "nothing can be written there"),
+        ("out/report", 0o000, "cannot list this directory"),
+        ("out", 0o300, "cannot list this directory"),
+        ("out", 0o500, "cannot write to this directory"),
+        ("out/report", 0o500, "cannot write to this directory"),
     ],
 )
-def test_a_place_without_permission_is_a_mistake_before_any_work(place: Path, name: str, mode: int, why: str) -> None:
+def test_rejects_output_without_permission(place: Path, name: str, mode: int, why: str) -> None:
     (place / "out").mkdir(mode=mode)
     with pytest.raises(UsageError, match=rf"{why} \(Permission denied\)"):
         check_output(place / name)
 
 
-def test_the_tables_of_somebody_else_are_no_older_report_of_ours(place: Path) -> None:
+def test_rejects_older_report_with_unwritable_tables(place: Path) -> None:
     (place / "tables").mkdir(mode=0o500)
-    with pytest.raises(UsageError, match="tables: this part of an older report is somebody else's"):
+    with pytest.raises(UsageError, match="tables: no permission to replace this part of the older report"):
         check_output(place)
 
 
-def test_a_directory_of_ours_in_one_of_somebody_elses_will_do(place: Path) -> None:
+def test_accepts_writable_directory_in_read_only_parent(place: Path) -> None:
     (place / "theirs" / "report").mkdir(parents=True)
     closed(place / "theirs", 0o500)
     check_output(place / "theirs" / "report")
 
 
-def test_a_link_to_a_directory_will_do_and_one_to_nothing_not(tmp_path: Path) -> None:
+def test_accepts_directory_link_but_not_dangling_link(tmp_path: Path) -> None:
     (tmp_path / "real").mkdir()
     (tmp_path / "link").symlink_to("real")
     check_output(tmp_path / "link")
     (tmp_path / "real").rmdir()
-    with pytest.raises(UsageError, match="link: not a directory, nor a link to one"):
+    with pytest.raises(UsageError, match="link: not a directory or a link to one"):
         check_output(tmp_path / "link")
 
 
-# --- the change from the older to the newer one ----------------------------------------------------------------------
+# --- replacing an older report ---
 
 
-def a_report(folder: Path, text: str) -> Path:
+def fake_report(folder: Path, text: str) -> Path:
     (folder / "tables").mkdir(parents=True)
     for name in (*PARTS, "tables/runs.parquet"):
         (folder / name).write_text(text)
@@ -131,10 +131,10 @@ def texts(folder: Path) -> set[str]:
 
 @pytest.mark.parametrize("moved", [False, True])
 @pytest.mark.parametrize("step", range(10))
-def test_an_interrupt_at_any_step_leaves_the_older_report(
+def test_interrupt_at_any_step_keeps_older_report(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, step: int, moved: bool
 ) -> None:
-    out, new = a_report(tmp_path / "out", "older"), a_report(tmp_path / "out" / ".new", "newer")
+    out, new = fake_report(tmp_path / "out", "older"), fake_report(tmp_path / "out" / ".new", "newer")
     rename, done = Path.rename, list[Path]()
 
     def interrupted(self: Path, target: Path) -> Path:
@@ -151,15 +151,15 @@ def test_an_interrupt_at_any_step_leaves_the_older_report(
     assert texts(out) == {"older"}
 
 
-def test_a_change_that_is_refused_is_a_sentence_and_leaves_the_older_report(tmp_path: Path) -> None:
-    out, new = a_report(tmp_path / "out", "older"), a_report(tmp_path / "out" / ".new", "newer")
+def test_failed_replacement_keeps_older_report(tmp_path: Path) -> None:
+    out, new = fake_report(tmp_path / "out", "older"), fake_report(tmp_path / "out" / ".new", "newer")
     (new / "report.md").unlink()
-    with pytest.raises(UsageError, match="out: nothing can be written there"):
+    with pytest.raises(UsageError, match="out: cannot write to this directory"):
         _replace(out, new, tmp_path / "out" / ".older")
     assert texts(out) == {"older"}
 
 
-def test_the_newer_report_is_all_there_is_afterwards(tmp_path: Path) -> None:
-    out, new = tmp_path / "out", a_report(tmp_path / "new", "newer")
+def test_moves_report_into_new_directory(tmp_path: Path) -> None:
+    out, new = tmp_path / "out", fake_report(tmp_path / "new", "newer")
     _replace(out, new, tmp_path / "older")
     assert (texts(out), new.exists()) == ({"newer"}, False)
