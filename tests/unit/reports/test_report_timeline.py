@@ -308,6 +308,6 @@ def test_plot_has_row_per_owner_and_claimant(tmp_path: Path) -> None:
     (tmp_path / "timeline.json").write_text(json.dumps(value), encoding="utf-8")
     svg = ElementTree.fromstring(picture(tmp_path))
     texts = ["".join(one.itertext()) for one in svg.iter("{http://www.w3.org/2000/svg}text")]
-    rows = ["OWNER OF /my/leader", "by ZooKeeper", "node 1 says so", "node 2 says so", "node 1: ZooKeeper"]
+    rows = ["OWNER OF /my/leader", "in ZooKeeper", "node 1 claims", "node 2 claims", "node 1: ZooKeeper"]
     assert [row for row in rows if row not in texts] == []
     assert not [text for text in texts if "client" in text], "no client state was recorded"
