@@ -42,7 +42,7 @@ from pytest_kcontroller.node.requests import with_faults
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.manager import Plugins
 from pytest_kcontroller.runtime.nursery import Nursery
-from pytest_kcontroller.runtime.ports import Listening, Runtime, Stream
+from pytest_kcontroller.runtime.ports import Runtime, ServerSocket, Stream
 from pytest_kcontroller.runtime.timeouts import Timeout, within
 from pytest_kcontroller.wire.server import Service, serve
 from pytest_kcontroller.zookeeper.session import (
@@ -284,7 +284,7 @@ class Node:
     def _record_state(self, state: SessionState, session: ZkSession) -> None:
         self._runtime.record(ZkState(state=state.value, session=hex(session.session_id)))
 
-    async def _listen(self) -> Listening:
+    async def _listen(self) -> ServerSocket:
         """Listens for broker and controller requests on one address.
 
         As in Kafka (kafka.server.KafkaServer.startup), requests wait until the broker has registered, so that those for

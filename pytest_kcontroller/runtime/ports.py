@@ -65,7 +65,7 @@ class Stream(Protocol):
     def close(self) -> None: ...
 
 
-class Listening(Protocol):
+class ServerSocket(Protocol):
     """A server socket."""
 
     @property
@@ -83,7 +83,7 @@ class Transport(Protocol):
         """Raises ConnectionClosedError if nothing listens at `address`."""
         ...
 
-    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
+    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> ServerSocket:
         """`serve` runs once per accepted stream, which is closed when it returns. Raises OSError if the port is taken."""
         ...
 

@@ -12,7 +12,7 @@ from pathlib import Path
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import HistoryEvent, Record, encoded, line_of
 from pytest_kcontroller.runtime.holds import Holds
-from pytest_kcontroller.runtime.ports import ConnectionClosedError, Listening, Stream
+from pytest_kcontroller.runtime.ports import ConnectionClosedError, ServerSocket, Stream
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.zookeeper.session import ZkConnector
 
@@ -132,7 +132,7 @@ class SocketStream:
         self._writer.close()
 
 
-class SocketListening:
+class RealServerSocket:
     def __init__(self, serve: Callable[[Stream], Awaitable[None]]) -> None:
         self._serve = serve
         self._server: asyncio.Server | None = None
@@ -172,8 +172,8 @@ class SocketTransport:
         except OSError as error:
             raise ConnectionClosedError(f"no connection to {address}: {error}") from None
 
-    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
-        listening = SocketListening(serve)
+    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> ServerSocket:
+        listening = RealServerSocket(serve)
         await listening.start(address)
         return listening
 

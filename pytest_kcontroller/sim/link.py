@@ -103,9 +103,9 @@ class LinkDirection:
 class Channel:
     """The ordered packets that one end of a connection sends to the other."""
 
-    def __init__(self, side: LinkDirection, receive: Callable[[bytes], None], break_off: Callable[[str], None]) -> None:
-        """`break_off` closes both ends of the connection."""
-        self._direction, self._receive, self._break_off = side, receive, break_off
+    def __init__(self, side: LinkDirection, receive: Callable[[bytes], None], abort: Callable[[str], None]) -> None:
+        """`abort` closes both ends of the connection."""
+        self._direction, self._receive, self._abort = side, receive, abort
         self._in_flight: deque[Packet] = deque()
         self._last_due_us = 0
         self._dropped = False
@@ -151,7 +151,7 @@ class Channel:
             at_us += shaping.pause_us
         self._free_us = at_us
         if is_last:
-            self._in_flight.append(lambda: self._break_off("closed by a network fault"))
+            self._in_flight.append(lambda: self._abort("closed by a network fault"))
             self.schedule_arrival(at_us - now_us)
 
     def send_close(self, notify_peer: Callable[[], None]) -> None:
@@ -177,7 +177,7 @@ class Channel:
         if shaping is None or shaping.silence_us is None or self._dropped:
             return
         if self._direction.scheduler.now_us - self._last_send_us >= shaping.silence_us:
-            self._break_off("closed by a network fault")
+            self._abort("closed by a network fault")
 
     def schedule_arrival(self, after_us: int = 0) -> None:
         side = self._direction
@@ -211,7 +211,7 @@ class OpenConnection(Protocol):
     upstream: Channel
     downstream: Channel
 
-    def break_off(self, why: str) -> None:
+    def abort(self, why: str) -> None:
         """Closes both ends at once."""
         ...
 
@@ -298,7 +298,7 @@ class Link:
 
     def _break_all(self) -> None:
         for connection in list(self.open):
-            connection.break_off("broken by a network fault")
+            connection.abort("broken by a network fault")
 
     def enable(self) -> None:
         self.enabled = True

@@ -14,7 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.runtime.ports import ConnectionClosedError, Listening, Rng, Stream
+from pytest_kcontroller.runtime.ports import ConnectionClosedError, Rng, ServerSocket, Stream
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
 from pytest_kcontroller.sim.link import Channel, Link
 
@@ -34,7 +34,7 @@ class SimNetwork:
         self._loop, self._rng = scheduler.process(PROCESS), rng
         self._loop.set_exception_handler(_raise)
         self._links: dict[tuple[str, str], Link] = {}
-        self._listening: dict[Address, SimListening] = {}
+        self._listening: dict[Address, SimServerSocket] = {}
         self._owners: dict[Address, str] = {}
         self._next_port = FIRST_FREE_PORT
 
@@ -59,7 +59,7 @@ class SimNetwork:
         """Returns the link to the current or last listener at `address`, or to the bare address if it never had one."""
         return self.link(source, self._owners.get(address, str(address)))
 
-    def bind(self, listening: SimListening, address: Address, owner: str) -> Address:
+    def bind(self, listening: SimServerSocket, address: Address, owner: str) -> Address:
         """Raises OSError if the port is taken."""
         if address.port == 0:
             address = Address(address.host, self._free_port(address.host))
@@ -77,7 +77,7 @@ class SimNetwork:
     def unbind(self, address: Address) -> None:
         del self._listening[address]
 
-    def listening(self, address: Address) -> SimListening | None:
+    def listening(self, address: Address) -> SimServerSocket | None:
         return self._listening.get(address)
 
 
@@ -88,7 +88,7 @@ class SimTransport:
         self.network, self.loop, self.machine = network, loop, machine
         self.streams: dict[SimStream, None] = {}
         """The open streams, oldest first."""
-        self.listenings: dict[SimListening, None] = {}
+        self.listenings: dict[SimServerSocket, None] = {}
         loop.when_killed.append(self._killed)
 
     async def connect(self, address: Address) -> Stream:
@@ -100,8 +100,8 @@ class SimTransport:
             raise
         return connection.client
 
-    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> Listening:
-        return SimListening(self, address, serve)
+    async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> ServerSocket:
+        return SimServerSocket(self, address, serve)
 
     def _killed(self) -> None:
         for listening in list(self.listenings):
@@ -110,8 +110,8 @@ class SimTransport:
             stream.close()
 
 
-class SimListening:
-    """A simulated server socket. Implements ports.Listening."""
+class SimServerSocket:
+    """A simulated server socket. Implements ports.ServerSocket."""
 
     def __init__(self, transport: SimTransport, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> None:
         self.transport = transport
@@ -158,8 +158,8 @@ class _Connection:
 
     def __init__(self, transport: SimTransport, address: Address, link: Link) -> None:
         self.link, self._network, self._address = link, transport.network, address
-        self.upstream = Channel(link.upstream, self._to_server, self.break_off)
-        self.downstream = Channel(link.downstream, self._to_client, self.break_off)
+        self.upstream = Channel(link.upstream, self._to_server, self.abort)
+        self.downstream = Channel(link.downstream, self._to_client, self.abort)
         self.client = SimStream(self, transport, str(address), self.upstream)
         self.server: SimStream | None = None
         self.opened: asyncio.Future[None] = transport.loop.create_future()
@@ -180,7 +180,7 @@ class _Connection:
             self.opened.set_result(None)
 
     def _refuse(self) -> None:
-        self.break_off("connection refused")
+        self.abort("connection refused")
 
     def _to_server(self, data: bytes) -> None:
         if self.server is not None:
@@ -196,7 +196,7 @@ class _Connection:
             peer.end("closed by the peer")
         self.link.open.pop(self, None)
 
-    def break_off(self, reason: str) -> None:
+    def abort(self, reason: str) -> None:
         """Closes both ends at once, and discards the packets in flight."""
         self.upstream.drop()
         self.downstream.drop()
@@ -251,7 +251,7 @@ class SimStream:
                 # If the callback closes this stream, the bytes below follow the close and are discarded.
                 network.on_send(link, link.requests)
         if self._direction.resets:
-            self._connection.break_off("connection reset")
+            self._connection.abort("connection reset")
             return
         self._out.send(bytes(data))
 

@@ -13,7 +13,7 @@ from typing import Any, Protocol, TypeVar
 from pytest_kcontroller.broker.registration import register
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import UNKNOWN_EPOCH, Address, Broker, TopicPartition
-from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Listening, Stream, Transport
+from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, ServerSocket, Stream, Transport
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.stubs.requests import ReceivedRequest
 from pytest_kcontroller.stubs.responses import SERVED, Rule, Rules, build_response
@@ -94,7 +94,7 @@ class StubBroker:
         self._runtime = runtime
         self._rules, self._released = Rules(), asyncio.Event()
         self._received = asyncio.Event()
-        self._listening: Listening | None = None
+        self._listening: ServerSocket | None = None
         self._store: Store | None = None
 
     # --- Lifecycle

@@ -65,7 +65,7 @@ class Pipe:
         if self._queue and not self._armed:
             self._arm(self._queue[0][0])
 
-    def break_off(self, arriving: int = 0) -> None:
+    def abort(self, arriving: int = 0) -> None:
         """Delivers the `arriving` oldest items in flight now, and drops the rest.
 
         Items sent after this come from the receiver itself and are never held.
@@ -133,7 +133,7 @@ class Connection:
     def _reset_by_toxic(self) -> bool:
         """Breaks the connection if an upstream `reset_peer` toxic is active, and returns whether it did."""
         if reset := self.link.resets("upstream"):
-            self.break_off(delivered=0)
+            self.abort(delivered=0)
         return reset
 
     def send(self, request: Request | None, xid: int) -> None:
@@ -166,7 +166,7 @@ class Connection:
             return
         if self.link.resets("downstream"):
             # Deferred, because the server may be iterating over watchers.
-            self.link.server.loop.call_soon(self.break_off, None, 0)
+            self.link.server.loop.call_soon(self.abort, None, 0)
         else:
             self.client.inbox.send(self.link.sample_delay_us("downstream"), call, *args)
 
@@ -185,7 +185,7 @@ class Connection:
 
     # --- faults
 
-    def break_off(self, arriving: int | None = None, delivered: int | None = None) -> None:
+    def abort(self, arriving: int | None = None, delivered: int | None = None) -> None:
         """Breaks the connection. Of the items in flight, only the oldest survive.
 
         `arriving` requests are still applied, and `delivered` replies and events are still delivered. None picks a
@@ -197,7 +197,7 @@ class Connection:
                 delivered = 0
             elif delivered is None:
                 delivered = self.link.random_count(inbox.in_flight)
-            inbox.break_off(delivered)
+            inbox.abort(delivered)
             inbox.send(0, self.client.on_loss, self)
         self.abandon(arriving)
 
@@ -262,14 +262,14 @@ class ZkLink:
         return lag_txns + sum(client.inbox.count(client.on_watch) for client in clients)
 
     def cut(self, arriving: int | None = None, delivered: int | None = None) -> None:
-        """Resets the connections, and refuses new ones until `heal`. Idempotent. See `Connection.break_off`."""
+        """Resets the connections, and refuses new ones until `heal`. Idempotent. See `Connection.abort`."""
         self.is_cut = True
         self.reset(arriving, delivered)
 
     def reset(self, arriving: int | None = None, delivered: int | None = None) -> None:
         """Resets the connections; the client may connect again."""
         for connection in self._connections:
-            connection.break_off(arriving, delivered)
+            connection.abort(arriving, delivered)
 
     def random_count(self, maximum: int) -> int:
         return self.random.randint(0, maximum) if maximum else 0

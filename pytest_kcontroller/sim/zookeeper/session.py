@@ -150,7 +150,7 @@ class SimSession:
     def _force_close(self) -> None:
         if not self._end.done():
             self._disconnect()
-            self.inbox.break_off()
+            self.inbox.abort()
             self.inbox.send(0, self._finish, SessionState.CLOSED)
 
     def _connect(self) -> None:
@@ -175,7 +175,7 @@ class SimSession:
         """
         round_trip_us = self._link.base_delay_us("upstream") + self._link.base_delay_us("downstream")
         if connection is self.connection and not self._ready and round_trip_us >= self._requested_timeout_ms * 1000:
-            connection.break_off(arriving=0, delivered=0)
+            connection.abort(arriving=0, delivered=0)
 
     def _retry(self) -> None:
         self._loop.call_at((self._scheduler.now_us + self._link.random.randint(*RETRY_US)) / 1e6, self._connect)
@@ -195,12 +195,12 @@ class SimSession:
         if responsive and upstream_us < 2 * period_us:
             self._link.server.touch(connection, now_us + upstream_us)
         if self._link.resets("upstream") or (responsive and self._link.resets("downstream")):
-            connection.break_off(delivered=0)  # reset by the ping or by its response
+            connection.abort(delivered=0)  # reset by the ping or by its response
             return
         if responsive and not self.inbox.held and round_trip_us < period_us:
             self._last_response_us = now_us + round_trip_us
         elif self._last_response_us <= self._unanswered_us:
-            connection.break_off(delivered=0)
+            connection.abort(delivered=0)
             return
         else:
             self._unanswered_us = now_us

@@ -19,7 +19,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import HistoryEvent
 from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.runtime.nursery import Nursery
-from pytest_kcontroller.runtime.ports import Listening, Stream
+from pytest_kcontroller.runtime.ports import ServerSocket, Stream
 from pytest_kcontroller.runtime.real import SocketTransport
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.client import RequestClient
@@ -54,7 +54,7 @@ class Controller:
     def __init__(self, *responders: Responder) -> None:
         self._responders = list(responders)
         self.requests: asyncio.Queue[Any] = asyncio.Queue()
-        self._listening: Listening | None = None
+        self._listening: ServerSocket | None = None
 
     @property
     def address(self) -> Address:

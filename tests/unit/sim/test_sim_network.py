@@ -24,7 +24,7 @@ from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, SimRuntime,
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.sim.link import MAX_DELAY_US, MIN_DELAY_US, Direction, Link
-from pytest_kcontroller.sim.network import SimListening, SimNetwork, SimTransport
+from pytest_kcontroller.sim.network import SimNetwork, SimServerSocket, SimTransport
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
 from pytest_kcontroller.wire.server import Service, serve
@@ -541,10 +541,10 @@ def test_nothing_is_read_from_a_stream_after_closing_it() -> None:
 
 
 def test_simulator_bug_fails_the_run(monkeypatch: pytest.MonkeyPatch) -> None:
-    def accept(listening: SimListening, stream: Stream) -> None:
+    def accept(listening: SimServerSocket, stream: Stream) -> None:
         raise ZeroDivisionError
 
-    monkeypatch.setattr(SimListening, "accept", accept)
+    monkeypatch.setattr(SimServerSocket, "accept", accept)
     with World() as world:
         world.listen()
         with pytest.raises(ZeroDivisionError):
