@@ -16,6 +16,10 @@ def unknown_node(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -
     return UsageError(f"there is no node {node!r}; there are: {', '.join(known)}")
 
 
+def unknown_topic(name: str) -> UsageError:
+    return UsageError(f"there is no topic {name!r}", hint="the existing topics are listed in /brokers/topics")
+
+
 def not_running(node: int, action: str) -> UsageError:
     return UsageError(f"node {node} is not running, so it cannot {action}", hint="restart it first")
 

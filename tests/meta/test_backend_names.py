@@ -1,4 +1,4 @@
-"""Nobody but the registry knows backends by name: who must treat them differently asks for a property."""
+"""Only the registry knows backends by name. Other code tests their properties."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ PACKAGES = (
 )
 REGISTRY = ROOT / "chaos/kcontroller_chaos/backends/__init__.py"
 OTHER_MEANINGS = {
-    ("pytest_kcontroller/cli/_leftovers.py", "process"): "a kind of what is left over",
-    ("chaos/kcontroller_chaos/injection.py", "process"): "what a fault needs for itself of its node",
-    ("pytest_kcontroller/cli/_probes.py", "kafka"): "where releases come from",
-    ("pytest_kcontroller/cli/doctor.py", "kafka"): "where releases come from",
-    ("pytest_kcontroller/fixtures/definitions/brokers.py", "kafka"): "what --kc-require calls it",
-    ("pytest_kcontroller/fixtures/options.py", "kafka"): "what --kc-require calls it",
+    ("pytest_kcontroller/cli/_leftovers.py", "process"): "a kind of leftover",
+    ("chaos/kcontroller_chaos/injection.py", "process"): "a node resource that a fault claims",
+    ("pytest_kcontroller/cli/_probes.py", "kafka"): "the doctor check for releases",
+    ("pytest_kcontroller/cli/doctor.py", "kafka"): "the doctor check for releases",
+    ("pytest_kcontroller/fixtures/definitions/brokers.py", "kafka"): "a value of --kc-require",
+    ("pytest_kcontroller/fixtures/options.py", "kafka"): "a value of --kc-require",
     ("pytest_kcontroller/infra/kafka/jars.py", "kafka"): "a directory",
     **dict.fromkeys(
         [
@@ -35,23 +35,24 @@ OTHER_MEANINGS = {
             ("pytest_kcontroller/fixtures/definitions/common.py", "docker"),
             ("pytest_kcontroller/fixtures/options.py", "docker"),
         ],
-        "the engine, its command, or the extra that asks it",
+        "the engine, its command, or the package extra",
     ),
-    ("chaos/kcontroller_chaos/backends/kafka.py", "kafka"): "whose version it is",
+    ("chaos/kcontroller_chaos/backends/kafka.py", "kafka"): "a version key",
 }
 CHOICE = re.compile(rf"backends?(?:=| |\[)+['\"]?({'|'.join(backends.NAMES)})\b")
 """Such as `--backend sim`, `--kc-backend=process`, `backends=["process"]`."""
 
 
 def named(tree: ast.AST) -> Iterator[tuple[int, str]]:
-    """Line and name, wherever a text is a backend's name, or chooses one; docstrings and the examples of a command's help
-    tell a person what to type, and decide nothing."""
-    told = {id(node) for node in ast.walk(tree) if _is_docstring(node)}
+    """Yields the line and name for each string that is or selects a backend name, except in docstrings and help
+    examples.
+    """
+    ignored = {id(node) for node in ast.walk(tree) if _is_docstring(node)}
     for call in ast.walk(tree):
         if isinstance(call, ast.keyword) and call.arg == "examples":
-            told |= {id(node) for node in ast.walk(call.value)}
+            ignored |= {id(node) for node in ast.walk(call.value)}
     for node in ast.walk(tree):
-        if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in told:
+        if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in ignored:
             if node.value in backends.NAMES:
                 yield node.lineno, node.value
             elif found := CHOICE.search(node.value):
@@ -103,7 +104,7 @@ def test_the_rule_leaves_the_rest_alone(source: str) -> None:
 
 
 @pytest.mark.parametrize("backend", backends.BACKENDS, ids=lambda backend: backend.name)
-def test_each_entry_has_a_module_with_what_is_asked_of_it(backend: backends.Backend) -> None:
+def test_each_backend_module_has_the_required_functions(backend: backends.Backend) -> None:
     module = backend.load()
     wanted = ["check", "versions", "start_of", "play"] + ([] if backend.simulated else ["new_run"])
     assert [name for name in wanted if not callable(getattr(module, name, None))] == []

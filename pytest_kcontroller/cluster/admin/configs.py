@@ -1,7 +1,8 @@
-"""Configures topics and brokers while the cluster runs, as tools do that write znodes (kafka.zk.AdminZkClient)."""
+"""Changes dynamic topic and broker configuration by writing znodes, as kafka.zk.AdminZkClient does."""
 
 from __future__ import annotations
 
+from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, unknown_setting
 from pytest_kcontroller.zookeeper.config_znodes import (
@@ -27,29 +28,30 @@ from pytest_kcontroller.zookeeper.znodes import topic_path
 
 
 def check_dynamic(setting: str, value: str) -> tuple[str, str, str] | None:
-    """What is wrong: `setting` or `value`, a sentence and a hint. An empty value takes the setting back."""
+    """Returns None if the change is valid, and otherwise the invalid key (`setting` or `value`), a message and a hint."""
     if setting not in [known.name for known in DYNAMIC]:
         if setting in [known.name for known in KAFKA_CONFIG]:
-            return "setting", f"{setting} cannot be changed while nodes run", "give it to the cluster as config"
-        wrong = unknown_setting(setting, DYNAMIC)
-        return "setting", wrong.what, wrong.hint
+            return "setting", f"{setting} cannot be changed while nodes run", "set it in the cluster's `config`"
+        problem = unknown_setting(setting, DYNAMIC)
+        return "setting", problem.what, problem.hint
     if value and parse_bool(value) is None:
-        return "value", f"{setting} = {value!r} is not true or false", 'or "", which takes it back'
+        return "value", f"{setting} = {value!r} is not true or false", 'or "", which removes the override'
     return None
 
 
 async def configure(session: ZkSession, *, kind: str, name: str, setting: str, value: str) -> None:
-    """Sets it, or takes it back (`value` empty), and writes the notification. What else is configured there stays.
+    """Sets a value, or removes it if `value` is empty, and writes the change notification. Other values are kept.
 
-    Raises UsageError if it is wrong, or if there is no such topic; CorruptZnodeError."""
-    if (wrong := check_dynamic(setting, value)) is not None:
-        raise UsageError(wrong[1], hint=wrong[2])
+    Raises UsageError for an invalid change or an unknown topic, and CorruptZnodeError.
+    """
+    if (problem := check_dynamic(setting, value)) is not None:
+        raise UsageError(problem[1], hint=problem[2])
     if kind == TOPIC_CONFIGS and await session.submit(Exists(topic_path(name))) is None:
-        raise UsageError(f"there is no topic {name!r}", hint="what exists: the znodes below /brokers/topics")
+        raise unknown_topic(name)
     path = config_path(kind, name)
     try:
-        there = await session.submit(GetData(path))
-        values = decode_config(there.data, path) if isinstance(there, Node) else {}
+        node = await session.submit(GetData(path))
+        values = decode_config(node.data, path) if isinstance(node, Node) else {}
     except NoNodeError:
         values = {}
     values.pop(setting, None)
@@ -58,7 +60,7 @@ async def configure(session: ZkSession, *, kind: str, name: str, setting: str, v
 
 
 async def _write(session: ZkSession, path: str, data: bytes) -> None:
-    """Whatever is there: the last one wins, as with Kafka's tools."""
+    """Creates or overwrites the znode. The last writer wins, as with Kafka's tools."""
     try:
         await session.submit(Create(path, data))
     except NodeExistsError:

@@ -1,5 +1,7 @@
-"""Asks for elections: for preferred ones as tools do that write znodes (kafka.admin.PreferredReplicaLeaderElectionCommand,
-2.3), for unclean ones as admin clients do (KIP-460), since no znode is for them.
+"""Requests leader elections.
+
+A preferred election writes a znode, as kafka.admin.PreferredReplicaLeaderElectionCommand did in Kafka 2.3. An unclean
+election has no znode, so it sends the ElectLeaders request of KIP-460.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ from pytest_kcontroller.zookeeper.session import Create, NodeExistsError, ZkSess
 
 
 def meant(tree: Tree, topic: str) -> list[TopicPartition]:
-    """Those of the topic, of all for an empty name. Raises UsageError if there is none."""
+    """Returns the partitions of `topic`, or of all topics if it is "". Raises UsageError if there are none."""
     partitions = [tp for tp in sorted(tree.partitions) if topic in ("", tp.topic)]
     if not partitions:
         raise UsageError(f"there is no topic {topic!r}" if topic else "there is no topic")
@@ -27,37 +29,38 @@ def meant(tree: Tree, topic: str) -> list[TopicPartition]:
 
 
 async def ask_for_preferred(session: ZkSession, *, partitions: Sequence[TopicPartition]) -> None:
-    """Raises UsageError if somebody's request is there already: the controller has not answered it yet."""
+    """Raises UsageError if an earlier request is still pending."""
     try:
         await session.submit(Create(PREFERRED_ELECTION, encode_partitions(partitions)))
     except NodeExistsError:
         raise UsageError(
-            "a preferred election is under way", hint=f"wait until the controller has deleted {PREFERRED_ELECTION}"
+            "a preferred election is in progress", hint=f"wait until the controller has deleted {PREFERRED_ELECTION}"
         ) from None
 
 
 async def ask_for_unclean(cluster: Cluster, partitions: Sequence[TopicPartition]) -> None:
-    """Asks the controller, over the link from its node to itself. Those that somebody live leads keep their leader.
+    """Sends the request to the controller. Partitions with a live leader keep it.
 
-    Raises UsageError if one of the others cannot get one, or if there is no controller; EnvironmentFailure if it did not
-    answer.
+    Raises UsageError if there is no controller or a partition cannot get a leader, and EnvironmentFailure without a
+    response.
     """
     topics: dict[str, list[int]] = {}
     for tp in partitions:
         topics.setdefault(tp.topic, []).append(tp.partition)
-    asked = [ElectLeadersTopic(topic=topic, partitions=tuple(numbers)) for topic, numbers in topics.items()]
+    selected = [ElectLeadersTopic(topic=topic, partitions=tuple(numbers)) for topic, numbers in topics.items()]
     request = ElectLeadersRequest(
-        election_type=int(ElectionType.UNCLEAN), topic_partitions=asked, timeout_ms=round(scaled(REQUEST_S) * 1000)
+        election_type=int(ElectionType.UNCLEAN), topic_partitions=selected, timeout_ms=round(scaled(REQUEST_S) * 1000)
     )
-    _check(await cluster.send_to_controller(request))
+    _check_response(await cluster.send_to_controller(request))
 
 
-def _check(response: ElectLeadersResponse) -> None:
-    """Raises UsageError."""
+def _check_response(response: ElectLeadersResponse) -> None:
     if response.error_code != ErrorCode.NONE:
-        raise UsageError(f"the controller refused: {ErrorCode(response.error_code).name}", hint="ask again")
+        raise UsageError(
+            f"the controller rejected the election: {ErrorCode(response.error_code).name}", hint="try again"
+        )
     for topic in response.replica_election_results:
         for result in topic.partition_result:
             if result.error_code not in (ErrorCode.NONE, ErrorCode.ELECTION_NOT_NEEDED):
-                why = result.error_message or ErrorCode(result.error_code).name
-                raise UsageError(f"{topic.topic}-{result.partition_id} gets no leader: {why}")
+                reason = result.error_message or ErrorCode(result.error_code).name
+                raise UsageError(f"{topic.topic}-{result.partition_id} cannot get a leader: {reason}")

@@ -1,5 +1,7 @@
-"""Reassignments as Kafka's tools ask for them (kafka.admin.ReassignPartitionsCommand): before Kafka 2.4 by writing
-/admin/reassign_partitions, which the controller watches until 3.9; since then by a request, which it answers.
+"""Requests partition reassignments, as kafka.admin.ReassignPartitionsCommand does.
+
+Before Kafka 2.4 the tool wrote /admin/reassign_partitions, which the controller still watches in 3.9. Since 2.4 it
+sends an AlterPartitionReassignments request.
 """
 
 from __future__ import annotations
@@ -7,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.cluster.tree import Tree
+from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.wire.errors import ErrorCode
@@ -32,42 +35,44 @@ Targets = Mapping[TopicPartition, tuple[int, ...]]
 
 
 def partitions_of(tree: Tree, topic: str, partition: int | None) -> list[TopicPartition]:
-    """That one, or all of the topic. Raises UsageError if there is none."""
-    there = sorted(tp for tp in tree.partitions if tp.topic == topic)
-    if not there:
-        raise UsageError(f"there is no topic {topic!r}", hint="what exists: the znodes below /brokers/topics")
+    """Returns the given partition, or all of the topic's if `partition` is None. Raises UsageError if there is none."""
+    partitions = sorted(tp for tp in tree.partitions if tp.topic == topic)
+    if not partitions:
+        raise unknown_topic(topic)
     if partition is None:
-        return there
-    if (wanted := TopicPartition(topic, partition)) not in there:
-        raise UsageError(f"the topic {topic!r} has no partition {partition}", hint=f"it has {len(there)}, from 0 on")
+        return partitions
+    if (wanted := TopicPartition(topic, partition)) not in partitions:
+        raise UsageError(
+            f"the topic {topic!r} has no partition {partition}", hint=f"it has {len(partitions)}, numbered from 0"
+        )
     return [wanted]
 
 
 def why_no_replicas(replicas: Sequence[int], nodes: Sequence[int]) -> str | None:
-    """Why these can be no partition's replicas."""
+    """Returns why `replicas` is not a valid replica list, or None if it is valid."""
     if not replicas:
-        return "a partition has one replica at least"
+        return "a partition needs at least one replica"
     if len(dict.fromkeys(replicas)) < len(replicas):
         return f"{list(replicas)} names a node twice"
-    strangers = [node for node in replicas if node not in nodes]
-    return f"there is no node {strangers[0]}" if strangers else None
+    unknown_ids = [node for node in replicas if node not in nodes]
+    return f"there is no node {unknown_ids[0]}" if unknown_ids else None
 
 
 def origins(tree: Tree, tps: Sequence[TopicPartition]) -> dict[TopicPartition, tuple[int, ...]]:
-    """Where those of `tps` began that are being reassigned: asked for that, the controller cancels.
+    """Returns the original replicas of the partitions that are being reassigned. Reassigning to those cancels the move.
 
-    Raises UsageError if there is none.
+    Raises UsageError if none of the partitions is being reassigned.
     """
     found = {tp: tree.partitions[tp].assignment for tp in tps}
-    under_way = {tp: assignment.origin for tp, assignment in found.items() if assignment.reassigning}
-    if not under_way:
+    in_progress = {tp: assignment.origin for tp, assignment in found.items() if assignment.reassigning}
+    if not in_progress:
         names = ", ".join(map(str, tps))
-        raise UsageError(f"no reassignment of {names} is in progress", hint="it may have ended already")
-    return under_way
+        raise UsageError(f"no reassignment of {names} is in progress", hint="it may have already completed")
+    return in_progress
 
 
 async def request_reassignment(session: ZkSession, targets: Targets) -> None:
-    """Adds them to what is requested already; one of a partition that is there is replaced."""
+    """Merges `targets` into the pending request, replacing earlier targets of the same partitions."""
     while True:
         try:
             node = await session.submit(GetData(REASSIGN_PARTITIONS))
@@ -80,12 +85,12 @@ async def request_reassignment(session: ZkSession, targets: Targets) -> None:
             else:
                 await session.submit(Create(REASSIGN_PARTITIONS, encode_reassignments(targets)))
         except (NodeExistsError, NoNodeError, BadVersionError):
-            continue  # somebody was faster
+            continue  # a concurrent writer changed the znode
         return
 
 
 def request_of(targets: Mapping[TopicPartition, tuple[int, ...] | None]) -> AlterPartitionReassignmentsRequest:
-    """Other replicas for these partitions; None: as before."""
+    """Builds the request. A target of None cancels that partition's reassignment."""
     topics: dict[str, list[ReassignablePartition]] = {}
     for tp, replicas in targets.items():
         topics.setdefault(tp.topic, []).append(ReassignablePartition(partition_index=tp.partition, replicas=replicas))
@@ -94,13 +99,15 @@ def request_of(targets: Mapping[TopicPartition, tuple[int, ...] | None]) -> Alte
     )
 
 
-def check_answer(answer: AlterPartitionReassignmentsResponse) -> None:
-    """Raises UsageError if nothing of what was asked for has begun."""
-    results = [(topic.name, partition) for topic in answer.responses for partition in topic.partitions]
+def check_answer(response: AlterPartitionReassignmentsResponse) -> None:
+    """Raises UsageError if the controller accepted none of the reassignments."""
+    results = [(topic.name, partition) for topic in response.responses for partition in topic.partitions]
     if any(partition.error_code == ErrorCode.NONE for _, partition in results):
         return
-    why = f"error {answer.error_code}"
+    reason = f"error {response.error_code}"
     if results:
         name, first = results[0]
-        why = f"{name}-{first.partition_index}: {first.error_message or f'error {first.error_code}'}"
-    raise UsageError(f"the controller has refused it: {why}", hint="what is asked for has to be possible now")
+        reason = f"{name}-{first.partition_index}: {first.error_message or f'error {first.error_code}'}"
+    raise UsageError(
+        f"the controller rejected the reassignment: {reason}", hint="check the current replicas and brokers"
+    )

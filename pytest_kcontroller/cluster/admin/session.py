@@ -1,4 +1,4 @@
-"""The harness's own ZooKeeper session: straight to the server, past every link, and opened anew if it is lost."""
+"""The harness's admin session. It connects directly to ZooKeeper, bypassing all links, and is renewed if it expires."""
 
 from __future__ import annotations
 
@@ -11,20 +11,20 @@ from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector, KazooSess
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S, Listener, SessionEvent, ZkSession
 
 TIMEOUT_MS = 30_000
-"""Long: a busy host must not cost the harness its eyes."""
+"""Long, so that the session survives on a busy machine."""
 OPEN_S = 30.0
-"""For a session with a server that has answered a moment ago."""
+"""Timeout for opening a session on a server that was just seen to be up."""
 
 
 async def open_session(connector: KazooConnector, servers: str, listener: Listener) -> KazooSession:
-    """Raises EnvironmentFailure if there is none in time: no server need ever answer."""
+    """Raises EnvironmentFailure on a timeout. The client alone would retry indefinitely."""
     limit_s = scaled(OPEN_S)
     try:
         async with within(limit_s):
             return await connector.open(listener)
     except TimeoutError:
-        what = f"ZooKeeper gave no session within {limit_s:g} s"
-        raise EnvironmentFailure(what, where=servers, hint="has it ended, or was it stopped?") from None
+        message = f"could not open a ZooKeeper session within {limit_s:g} s"
+        raise EnvironmentFailure(message, where=servers, hint="has ZooKeeper exited, or was it stopped?") from None
 
 
 class AdminSession:
@@ -34,7 +34,7 @@ class AdminSession:
 
     @classmethod
     async def open(cls, servers: str, user: str | None = None) -> Self:
-        """`user`: whose it is, as USER:PASSWORD of the scheme `digest`; None: nobody's."""
+        """`user` is USER:PASSWORD for the `digest` scheme. None opens an anonymous session."""
         grace_s = scaled(CLOSE_GRACE_S)
         connector = KazooConnector(servers, timeout_ms=TIMEOUT_MS, close_grace_s=grace_s, user=user)
         return cls(connector, servers, await open_session(connector, servers, _ignore))
@@ -48,4 +48,4 @@ class AdminSession:
 
 
 def _ignore(event: SessionEvent) -> None:
-    """The harness reads what it wants to know."""
+    """The harness polls instead of reacting to session events."""

@@ -1,4 +1,4 @@
-"""A run on each backend that the registry knows, opened as campaigns open theirs."""
+"""Fixtures that run a script on every registered backend, in the way a campaign does."""
 
 from __future__ import annotations
 
@@ -21,14 +21,14 @@ from pytest_kcontroller.runtime.real import RunStart
 
 LIMIT_S = 60
 JVM_SESSION_MS = 6000
-"""A shorter session of a broker that is a JVM ends by itself while another JVM starts, on a busy machine."""
+"""On a busy machine, a shorter session of a Kafka broker expires while another JVM starts."""
 RUN_S = 600.0
-"""Real time."""
+"""In real time."""
 
 
 @dataclass(frozen=True)
 class OnBackend:
-    """Called with a script, it gives it a cluster of two nodes that has converged, and ends the cluster."""
+    """Calls a script with a converged two-node cluster, then stops the cluster."""
 
     backend: backends.Backend
     out: Path
@@ -47,14 +47,16 @@ class OnBackend:
         wanted_ms = settings.pop("session_timeout_ms", 1000)
         if REPORTS in self.backend.lacks:
             wanted_ms = max(wanted_ms, JVM_SESSION_MS)
-        made = ClusterSettings(nodes=2, session_timeout_ms=wanted_ms, zookeeper_image=self.zookeeper_image, **settings)
-        asyncio.run(module.play(made, directory, work, scaled(RUN_S)))
+        cluster_settings = ClusterSettings(
+            nodes=2, session_timeout_ms=wanted_ms, zookeeper_image=self.zookeeper_image, **settings
+        )
+        asyncio.run(module.play(cluster_settings, directory, work, scaled(RUN_S)))
 
 
 def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
-    """On the backends that have these."""
-    there = backends.with_all(needed)
-    return pytest.mark.parametrize("on_backend", there, indirect=True, ids=lambda backend: backend.name)
+    """Parametrizes a test over the backends that have these capabilities."""
+    supported = backends.with_all(needed)
+    return pytest.mark.parametrize("on_backend", supported, indirect=True, ids=lambda backend: backend.name)
 
 
 @pytest.fixture(params=backends.BACKENDS, ids=lambda backend: backend.name)

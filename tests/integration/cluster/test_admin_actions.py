@@ -1,4 +1,4 @@
-"""Admin actions on simulated nodes: what each makes of a running cluster."""
+"""Admin actions on a running simulated cluster."""
 
 from __future__ import annotations
 
@@ -30,11 +30,11 @@ UNCLEAN = "unclean.leader.election.enable"
 
 
 def on_cluster(directory: Path, script: Callable[[SimCluster], Awaitable[None]]) -> None:
-    """Plays `script` on four nodes, with a topic `t` of one partition on nodes 0 and 1, led by 0."""
+    """Runs `script` on four nodes. Topic `t` has one partition on nodes 0 and 1, led by 0."""
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
 
-        async def played() -> None:
+        async def run() -> None:
             settings = ClusterSettings(nodes=4, session_timeout_ms=1000)
             cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
             await cluster.wait_until_converged(timeout_s=LIMIT_S)
@@ -43,17 +43,17 @@ def on_cluster(directory: Path, script: Callable[[SimCluster], Awaitable[None]])
             await script(cluster)
             await cluster.stop()
 
-        scheduler.run_until_complete(loop.create_task(played(), name="test"))
+        scheduler.run_until_complete(loop.create_task(run(), name="test"))
 
 
 async def execute(cluster: SimCluster, action: AdminAction) -> None:
-    """Until it has come about."""
+    """Executes the action and waits for it to complete."""
     await action.execute(cluster)
 
     async def check() -> str | None:
         return action.pending_reason(await cluster.tree())
 
-    await cluster.wait_until(f"{action} has come about", check, timeout_s=LIMIT_S)
+    await cluster.wait_until(f"{action} completes", check, timeout_s=LIMIT_S)
 
 
 async def state(cluster: SimCluster, number: int = 0) -> LeaderAndIsr:
@@ -70,7 +70,7 @@ async def wait_for(cluster: SimCluster, holds: Callable[[LeaderAndIsr], bool]) -
     await cluster.wait_until("the partition is as it should be", check, timeout_s=LIMIT_S)
 
 
-def test_elect_preferred_gives_the_partitions_back(tmp_path: Path) -> None:
+def test_elect_preferred_restores_the_preferred_leader(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await cluster.kill(0)
         await wait_for(cluster, lambda now: now.leader == 1)
@@ -84,8 +84,8 @@ def test_elect_preferred_gives_the_partitions_back(tmp_path: Path) -> None:
     on_cluster(tmp_path, script)
 
 
-def test_set_config_lets_a_replica_lead_that_is_out_of_sync(tmp_path: Path) -> None:
-    """For the topic; it is on in the moment when it is written, and off again when it is taken back."""
+def test_set_config_enables_unclean_election(tmp_path: Path) -> None:
+    """The topic setting takes effect when it is written, and no longer applies once it is removed."""
 
     async def lose_all_in_sync(cluster: SimCluster) -> None:
         await cluster.kill(1)
@@ -105,7 +105,7 @@ def test_set_config_lets_a_replica_lead_that_is_out_of_sync(tmp_path: Path) -> N
         await execute(cluster, SetConfig(setting=UNCLEAN, value="", topic="t"))
         await execute(cluster, ElectPreferred())
         await lose_all_in_sync(cluster)
-        await asyncio.sleep(LIMIT_S)  # of virtual time: the controller has seen node 1 long before
+        await asyncio.sleep(LIMIT_S)  # virtual time: the controller sees node 1 well before this ends
         assert (await state(cluster)).leader == NO_LEADER
         await execute(cluster, SetConfig(setting=UNCLEAN, value="true"))
         await wait_for(cluster, lambda now: now.leader == 1)
@@ -113,15 +113,15 @@ def test_set_config_lets_a_replica_lead_that_is_out_of_sync(tmp_path: Path) -> N
     on_cluster(tmp_path, script)
 
 
-def test_elect_unclean_gives_a_leader_to_what_has_none(tmp_path: Path) -> None:
+def test_elect_unclean_elects_a_leader_for_an_offline_partition(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await execute(cluster, ElectUnclean())
-        assert (await state(cluster)).leader == 0  # somebody live leads
+        assert (await state(cluster)).leader == 0  # a live leader is kept
         await cluster.kill(1)
         await wait_for(cluster, lambda now: now.isr == (0,))
         await cluster.kill(0)
         await wait_for(cluster, lambda now: now.leader == NO_LEADER)
-        with pytest.raises(UsageError, match="t-0 gets no leader: t-0: no replica is eligible to lead"):
+        with pytest.raises(UsageError, match="t-0 cannot get a leader: t-0: no replica is eligible to lead"):
             await execute(cluster, ElectUnclean(topic="t"))
         await cluster.restart(1)
         await execute(cluster, ElectUnclean(topic="t"))
@@ -131,7 +131,7 @@ def test_elect_unclean_gives_a_leader_to_what_has_none(tmp_path: Path) -> None:
     on_cluster(tmp_path, script)
 
 
-def test_add_partitions_are_led_and_placed_as_the_first_ones_are(tmp_path: Path) -> None:
+def test_add_partitions_continues_the_placement_and_elects_leaders(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await execute(cluster, AddPartitions(topic="t", partitions=3))
         placed = {tp.partition: now.assignment.replicas for tp, now in (await cluster.tree()).partitions.items()}
@@ -142,15 +142,15 @@ def test_add_partitions_are_led_and_placed_as_the_first_ones_are(tmp_path: Path)
     on_cluster(tmp_path, script)
 
 
-def test_add_partitions_refuses_what_kafka_refuses(tmp_path: Path) -> None:
+def test_add_partitions_rejects_what_kafka_rejects(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
-        for assignment, says in (
-            ({}, "there are none"),
+        for assignment, message in (
+            ({}, "the assignment is empty"),
             ({0: (2, 3)}, "the strategy assigned the partitions 0, not 1"),
             ({1: (2,)}, "partition 1 has 1 replicas, not 2"),
             ({1: (2, 9)}, "partition 1 is assigned to unknown broker 9"),
         ):
-            with pytest.raises(UsageError, match=says):
+            with pytest.raises(UsageError, match=message):
                 await cluster.add_partitions("t", assignment=assignment)
         with pytest.raises(UsageError, match="there is no topic 'u'"):
             await cluster.add_partitions("u")
@@ -162,19 +162,19 @@ def test_add_partitions_refuses_what_kafka_refuses(tmp_path: Path) -> None:
     on_cluster(tmp_path, script)
 
 
-def test_a_deletion_says_whom_it_waits_for(tmp_path: Path) -> None:
+def test_pending_deletion_names_the_offline_node(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         with pytest.raises(UsageError, match="there is no topic 'u'"):
             await DeleteTopic(topic="u").execute(cluster)
         await cluster.kill(1)
         await DeleteTopic(topic="t").execute(cluster)
-        waits = "the deletion of 't' waits for node 1: replicas of it are there, and it is not registered"
+        waits = "the deletion of 't' waits for node 1: a broker with replicas of it is not registered"
         with pytest.raises(WaitTimeoutError, match=waits):
             await cluster.wait_until_converged(timeout_s=5)
         assert DeleteTopic(topic="t").pending_reason(await cluster.tree()) == waits
-        for refused in (DeleteTopic(topic="t").execute(cluster), cluster.create_topic("t")):
+        for call in (DeleteTopic(topic="t").execute(cluster), cluster.create_topic("t")):
             with pytest.raises(UsageError, match="the topic 't' is being deleted"):
-                await refused
+                await call
         await cluster.restart(1)
         await cluster.wait_until_converged(timeout_s=LIMIT_S)
         assert not (await cluster.tree()).partitions
@@ -185,7 +185,7 @@ def test_a_deletion_says_whom_it_waits_for(tmp_path: Path) -> None:
     on_cluster(tmp_path, script)
 
 
-def test_add_node_makes_a_node_that_leads_and_can_be_the_controller(tmp_path: Path) -> None:
+def test_added_node_can_lead_and_become_controller(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await execute(cluster, AddNode())
         assert cluster.nodes == cluster.running == (0, 1, 2, 3, 4)
@@ -202,29 +202,29 @@ def test_add_node_makes_a_node_that_leads_and_can_be_the_controller(tmp_path: Pa
     on_cluster(tmp_path, script)
 
 
-def test_add_node_needs_all_who_are_to_be_told(tmp_path: Path) -> None:
+def test_add_node_rejects_a_paused_node_and_too_many_nodes(tmp_path: Path) -> None:
     async def script(cluster: SimCluster) -> None:
         await cluster.pause(2)
-        with pytest.raises(UsageError, match="node 2 is paused, so it cannot be told of a new node"):
+        with pytest.raises(UsageError, match="node 2 is paused, so it cannot receive a new node's address"):
             await execute(cluster, AddNode())
         await cluster.resume(2)
         for _ in range(MAX_ADDED_NODES):
             await execute(cluster, AddNode())
-        with pytest.raises(UsageError, match="8 nodes have joined already"):
+        with pytest.raises(UsageError, match="at most 8 nodes can be added"):
             await execute(cluster, AddNode())
 
     on_cluster(tmp_path, script)
 
 
 @pytest.mark.parametrize(
-    ("setting", "value", "says"),
+    ("setting", "value", "message"),
     [
         ("controlled.shutdown.enable", "true", "cannot be changed while nodes run"),
         ("unclean.leader.election", "true", "unknown Kafka setting 'unclean.leader.election'"),
         (UNCLEAN, "perhaps", "is not true or false"),
     ],
 )
-def test_what_cannot_be_configured_is_wrong_in_the_file_already(setting: str, value: str, says: str) -> None:
-    wrong = SetConfig(setting=setting, value=value).check_cluster_size(3)
-    assert wrong is not None
-    assert says in wrong[1]
+def test_invalid_set_config_is_rejected_at_validation(setting: str, value: str, message: str) -> None:
+    problem = SetConfig(setting=setting, value=value).check_cluster_size(3)
+    assert problem is not None
+    assert message in problem[1]

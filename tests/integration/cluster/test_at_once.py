@@ -1,4 +1,4 @@
-"""Two who ask for the same at once: each gets what is there once, or is refused."""
+"""Concurrent calls on a cluster."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.conftest import LIMIT_S, OnBackend
 
-OURS = [backends.backend(name) for name in ("sim", "process", "docker")]
+BUILTIN_BACKENDS = [backends.backend(name) for name in ("sim", "process", "docker")]
 
 
-@pytest.mark.parametrize("on_backend", OURS, indirect=True, ids=lambda backend: backend.name)
-def test_two_nodes_that_join_are_two(on_backend: OnBackend) -> None:
+@pytest.mark.parametrize("on_backend", BUILTIN_BACKENDS, indirect=True, ids=lambda backend: backend.name)
+def test_concurrent_add_node_calls_get_distinct_ids(on_backend: OnBackend) -> None:
     async def join(cluster: Cluster) -> None:
         assert sorted(await asyncio.gather(cluster.add_node(), cluster.add_node())) == [2, 3]
         await cluster.wait_until_converged(timeout_s=scaled(LIMIT_S))
@@ -26,14 +26,14 @@ def test_two_nodes_that_join_are_two(on_backend: OnBackend) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("on_backend", OURS, indirect=True, ids=lambda backend: backend.name)
-def test_a_node_is_launched_once(on_backend: OnBackend) -> None:
+@pytest.mark.parametrize("on_backend", BUILTIN_BACKENDS, indirect=True, ids=lambda backend: backend.name)
+def test_concurrent_launches_start_one_process(on_backend: OnBackend) -> None:
     async def launch(cluster: Cluster) -> None:
         await cluster.kill(1)
         both = await asyncio.gather(cluster.launch(1), cluster.launch(1), return_exceptions=True)
-        (refused,) = [each for each in both if each is not None]
-        assert isinstance(refused, UsageError)
-        assert str(refused).startswith("node 1 runs already")
+        (error,) = [each for each in both if each is not None]
+        assert isinstance(error, UsageError)
+        assert str(error).startswith("node 1 is already running")
         await cluster.wait_ready(1)
 
     on_backend(launch)

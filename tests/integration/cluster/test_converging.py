@@ -1,4 +1,4 @@
-"""When a cluster counts as converged: nothing is left that will change by itself."""
+"""A cluster counts as converged only when no further change is pending."""
 
 from __future__ import annotations
 
@@ -26,27 +26,27 @@ from tests.integration.cluster.conftest import OnBackend, on_those_with
 
 
 async def zookeeper_state(cluster: SimCluster, node: int) -> str:
-    status = await cluster.status(node)
+    status = await cluster.control.status(node)
     assert status is not None
     return str(status.raw["session_state"])
 
 
-def test_a_node_that_has_lost_zookeeper_is_waited_for_though_its_session_still_lives(tmp_path: Path) -> None:
-    """It may expire any moment: found by explore.toml with replication factor 7, seed 70017."""
+def test_waits_for_a_disconnected_node_whose_session_is_still_alive(tmp_path: Path) -> None:
+    """The session may expire at any moment. Found by explore.toml with replication factor 7, seed 70017."""
     states: list[str] = []
 
-    async def live() -> None:
+    async def run() -> None:
         settings = ClusterSettings(nodes=3, session_timeout_ms=1000)
         cluster = await SimCluster.start(world, settings, tmp_path, on_exit=lambda *_: None, loop=loop)
         await cluster.create_topic("t", assignment={0: (0, 1, 2)})
         await cluster.wait_until_converged(timeout_s=10)
         await cluster.cut("2", ZOOKEEPER, "zk")
 
-        async def still() -> str | None:
+        async def connected() -> str | None:
             states.append(await zookeeper_state(cluster, 2))
             return "it has not noticed yet" if states[-1] == "connected" else None
 
-        await cluster.wait_until("node 2 loses ZooKeeper", still, timeout_s=10)
+        await cluster.wait_until("node 2 loses ZooKeeper", connected, timeout_s=10)
         await cluster.heal("2", ZOOKEEPER, "zk")
         assert await cluster.broker_owner(2)
         await cluster.wait_until_converged(timeout_s=10)
@@ -55,18 +55,18 @@ def test_a_node_that_has_lost_zookeeper_is_waited_for_though_its_session_still_l
 
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
+        scheduler.run_until_complete(loop.create_task(run(), name="test"))
     assert states[-2:] == ["suspended", "connected"]
 
 
-def test_what_the_controller_has_yet_to_tell_is_waited_for(tmp_path: Path) -> None:
-    """A broker that registers and goes again: ZooKeeper's tree and the nodes agree before the last has heard of it."""
-    heard_later: list[bool] = []
+def test_waits_for_the_controllers_pending_requests(tmp_path: Path) -> None:
+    """A broker registers and leaves. ZooKeeper and the nodes agree before the slowest node gets the first update."""
+    known_later: list[bool] = []
 
-    async def heard(cluster: SimCluster) -> bool:
-        return "99" in json.dumps([await cluster.metadata(node) for node in cluster.nodes])
+    async def knows_broker(cluster: SimCluster) -> bool:
+        return "99" in json.dumps([await cluster.control.metadata(node) for node in cluster.nodes])
 
-    async def live() -> None:
+    async def run() -> None:
         cluster = await SimCluster.start(world, ClusterSettings(nodes=3), tmp_path, on_exit=lambda *_: None, loop=loop)
         await cluster.wait_until_converged(timeout_s=10)
         controller = await cluster.controller()
@@ -74,89 +74,94 @@ def test_what_the_controller_has_yet_to_tell_is_waited_for(tmp_path: Path) -> No
         for node in cluster.nodes:
             if node != controller:
                 await cluster.slow(str(controller), str(node), "control", delay_ms=300)
-        ghost = Broker(id=99, address=Address("127.0.0.1", 1), rack=None, epoch=0)
-        await cluster.admin.submit(Create(broker_path(99), encode_broker(ghost, 0)))
+        transient = Broker(id=99, address=Address("127.0.0.1", 1), rack=None, epoch=0)
+        await cluster.admin.submit(Create(broker_path(99), encode_broker(transient, 0)))
 
-        async def untold() -> str | None:
-            return None if await heard(cluster) else "nobody has heard of the ghost"
+        async def unknown() -> str | None:
+            return None if await knows_broker(cluster) else "no node knows broker 99"
 
-        await cluster.wait_until("the controller tells itself of the ghost", untold, timeout_s=10)
+        await cluster.wait_until("a node knows broker 99", unknown, timeout_s=10)
         await cluster.admin.submit(Delete(broker_path(99)))
         await cluster.wait_until_converged(timeout_s=10)
         for _ in range(100):
-            heard_later.append(await heard(cluster))
+            known_later.append(await knows_broker(cluster))
             await asyncio.sleep(0.02)
         await cluster.stop()
 
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
-    assert heard_later == [False] * 100
+        scheduler.run_until_complete(loop.create_task(run(), name="test"))
+    assert known_later == [False] * 100
 
 
 @pytest.mark.slow
 @on_those_with([REPORTS])
-def test_a_watch_that_is_on_its_way_to_the_controller_is_waited_for(on_backend: OnBackend) -> None:
-    """It has fired, and the controller has not heard of it: nothing else shows that there is anything to do."""
-    late: list[int] = []
+def test_waits_for_a_watch_event_in_flight_to_the_controller(on_backend: OnBackend) -> None:
+    """The watch has fired but is not delivered yet, and nothing else shows that work is pending."""
+    pending: list[int] = []
 
     async def script(cluster: Cluster) -> None:
         controller = await cluster.controller()
         assert controller is not None
         await cluster.slow(str(controller), ZOOKEEPER, "zk", delay_ms=round(scaled(0.7) * 1000))
-        ghost = Broker(id=99, address=Address("127.0.0.1", 1), rack=None, epoch=0)
-        await cluster.admin.submit(Create(broker_path(99), encode_broker(ghost, 0)))
+        transient = Broker(id=99, address=Address("127.0.0.1", 1), rack=None, epoch=0)
+        await cluster.admin.submit(Create(broker_path(99), encode_broker(transient, 0)))
         await cluster.admin.submit(Delete(broker_path(99)))
-        for look in (cluster.capability(REPORTS).status, cluster.capability(REPORTS).caught_up):
-            status = await look(controller)
+        for query in (cluster.capability(REPORTS).status, cluster.capability(REPORTS).caught_up):
+            status = await query(controller)
             assert status is not None
-            late.append(status.pending)
+            pending.append(status.pending)
         await cluster.slow(str(controller), ZOOKEEPER, "zk", delay_ms=300)
         await cluster.wait_until_converged(timeout_s=scaled(60))
         status = await cluster.capability(REPORTS).caught_up(controller)
         assert status is not None
-        late.append(status.pending)
+        pending.append(status.pending)
 
     on_backend(script, session_timeout_ms=10_000)
-    before, on_the_way, after = late
+    before, on_the_way, after = pending
     assert (before, after) == (0, 0)
     assert on_the_way > 0
 
 
 class Restless(SimCluster):
-    """When it has converged while `restless`, something happens behind the next report of a node, once."""
+    """If `restless` is set when it converges, it creates a topic right after the next metadata report."""
 
     restless = happens = False
+
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self._metadata = self.control.metadata
+        self.control.metadata = self.metadata  # type: ignore[method-assign]
 
     async def wait_until_converged(self, *, timeout_s: float) -> None:
         await super().wait_until_converged(timeout_s=timeout_s)
         self.restless, self.happens = False, self.restless
 
     async def metadata(self, node: int) -> Mapping[str, Any] | None:
-        told = await super().metadata(node)
+        reported = await self._metadata(node)
         if self.happens:
             self.happens = False
             await self.create_topic("late", assignment={0: (0,)})
             await self.wait_until_converged(timeout_s=10)
-        return told
+        return reported
 
 
-def test_what_happens_while_the_end_is_read_is_read_by_all(tmp_path: Path) -> None:
-    """Found by explore.toml, seed 5524: leaders went back by the controller's timer, between ZooKeeper and the last node."""
-    seen: list[HistoryEvent] = []
+def test_final_state_is_reread_after_a_concurrent_change(tmp_path: Path) -> None:
+    """Found by explore.toml, seed 5524: the controller's rebalance timer moved leaders between two of the reads."""
+    events: list[HistoryEvent] = []
 
-    async def live() -> None:
+    async def run() -> None:
         cluster = await Restless.start(world, ClusterSettings(nodes=3), tmp_path, on_exit=lambda *_: None, loop=loop)
         assert isinstance(cluster, Restless)
         await cluster.wait_until_converged(timeout_s=10)
         cluster.restless = True
-        await record_state(cluster, seen.append)
+        await record_state(cluster, events.append)
         await cluster.stop()
 
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, 1), scheduler.process("test")
-        scheduler.run_until_complete(loop.create_task(live(), name="test"))
-    (tree,) = (event for event in seen if isinstance(event, ZkTree))
-    told = [event.metadata for event in seen if isinstance(event, NodeMetadata)]
-    assert "late" in json.dumps(tree.fields()) and len(told) == 3
-    assert all("late" in json.dumps(metadata) for metadata in told)
+        scheduler.run_until_complete(loop.create_task(run(), name="test"))
+    (tree,) = (event for event in events if isinstance(event, ZkTree))
+    reported = [event.metadata for event in events if isinstance(event, NodeMetadata)]
+    assert "late" in json.dumps(tree.fields()) and len(reported) == 3
+    assert all("late" in json.dumps(metadata) for metadata in reported)

@@ -1,4 +1,4 @@
-"""What a node keeps, whichever backend it is on: a disk that has failed has it still, and a new one has nothing."""
+"""Node disks on every backend: a failed disk keeps its data, and a wiped one is empty."""
 
 from __future__ import annotations
 
@@ -11,22 +11,22 @@ from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from tests.integration.cluster.conftest import on_those_with
 
-pytestmark = on_those_with([DISKS, REPORTS])  # a broker of Kafka's is under the same hands as our nodes
+pytestmark = on_those_with([DISKS, REPORTS])  # Kafka brokers share this code with built-in nodes
 
 
 @pytest.mark.slow
-def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_it_is_a_new_one(on_backend: Any) -> None:
+def test_repair_restores_files_and_wipe_removes_them(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         disks = cluster.capability(DISKS)
         await cluster.kill(1)
-        had = dict(disks.files(1))
-        assert had
+        before = dict(disks.files(1))
+        assert before
         (name,) = disks.log_dirs_of(1)
         disks.fail_log_dir(1, name)
         assert disks.log_dirs_of(1) == {}
-        assert disks.files(1) == had
+        assert disks.files(1) == before
         disks.repair_log_dir(1, name)
-        assert disks.files(1) == had
+        assert disks.files(1) == before
         disks.fail_log_dir(1, name)
         disks.wipe(1)
         assert disks.files(1) == {}
@@ -39,27 +39,27 @@ def test_a_disk_that_failed_has_what_it_had_when_it_is_mended_and_nothing_when_i
 
 
 @pytest.mark.parametrize(
-    ("log_dirs", "name", "said"),
+    ("log_dirs", "name", "message"),
     [
         (2, "log-dir-2", "node 1 has no log directory 'log-dir-2'; there are: log-dir-0, log-dir-1"),
         (
             1,
             "log-dir-0",
-            "node 1 has one log directory, which is its disk\n  -> name it '', or start the cluster with more",
+            "node 1 has only one log directory, which is its whole disk\n  -> use the name '', or start the cluster with more",
         ),
     ],
     ids=["of-several", "of-one"],
 )
-def test_a_log_directory_that_is_not_there_is_named(on_backend: Any, log_dirs: int, name: str, said: str) -> None:
+def test_rejects_an_unknown_or_already_failed_log_dir(on_backend: Any, log_dirs: int, name: str, message: str) -> None:
     async def script(cluster: Cluster) -> None:
         disks = cluster.capability(DISKS)
-        for ask in (disks.fail_log_dir, disks.repair_log_dir):
-            with pytest.raises(UsageError) as refused:
-                ask(1, name)
-            assert str(refused.value).startswith(said)
+        for operation in (disks.fail_log_dir, disks.repair_log_dir):
+            with pytest.raises(UsageError) as caught:
+                operation(1, name)
+            assert str(caught.value).startswith(message)
         if log_dirs > 1:
             disks.fail_log_dir(1, "log-dir-0")
-            with pytest.raises(EnvironmentFailure, match="log-dir-0 of node 1 has failed already"):
+            with pytest.raises(EnvironmentFailure, match="log-dir-0 of node 1 has already failed"):
                 disks.fail_log_dir(1, "log-dir-0")
             disks.repair_log_dir(1, "log-dir-0")
         assert len(disks.log_dirs_of(1)) == log_dirs

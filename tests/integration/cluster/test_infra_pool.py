@@ -1,4 +1,4 @@
-"""ZooKeeper and the proxies are handed on from cluster to cluster: as new, or not at all."""
+"""The next cluster reuses ZooKeeper and the proxies only if they could be reset completely."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ Test = Callable[[ProcessRun], Awaitable[None]]
 
 
 async def in_turn(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int] = ()) -> list[ProcessRun]:
-    """Runs on one loop, with so many nodes each. Nothing is left at the end."""
-    grounds, runs = InfraPool(), []
+    """Runs each test on a cluster of the given size, all with one pool, and then closes the pool."""
+    pool, runs = InfraPool(), []
     try:
         for number, (nodes, test) in enumerate(tests):
             settings = ClusterSettings(nodes=nodes, session_timeout_ms=10_000, seed=seeds[number] if seeds else 0)
-            run = new_run(settings, directory / str(number), grounds)
+            run = new_run(settings, directory / str(number), pool)
             await run.open()
             try:
                 await test(run)
@@ -43,11 +43,11 @@ async def in_turn(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int
                 run.close()
             runs.append(run)
     finally:
-        await grounds.close()
+        await pool.close()
     return runs
 
 
-def play(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int] = ()) -> list[ProcessRun]:
+def run_all(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int] = ()) -> list[ProcessRun]:
     async def limited() -> list[ProcessRun]:
         async with within(scaled(LIMIT_S) * len(tests)):
             return await in_turn(directory, *tests, seeds=seeds)
@@ -55,8 +55,8 @@ def play(directory: Path, *tests: tuple[int, Test], seeds: Sequence[int] = ()) -
     return asyncio.run(limited())
 
 
-def test_what_a_cluster_has_done_is_nowhere_in_the_next_one(tmp_path: Path) -> None:
-    """A topic, its configuration, a cut link, a node that was killed and whose session lives: all of it is gone."""
+def test_next_cluster_sees_no_state_of_the_previous_one(tmp_path: Path) -> None:
+    """Covers a topic, its configuration, a cut link and the open session of a killed node."""
 
     async def leave_a_mess(run: ProcessRun) -> None:
         cluster = run.cluster
@@ -68,18 +68,20 @@ def test_what_a_cluster_has_done_is_nowhere_in_the_next_one(tmp_path: Path) -> N
         await cluster.slow("1", "zookeeper", "zk", delay_ms=1)
         await cluster.kill(1)
 
-    seen = []
+    observed = []
 
-    async def look(run: ProcessRun) -> None:
+    async def inspect(run: ProcessRun) -> None:
         cluster = run.cluster
         await cluster.wait_until_converged(timeout_s=scaled(LIMIT_S))
         tree = await cluster.tree()
-        seen.append((tree.epoch, sorted(tree.brokers), tree.partitions, cluster.zookeeper.connect_string))
+        observed.append((tree.epoch, sorted(tree.brokers), tree.partitions, cluster.zookeeper.connect_string))
         assert not await cluster.links.toxics("0", "1", "control")
         assert not await cluster.links.toxics("1", "zookeeper", "zk")
         assert all(len(cluster.sessions(node)) == 1 for node in cluster.nodes)
-        assert "127.2.1.4" not in " ".join(cluster.links.map_for(0).values()), "it knows a node that is not there"
-        seen.append(await cluster.add_node())
+        assert "127.2.1.4" not in " ".join(cluster.links.map_for(0).values()), (
+            "it has a link to a node that does not exist"
+        )
+        observed.append(await cluster.add_node())
         await cluster.create_topic("orders", partitions=1, assignment={0: [len(cluster.nodes) - 1, 0]})
         await cluster.wait_until_converged(timeout_s=scaled(LIMIT_S))
         assert await cluster.leader(TopicPartition("orders", 0)) == len(cluster.nodes) - 1
@@ -87,11 +89,11 @@ def test_what_a_cluster_has_done_is_nowhere_in_the_next_one(tmp_path: Path) -> N
         assert [event["epoch"] for event in history.of("controller.elected")] == [1]
         assert not [op for txn in history.of("zk.txn") for op in txn.get("ops", ()) if "left" in op.get("path", "")]
 
-    runs = play(tmp_path, (2, leave_a_mess), (3, look), (2, look))
-    (epoch, brokers, partitions, address), joined, (_, fewer, _, last_address), last_joined = seen
+    runs = run_all(tmp_path, (2, leave_a_mess), (3, inspect), (2, inspect))
+    (epoch, brokers, partitions, address), joined, (_, fewer, _, last_address), last_joined = observed
     assert (epoch, brokers, partitions, joined) == (1, [0, 1, 2], {}, 3)
     assert (fewer, last_joined) == ([0, 1], 2)
-    assert address == last_address, "nothing was handed on"
+    assert address == last_address, "the infrastructure was not reused"
     for run in runs:
         logs = run.directory / "logs"
         assert {*LOGS} < {path.name for path in logs.iterdir()}
@@ -105,8 +107,8 @@ def zookeeper_lines(run: ProcessRun) -> list[str]:
     return [line for line in (run.directory / "logs" / "zookeeper.log").read_text().splitlines() if "session" in line]
 
 
-def test_zookeeper_is_started_again_when_its_first_cluster_is_forgotten(tmp_path: Path) -> None:
-    """Where that had its log: a test that has passed leaves nothing."""
+def test_zookeeper_restarts_after_the_first_clusters_directory_is_deleted(tmp_path: Path) -> None:
+    """That directory held its log, and a passing test deletes it."""
     first: list[Path] = []
 
     async def begin(run: ProcessRun) -> None:
@@ -118,22 +120,22 @@ def test_zookeeper_is_started_again_when_its_first_cluster_is_forgotten(tmp_path
         await run.cluster.zookeeper.restart(1)
         await run.cluster.wait_until_converged(timeout_s=scaled(LIMIT_S))
 
-    _, second = play(tmp_path, (1, begin), (1, start_again))
+    _, second = run_all(tmp_path, (1, begin), (1, start_again))
     before, binding, _ = (second.directory / "logs" / "zookeeper.log").read_text().partition("binding to port")
-    assert binding and "dump command" in before, "all that it said for this cluster"
+    assert binding and "dump command" in before, "the log must cover the whole cluster"
 
 
-def test_what_comes_after_a_cluster_is_not_in_its_history(tmp_path: Path) -> None:
-    """Neither what the next one does, nor how ZooKeeper was made as new for it; and its links are not the next one's."""
+def test_history_ends_when_the_cluster_stops(tmp_path: Path) -> None:
+    """It contains neither the reset nor the next cluster's writes. The stopped cluster cannot cut the reused links."""
     first: list[tuple[ProcessRun, str]] = []
 
     async def begin(run: ProcessRun) -> None:
         first.append((run, run.cluster.zookeeper.connect_string))
 
-    async def go_on(run: ProcessRun) -> None:
+    async def check_previous(run: ProcessRun) -> None:
         await run.cluster.create_topic("later", partitions=1)
         ((before, address),) = first
-        assert run.cluster.zookeeper.connect_string == address, "nothing was handed on"
+        assert run.cluster.zookeeper.connect_string == address, "the infrastructure was not reused"
         txns = before.history().of("zk.txn")
         assert txns
         assert "later" not in str(txns)
@@ -141,14 +143,14 @@ def test_what_comes_after_a_cluster_is_not_in_its_history(tmp_path: Path) -> Non
         with pytest.raises(EnvironmentFailure, match="stopped"):
             await before.cluster.cut("0", "1", "control")
 
-    play(tmp_path, (2, begin), (2, go_on))
+    run_all(tmp_path, (2, begin), (2, check_previous))
 
 
 async def nothing(run: ProcessRun) -> None:
-    """It starts, which is all."""
+    """Only starts the cluster."""
 
 
-def of(addresses: list[str], spoil: Test) -> Test:
+def recording(addresses: list[str], spoil: Test) -> Test:
     async def test(run: ProcessRun) -> None:
         addresses.append(run.cluster.zookeeper.connect_string)
         await spoil(run)
@@ -156,36 +158,36 @@ def of(addresses: list[str], spoil: Test) -> Test:
     return test
 
 
-def test_what_is_not_as_new_is_not_handed_on(tmp_path: Path) -> None:
-    """A session that somebody has left open; a root that was written to; proxies or a ZooKeeper that have ended."""
-    left = []
+def test_dirty_infrastructure_is_not_reused(tmp_path: Path) -> None:
+    """Covers a leaked session, a modified root znode and an exited proxy server."""
+    leaked = []
 
     async def leave_a_session(run: ProcessRun) -> None:
-        left.append(await AdminSession.open(run.cluster.zookeeper.connect_string))
+        leaked.append(await AdminSession.open(run.cluster.zookeeper.connect_string))
 
     async def write_to_the_root(run: ProcessRun) -> None:
-        for session in left:
+        for session in leaked:
             with suppress(Exception):
                 await session.close()
         await run.cluster.admin.submit(SetData("/", b"mine"))
 
-    async def end_the_proxies(run: ProcessRun) -> None:
+    async def kill_the_proxies(run: ProcessRun) -> None:
         assert run.cluster.links._process is not None
         await run.cluster.links._process.kill()
 
     addresses: list[str] = []
-    spoils = (leave_a_session, write_to_the_root, end_the_proxies, nothing, nothing)
-    play(tmp_path, *[(1, of(addresses, spoil)) for spoil in spoils])
+    spoils = (leave_a_session, write_to_the_root, kill_the_proxies, nothing, nothing)
+    run_all(tmp_path, *[(1, recording(addresses, spoil)) for spoil in spoils])
     assert len({*addresses[:4]}) == 4
     assert addresses[3] == addresses[4]
 
 
-def test_who_wrote_when_no_cluster_stood_there_is_found_out(tmp_path: Path) -> None:
+def test_write_between_clusters_prevents_reuse(tmp_path: Path) -> None:
     async def addresses() -> list[str]:
-        grounds, found = InfraPool(), []
+        pool, found = InfraPool(), []
         try:
             for number in range(2):
-                run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), grounds)
+                run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), pool)
                 await run.open()
                 found.append(run.cluster.zookeeper.connect_string)
                 await run.stop()
@@ -195,21 +197,21 @@ def test_who_wrote_when_no_cluster_stood_there_is_found_out(tmp_path: Path) -> N
                     await client.session.submit(Create("/mine"))
                     await client.close()
         finally:
-            await grounds.close()
+            await pool.close()
         return found
 
     first, second = asyncio.run(addresses())
     assert first != second
 
 
-def test_what_cannot_be_made_as_new_for_another_reason_is_ended(tmp_path: Path) -> None:
-    """Even by a bug, or by a directory that cannot be removed: nothing of it runs on."""
+def test_unexpected_reset_error_stops_the_infrastructure(tmp_path: Path) -> None:
+    """For example a bug, or a directory that cannot be removed."""
 
     async def run_one() -> tuple[str | None, bool]:
         run = new_run(ClusterSettings(nodes=1), tmp_path, InfraPool())
         await run.open()
-        zookeeper, relays = run.cluster.zookeeper.servers[1], run.cluster.relays
-        (run.cluster._work / "node-9").symlink_to(tmp_path)
+        zookeeper, relays = run.cluster.zookeeper.servers[1], run.cluster.host.relays
+        (run.cluster.host.work / "node-9").symlink_to(tmp_path)
         with pytest.raises(OSError, match="symbolic link"):
             await run.stop()
         run.close()
@@ -218,12 +220,12 @@ def test_what_cannot_be_made_as_new_for_another_reason_is_ended(tmp_path: Path) 
     assert asyncio.run(run_one()) == (None, False)
 
 
-def test_what_has_ended_meanwhile_is_not_taken_over(tmp_path: Path) -> None:
+def test_infrastructure_that_exited_while_idle_is_not_reused(tmp_path: Path) -> None:
     async def two() -> list[str]:
-        grounds, addresses = InfraPool(), []
+        pool, addresses = InfraPool(), []
         try:
             for number in range(2):
-                run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), grounds)
+                run = new_run(ClusterSettings(nodes=1), tmp_path / str(number), pool)
                 await run.open()
                 addresses.append(run.cluster.zookeeper.connect_string)
                 zookeeper = run.cluster.zookeeper
@@ -231,38 +233,36 @@ def test_what_has_ended_meanwhile_is_not_taken_over(tmp_path: Path) -> None:
                 run.close()
                 await zookeeper.stop()
         finally:
-            await grounds.close()
+            await pool.close()
         return addresses
 
     first, second = asyncio.run(two())
     assert first != second
 
 
-def test_who_chooses_other_proxies_gets_no_former_ones(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Or another ZooKeeper or Java: what says so is in the environment."""
-    seen = []
+def test_changed_proxy_selection_prevents_reuse(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The same holds for the ZooKeeper and Java variables."""
+    observed = []
 
     async def choose(run: ProcessRun) -> None:
-        seen.append(run.cluster.zookeeper.connect_string)
+        observed.append(run.cluster.zookeeper.connect_string)
         monkeypatch.setenv("KCONTROLLER_TOXIPROXY", "embedded")
 
-    play(tmp_path, (1, choose), (1, choose), (1, choose))
-    assert seen[0] != seen[1] == seen[2]
+    run_all(tmp_path, (1, choose), (1, choose), (1, choose))
+    assert observed[0] != observed[1] == observed[2]
 
 
-def test_proxies_draw_from_the_seed_of_their_cluster_also_those_that_were_handed_on(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """On the embedded server: the seed of the real one has no effect."""
+def test_reused_proxies_are_reseeded(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Uses the embedded server, because the original Toxiproxy ignores the seed."""
     monkeypatch.setenv("KCONTROLLER_TOXIPROXY", "embedded")
-    seen: list[tuple[str, str]] = []
+    observed: list[tuple[str, str]] = []
 
     async def draw(run: ProcessRun) -> None:
         with closing(Upstream()) as upstream:
             found = await in_thread(lambda: drawn(run.cluster.links._client, upstream))
-        seen.append((run.cluster.zookeeper.connect_string, found))
+        observed.append((run.cluster.zookeeper.connect_string, found))
 
-    play(tmp_path, (1, draw), (1, draw), (1, draw), seeds=(7, 7, 8))
-    first, again, other = (address for address, _ in seen)
-    assert first == again == other, "nothing was handed on"
-    assert [found for _, found in seen] == [drawn_from(7), drawn_from(7), drawn_from(8)]
+    run_all(tmp_path, (1, draw), (1, draw), (1, draw), seeds=(7, 7, 8))
+    first, again, other = (address for address, _ in observed)
+    assert first == again == other, "the infrastructure was not reused"
+    assert [found for _, found in observed] == [drawn_from(7), drawn_from(7), drawn_from(8)]

@@ -27,7 +27,7 @@ from pytest_kcontroller.runtime.timeouts import within
 LIMIT_S = 10
 UPSTREAM = Address("127.0.0.1", 1)
 QUIET_S = 0.3
-"""So long nothing may arrive over a link that is cut."""
+"""How long a cut link must deliver nothing."""
 
 
 def asyncio_run(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
@@ -39,7 +39,7 @@ def asyncio_run(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[...,
 
 
 class Peer:
-    """A server that keeps what it got, and its connections, so that a test can speak from both ends."""
+    """A server that exposes its accepted connections, so that a test can use both ends."""
 
     def __init__(self) -> None:
         self.accepted: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]] = asyncio.Queue()
@@ -93,7 +93,7 @@ async def connected(address: str, peer: Peer) -> Pair:
 
 @asynccontextmanager
 async def cluster(tmp_path: Path) -> AsyncIterator[tuple[Links, Peer, Peer]]:
-    """Links of the nodes 0, 1 and 2; a peer in the place of ZooKeeper and one in that of node 1."""
+    """Links for nodes 0, 1 and 2, with stand-in servers for ZooKeeper and node 1."""
     zookeeper, node = Peer(), Peer()
     address = await zookeeper.listen("127.0.0.1:0")
     links = await Links.start(dict.fromkeys((0, 1, 2), (address,)), log=tmp_path / "toxiproxy.log", seed=0)
@@ -109,7 +109,7 @@ async def cluster(tmp_path: Path) -> AsyncIterator[tuple[Links, Peer, Peer]]:
 @asyncio_run
 async def test_each_node_has_a_link_to_zookeeper_and_to_each_node(tmp_path: Path) -> None:
     async with cluster(tmp_path) as (links, _, _):
-        seen = []
+        addresses = []
         for node in range(3):
             ends = links.map_for(node)
             hosts = {name: Address.parse(text).host for name, text in ends.items()}
@@ -117,8 +117,8 @@ async def test_each_node_has_a_link_to_zookeeper_and_to_each_node(tmp_path: Path
             assert of_clients == {f"{target}/client": f"127.4.251.{target + 1}" for target in range(3)}
             assert hosts.pop("zookeeper/zk") == f"127.1.{node + 1}.250"
             assert hosts == {f"{target}/control": f"127.2.{node + 1}.{target + 1}" for target in range(3)}
-            seen += [Address.parse(text) for text in ends.values()]
-        assert tuple(sorted(set(seen))) == links.addresses
+            addresses += [Address.parse(text) for text in ends.values()]
+        assert tuple(sorted(set(addresses))) == links.addresses
         assert len({links.listen(node) for node in range(3)}) == 3
 
 
@@ -147,7 +147,7 @@ async def test_a_cut_link_is_a_black_hole_both_ways_and_heals(tmp_path: Path) ->
             await pair.passes()
         await links.heal("0", "1", "control")
         assert await links.toxics("0", "1", "control") == []
-        async with within(scaled(LIMIT_S)):  # what was cut is closed, and nothing of it comes late
+        async with within(scaled(LIMIT_S)):  # the cut connections close without delivering the dropped data
             assert await cut.client_reader.read() == b""
             assert await cut.server_reader.read() == b""
         healed = await connected(links.map_for(0)["1/control"], node)
@@ -170,28 +170,28 @@ async def test_a_link_to_zookeeper_is_cut_for_one_node_only(tmp_path: Path) -> N
 
 @pytest.mark.parametrize("enabled", [False, True])
 @asyncio_run
-async def test_a_reset_that_is_cancelled_leaves_no_link_refused(
+async def test_cancelled_reset_leaves_the_link_enabled(
     enabled: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As by the end of a fault's duration, while the server has been told the first of it and has not answered."""
+    """A fault's duration can expire while a request to the proxy server is in flight."""
     async with cluster(tmp_path) as (links, _, _):
         servers = Peer(), Peer()
         await links.add(3, [await server.listen("127.0.0.1:0") for server in servers])
-        client, loop = links._on._client, asyncio.get_running_loop()
-        call, asked, go_on = client.call, asyncio.Event(), threading.Event()
+        client, loop = links._proxies._client, asyncio.get_running_loop()
+        call, requested, proceed = client.call, asyncio.Event(), threading.Event()
 
         def slow(method: str, path: str, body: object | None = None) -> object:
             if body == {"enabled": enabled}:
-                loop.call_soon_threadsafe(asked.set)
-                assert go_on.wait(scaled(LIMIT_S))
+                loop.call_soon_threadsafe(requested.set)
+                assert proceed.wait(scaled(LIMIT_S))
             return call(method, path, body)
 
         monkeypatch.setattr(client, "call", slow)
         reset = asyncio.ensure_future(links.reset("3", ZOOKEEPER, "zk"))
         async with within(scaled(LIMIT_S)):
-            await asked.wait()
+            await requested.wait()
             reset.cancel()
-            loop.call_later(QUIET_S, go_on.set)
+            loop.call_later(QUIET_S, proceed.set)
             with pytest.raises(asyncio.CancelledError):
                 await reset
         for address, server in zip(links.to_zookeeper(3), servers, strict=True):
@@ -217,7 +217,7 @@ async def test_a_cut_of_one_direction_twice_then_of_both(tmp_path: Path) -> None
 
 
 @asyncio_run
-async def test_slow_reset_and_disable_are_what_they_say_and_heal_ends_them(tmp_path: Path) -> None:
+async def test_latency_reset_and_disable_apply_until_healed(tmp_path: Path) -> None:
     async with cluster(tmp_path) as (links, zookeeper, node):
         loop = asyncio.get_running_loop()
         slow = await connected(links.map_for(0)["1/control"], node)
@@ -257,9 +257,7 @@ async def test_slow_reset_and_disable_are_what_they_say_and_heal_ends_them(tmp_p
 
 
 @asyncio_run
-async def test_clusters_share_a_server_that_is_named_and_leave_it_empty(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+async def test_clusters_share_an_external_server_and_clean_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     server, url = await start_server(tmp_path / "server.log", 0)
     monkeypatch.setenv("KCONTROLLER_TOXIPROXY_URL", url)
     try:
@@ -272,7 +270,7 @@ async def test_clusters_share_a_server_that_is_named_and_leave_it_empty(
             await kept.passes()
             cut.close()
             kept.close()
-        assert await links._on.call("GET", "/proxies") == {}
+        assert await links._proxies.call("GET", "/proxies") == {}
         assert server.returncode is None
         async with cluster(tmp_path) as (links, _, _):
             await server.stop(0)
@@ -281,15 +279,15 @@ async def test_clusters_share_a_server_that_is_named_and_leave_it_empty(
 
 
 @asyncio_run
-async def test_nothing_of_ours_stays_on_a_server_that_is_named(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_no_proxy_is_left_on_an_external_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     server, url = await start_server(tmp_path / "server.log", 0)
     monkeypatch.setenv("KCONTROLLER_TOXIPROXY_URL", url)
     client = ToxiproxyClient(url)
-    there = partial(client.call, "GET", "/proxies")
+    list_proxies = partial(client.call, "GET", "/proxies")
     try:
         async with cluster(tmp_path):
-            client.call("DELETE", f"/proxies/{next(iter(there()))}")
-        assert there() == {}, "although somebody has deleted one of them"
+            client.call("DELETE", f"/proxies/{next(iter(list_proxies()))}")
+        assert list_proxies() == {}, "even though one proxy was already deleted"
 
         proxies = Proxies(client)
         starts: list[Callable[[], Awaitable[object]]] = [
@@ -298,13 +296,13 @@ async def test_nothing_of_ours_stays_on_a_server_that_is_named(tmp_path: Path, m
         ]
         for start in starts:
             starting = asyncio.ensure_future(start())
-            while not there():  # noqa: ASYNC110  # the server tells nobody
+            while not list_proxies():  # noqa: ASYNC110  # there is no event
                 await asyncio.sleep(0)
             starting.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await starting
             await proxies.close()
-            assert there() == {}, "although its start was cancelled"
+            assert list_proxies() == {}, "although its start was cancelled"
     finally:
         client.close()
         await server.stop(0)
@@ -320,21 +318,21 @@ async def test_established_lists_what_a_process_opened_and_not_what_it_accepted(
         (opened,) = [one for one in established(os.getpid()) if one not in before and here.intersection(one)]
         assert opened == (Address(*pair.client_writer.get_extra_info("sockname")), Address.parse(address))
         pair.close()
-    with pytest.raises(EnvironmentFailure, match="process 999999999 cannot be seen"):
+    with pytest.raises(EnvironmentFailure, match="cannot list the connections of process 999999999"):
         established(999_999_999)
 
 
 @asyncio_run
 async def test_an_unknown_link_is_an_error_and_stop_is_idempotent(tmp_path: Path) -> None:
     async with cluster(tmp_path) as (links, _, _):
-        with pytest.raises(EnvironmentFailure, match="no link from 0 to 7 on the plane control"):
+        with pytest.raises(EnvironmentFailure, match="no link from 0 to 7 on the control plane"):
             await links.cut("0", "7", "control")
         await links.stop()
         await links.stop()
 
 
 @asyncio_run
-async def test_a_server_that_ends_at_once_is_a_start_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_server_that_exits_immediately_is_a_start_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     binary = tmp_path / "bin" / "toxiproxy-server"
     binary.parent.mkdir()
     binary.write_text("#!/bin/sh\necho no luck today\nexit 4\n")

@@ -1,4 +1,4 @@
-"""A call that asks for what cannot be is refused in the same words on every backend."""
+"""Every backend rejects an invalid call with the same message."""
 
 from __future__ import annotations
 
@@ -11,21 +11,21 @@ from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE
 
 DEAD, ALIVE, UNKNOWN = 1, 0, 7
 NO_NODE = "there is no node 7; there are: 0, 1"
-ASKED = ("kill", "terminate", "stop_node", "restart", "pause", "resume", "hold", "session", "expire_session_server")
+METHODS = ("kill", "terminate", "stop_node", "restart", "pause", "resume", "hold", "session", "expire_session_server")
 EXPECTED = {
-    **{(name, UNKNOWN): (UsageError, NO_NODE) for name in ASKED},
-    ("kill", DEAD): (UsageError, "node 1 does not run, so it cannot get SIGKILL\n  -> restart it first"),
-    ("terminate", DEAD): (UsageError, "node 1 does not run, so it cannot get SIGTERM\n  -> restart it first"),
-    ("stop_node", DEAD): (UsageError, "node 1 does not run, so it cannot get SIGTERM\n  -> restart it first"),
-    ("pause", DEAD): (UsageError, "node 1 does not run, so it cannot get SIGSTOP\n  -> restart it first"),
-    ("hold", DEAD): (EnvironmentFailure, "node 1 does not answer"),
-    ("expire_session_server", DEAD): (EnvironmentFailure, "node 1 has no session that could be closed"),
-    ("restart", ALIVE): (UsageError, "node 0 runs already\n  -> stop or kill it first"),
+    **{(name, UNKNOWN): (UsageError, NO_NODE) for name in METHODS},
+    ("kill", DEAD): (UsageError, "node 1 is not running, so it cannot receive SIGKILL\n  -> restart it first"),
+    ("terminate", DEAD): (UsageError, "node 1 is not running, so it cannot receive SIGTERM\n  -> restart it first"),
+    ("stop_node", DEAD): (UsageError, "node 1 is not running, so it cannot receive SIGTERM\n  -> restart it first"),
+    ("pause", DEAD): (UsageError, "node 1 is not running, so it cannot receive SIGSTOP\n  -> restart it first"),
+    ("hold", DEAD): (EnvironmentFailure, "node 1 does not respond"),
+    ("expire_session_server", DEAD): (EnvironmentFailure, "node 1 has no session to close"),
+    ("restart", ALIVE): (UsageError, "node 0 is already running\n  -> stop or kill it first"),
 }
 
 
-async def ask(cluster: Cluster, name: str, node: int) -> tuple[type, str] | None:
-    """What it raises."""
+async def call(cluster: Cluster, name: str, node: int) -> tuple[type, str] | None:
+    """Returns the type and message of the error that the call raises."""
     try:
         if name == "session":
             cluster.session(node)
@@ -33,23 +33,23 @@ async def ask(cluster: Cluster, name: str, node: int) -> tuple[type, str] | None
             await cluster.capability(HOLDS).hold(node, BEFORE_STATE_WRITE)
         else:
             await getattr(cluster, name)(node)
-    except KControllerError as refused:
-        return type(refused), str(refused)
+    except KControllerError as error:
+        return type(error), str(error)
     return None
 
 
-def test_misuse_is_refused_in_the_same_words(on_backend: Any) -> None:
+def test_invalid_calls_raise_the_same_errors(on_backend: Any) -> None:
     found: dict[tuple[str, int], tuple[type, str] | None] = {}
     expected = EXPECTED
     if HOLDS in on_backend.backend.lacks:
-        said = NotOnThisBackend, f"this backend has no {HOLDS}"
-        expected = EXPECTED | {("hold", UNKNOWN): said, ("hold", DEAD): said}
+        unsupported = NotOnThisBackend, f"this backend does not support {HOLDS}"
+        expected = EXPECTED | {("hold", UNKNOWN): unsupported, ("hold", DEAD): unsupported}
 
     async def script(cluster: Cluster) -> None:
         await cluster.kill(DEAD)
         for name, node in EXPECTED:
-            found[name, node] = await ask(cluster, name, node)
-        await cluster.resume(DEAD)  # as SIGCONT to nobody: healing a pause after a kill is no mistake
+            found[name, node] = await call(cluster, name, node)
+        await cluster.resume(DEAD)  # allowed, so that a pause can be healed after a kill
 
     on_backend(script)
     assert found == expected

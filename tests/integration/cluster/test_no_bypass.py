@@ -1,4 +1,4 @@
-"""Whatever a node connects to is a proxy: else a fault on a link could be passed by."""
+"""Nodes connect only to proxies, so they cannot bypass a link fault."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def test_every_connection_of_every_node_ends_at_a_proxy(tmp_path: Path) -> None:
                 assert pid is not None
                 ends = [remote for _, remote in established(pid)]
                 bypass = [str(end) for end in ends if end not in cluster.links.addresses]
-                assert not bypass, f"node {node} is connected past the proxies with {bypass}"
+                assert not bypass, f"node {node} bypasses the proxies to reach {bypass}"
                 hosts = sorted({end.host for end in ends})
                 assert f"127.1.{node + 1}.250" in hosts, "it has a session, so it is connected with ZooKeeper's proxy"
                 if node == controller:

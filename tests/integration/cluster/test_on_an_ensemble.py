@@ -1,4 +1,4 @@
-"""A cluster whose ZooKeeper is an ensemble: its nodes reach each server by a proxy, and outlive any one of them."""
+"""With a ZooKeeper ensemble, each node reaches every server through a separate proxy."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def process_cluster(kcluster: KCluster) -> RealCluster:
 
 
 @pytest.mark.slow
-def test_nodes_know_a_proxy_for_each_server_and_a_cut_is_of_all(kcluster_module: KCluster, chaos: Chaos) -> None:
+def test_each_server_has_a_proxy_and_link_faults_affect_all(kcluster_module: KCluster, chaos: Chaos) -> None:
     cluster = process_cluster(kcluster_module)
     hosts = [[proxy.host for proxy in cluster.links.to_zookeeper(node)] for node in kcluster_module.nodes]
     assert hosts == [[f"127.1.{node + 1}.{octet}" for octet in (252, 253, 254)] for node in kcluster_module.nodes]
@@ -33,7 +33,7 @@ def test_nodes_know_a_proxy_for_each_server_and_a_cut_is_of_all(kcluster_module:
     kcluster_module.wait_until_converged()
 
 
-def test_a_node_that_joins_knows_them_too(kcluster_module: KCluster) -> None:
+def test_added_node_gets_a_proxy_for_each_server(kcluster_module: KCluster) -> None:
     node = kcluster_module.add_node()
     kcluster_module.wait_until_converged()
     assert len(process_cluster(kcluster_module).links.to_zookeeper(node)) == 3

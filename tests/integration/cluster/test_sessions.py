@@ -1,7 +1,8 @@
-"""The nodes' sessions as they pass their links: on every backend the same, whatever a node says of itself."""
+"""Session tracking on the links works the same on every backend, without node reports."""
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable
 from typing import Any
 
@@ -9,13 +10,14 @@ import pytest
 
 from pytest_kcontroller.cluster.capabilities import OPTIONAL, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster, NodeSession
+from pytest_kcontroller.compat.aliases import ATTRIBUTES
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
 from pytest_kcontroller.infra.timing import scaled
 from tests.integration.cluster.conftest import on_those_with
 
 LIMIT_S = 20
-ASKED_MS = 90_000
-"""More than any ZooKeeper of ours grants. (With less than that it would grant so little that a busy machine loses it.)"""
+REQUESTED_MS = 90_000
+"""More than ZooKeeper grants. Testing the lower bound instead would lose the session on a busy machine."""
 GRANTED_MS = 60_000
 
 
@@ -40,7 +42,7 @@ def test_the_session_is_what_zookeeper_granted_and_the_node_reports(on_backend: 
             assert len(session.password) == 16
             assert cluster.sessions(node) == (session,)
 
-    on_backend(script, session_timeout_ms=ASKED_MS)
+    on_backend(script, session_timeout_ms=REQUESTED_MS)
 
 
 def test_an_expired_session_is_followed_by_another_one(on_backend: Any) -> None:
@@ -57,25 +59,42 @@ def test_an_expired_session_is_followed_by_another_one(on_backend: Any) -> None:
     on_backend(script, session_timeout_ms=6000)
 
 
-def test_a_cluster_has_what_the_registry_says(on_backend: Any) -> None:
+def test_cluster_provides_the_capabilities_that_the_registry_declares(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         lacks = on_backend.backend.lacks
         assert tuple(capability for capability in OPTIONAL if not cluster.has(capability)) == lacks
         for capability in lacks:
-            with pytest.raises(NotOnThisBackend, match=f"this backend has no {capability.name}"):
+            with pytest.raises(NotOnThisBackend, match=f"this backend does not support {capability.name}"):
                 cluster.capability(capability)
+        for capability in on_backend.backend.capabilities:
+            assert capability.protocol in type(cluster.capability(capability)).__mro__
+
+    on_backend(script)
+
+
+def test_former_method_names_work_on_the_objects_that_plugins_get(on_backend: Any) -> None:
+    async def script(cluster: Any) -> None:
+        assert (cluster.fallen, cluster.refused_statuses) == (cluster.crashed, cluster.conflict_statuses)
+        assert await cluster.unready(0) is None
+        objects = [cluster, *map(cluster.capability, on_backend.backend.capabilities)]
+        checked = set[str]()
+        for each, (entry, current) in itertools.product(objects, ATTRIBUTES.items()):
+            owner, _, former = entry.partition(".")
+            if owner in [base.__name__ for base in type(each).__mro__]:
+                assert getattr(each, former) == getattr(each, current), entry
+                checked.add(former)
+        assert {"hear_out", "said_otherwise", "around", "ask_controller", "mend_log_dir"} <= checked
+        assert ("take_back_write" if on_backend.backend.simulated else "mend_zookeeper") in checked
 
     on_backend(script)
 
 
 @pytest.mark.slow
-def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) -> None:
+def test_link_reset_breaks_the_connection_but_keeps_the_session(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
         assert old is not None
-        await cluster.cut(
-            "0", ZOOKEEPER, "zk"
-        )  # nothing gets through to a new connection, so that nobody can miss its lack
+        await cluster.cut("0", ZOOKEEPER, "zk")  # blocks the reconnect, so that the disconnected state is observable
         await cluster.reset("0", ZOOKEEPER, "zk")
         await changes(cluster, 0, lambda now: now is not None and not now.connected)
         await cluster.heal("0", ZOOKEEPER, "zk")
@@ -86,7 +105,7 @@ def test_a_reset_link_costs_the_connection_and_not_the_session(on_backend: Any) 
 
 
 @pytest.mark.slow
-def test_who_is_cut_off_is_not_connected_once_it_gives_the_connection_up(on_backend: Any) -> None:
+def test_cut_off_node_is_disconnected_once_its_client_times_out(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(0)
         assert old is not None
@@ -99,13 +118,13 @@ def test_who_is_cut_off_is_not_connected_once_it_gives_the_connection_up(on_back
 
 
 @pytest.mark.slow
-def test_a_node_that_has_ended_has_none_and_a_new_process_has_its_own(on_backend: Any) -> None:
+def test_killed_node_has_no_session_and_gets_a_new_one_on_restart(on_backend: Any) -> None:
     async def script(cluster: Cluster) -> None:
         old = cluster.session(1)
         assert old is not None
         await cluster.kill(1)
         assert cluster.session(1) is None
-        with pytest.raises(EnvironmentFailure, match="node 1 has no session that could be closed"):
+        with pytest.raises(EnvironmentFailure, match="node 1 has no session to close"):
             await cluster.expire_session_server(1)
         assert [session.session_id for session in cluster.sessions(1)] == [old.session_id]
         await cluster.restart(1)

@@ -1,10 +1,10 @@
-"""A cluster whose nodes answer nobody, as those of a system that is not ours: what every backend has is enough."""
+"""Faults work with the basic cluster interface alone, without node reports, as they must for Apache Kafka."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from pathlib import Path
-from typing import NoReturn
+from typing import Any, NoReturn
 
 from kcontroller_chaos.backends.run import Run, perform
 from kcontroller_chaos.backends.sim import SimRun
@@ -71,39 +71,44 @@ duration_s = 3
 
 
 class SilentCluster(SimCluster):
-    """The nodes are brokers with links between them, but it has no way to ask them."""
+    """Supports only brokers and links between them, and fails if a node is queried anyway."""
 
-    offers = (BROKERS, PEERS)
+    capabilities = (BROKERS, PEERS)
 
-    async def status(self, node: int) -> NoReturn:
-        raise AssertionError("a node was asked for its status")
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.control.status = self.control.metadata = self._fail  # type: ignore[method-assign]
 
-    async def metadata(self, node: int) -> NoReturn:
-        raise AssertionError("a node was asked for its metadata")
+    async def _fail(self, node: int) -> NoReturn:
+        raise AssertionError("a node was queried")
 
 
 class ForgetfulCluster(SimCluster):
     """Its controller does not know all of its nodes."""
 
-    async def metrics(self, node: int) -> Mapping[str, int]:
+    def __init__(self, *arguments: Any) -> None:
+        super().__init__(*arguments)
+        self.control.metrics = self._metrics  # type: ignore[method-assign]
+
+    async def _metrics(self, node: int) -> Mapping[str, int]:
         return {"ActiveBrokerCount": 2}
 
 
 class SilentRun(SimRun):
-    made_of: type[SimCluster] = SilentCluster
+    cluster_class: type[SimCluster] = SilentCluster
 
     async def open(self) -> None:
-        self._cluster = await self.made_of.start(
+        self._cluster = await self.cluster_class.start(
             self._world, self.settings, self.directory, on_exit=self.exited, loop=self._loop
         )
 
 
 class ForgetfulRun(SilentRun):
-    made_of = ForgetfulCluster
+    cluster_class = ForgetfulCluster
 
 
-def test_that_nobody_knows_all_nodes_before_the_first_topic_is_in_the_history(tmp_path: Path) -> None:
-    """Who leads it may then be another node than with the same seed on another day."""
+def test_records_that_the_controller_did_not_know_all_nodes_before_the_first_topic(tmp_path: Path) -> None:
+    """The topic's leaders may then differ between two runs of the same seed."""
     file = tmp_path / "forgetful.toml"
     file.write_text(CAMPAIGN.partition("[[faults]]")[0], encoding="utf-8")
     campaign = load_campaign(file)
@@ -119,7 +124,7 @@ def test_that_nobody_knows_all_nodes_before_the_first_topic_is_in_the_history(tm
     assert TriggerMissed.text.format(**missed) == "registration of all nodes with a controller did not happen in 10.0 s"
 
 
-def test_faults_are_injected_and_observed_without_a_word_of_a_node(tmp_path: Path) -> None:
+def test_faults_are_injected_and_observed_without_node_reports(tmp_path: Path) -> None:
     file = tmp_path / "silent.toml"
     file.write_text(CAMPAIGN, encoding="utf-8")
     campaign = load_campaign(file)

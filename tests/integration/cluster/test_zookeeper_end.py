@@ -1,4 +1,4 @@
-"""A ZooKeeper that ends by itself ends what waits for it: an error that says so, and no hang."""
+"""When ZooKeeper exits unexpectedly, waiting callers get an error instead of hanging."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import
 
 
 @pytest.mark.slow
-def test_a_test_whose_zookeeper_dies_fails_and_says_why(pytester: pytest.Pytester) -> None:
+def test_test_fails_with_the_reason_when_zookeeper_dies(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import os, signal
@@ -48,18 +48,18 @@ def test_a_test_whose_zookeeper_dies_fails_and_says_why(pytester: pytest.Pyteste
     )
     ran = run_in(pytester, "-p", "no:cacheprovider")
     ran.assert_outcomes(failed=3)
-    ran.stdout.fnmatch_lines(["*ZooKeeper has ended: the JVM ended with status -9*"] * 3)
+    ran.stdout.fnmatch_lines(["*ZooKeeper has exited: the JVM ended with status -9*"] * 3)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("sent", "says"),
-    [("SIGSTOP", "*ZooKeeper was stopped, and stands still"), ("SIGKILL", "*ZooKeeper has ended*")],
+    ("sent", "message"),
+    [("SIGSTOP", "*ZooKeeper was paused from outside"), ("SIGKILL", "*ZooKeeper has exited*")],
 )
-def test_one_that_is_gone_at_the_end_of_a_test_is_its_error_and_not_waited_for(
-    pytester: pytest.Pytester, sent: str, says: str
+def test_zookeeper_lost_by_the_end_of_a_test_is_a_teardown_error(
+    pytester: pytest.Pytester, sent: str, message: str
 ) -> None:
-    """kazoo would wait 20 s for an answer, and the test would pass."""
+    """Otherwise kazoo would wait 20 s for a response, and the test would pass."""
     pytester.makepyfile(
         f"""
         import os, signal
@@ -76,11 +76,11 @@ def test_one_that_is_gone_at_the_end_of_a_test_is_its_error_and_not_waited_for(
     )
     ran = run_in(pytester, "-p", "no:cacheprovider", "--durations=3")
     ran.assert_outcomes(passed=1, errors=1)
-    ran.stdout.fnmatch_lines([says])
+    ran.stdout.fnmatch_lines([message])
 
 
 @pytest.mark.slow
-def test_a_zookeeper_that_dies_in_a_test_is_that_tests_error_and_the_next_one_has_another(
+def test_next_test_gets_a_new_zookeeper_after_one_dies(
     pytester: pytest.Pytester,
 ) -> None:
     pytester.makepyfile(
@@ -102,31 +102,31 @@ def test_a_zookeeper_that_dies_in_a_test_is_that_tests_error_and_the_next_one_ha
     ran.stdout.fnmatch_lines(["*ZooKeeper no longer responds, so the test's znodes were not deleted"])
 
 
-def test_a_server_that_gives_no_session_is_not_waited_for_for_ever(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_opening_a_session_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(session, "OPEN_S", 0.2)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         server = f"127.0.0.1:{silent.getsockname()[1]}"
         with pytest.raises(
-            EnvironmentFailure, match=rf"{server}: ZooKeeper gave no session within .*\n.*was it stopped"
+            EnvironmentFailure, match=rf"{server}: could not open a ZooKeeper session within .*\n.*was it stopped"
         ):
             asyncio.run(session.AdminSession.open(server))
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("moment", "victim", "sent", "says"),
+    ("moment", "victim", "sent", "message"),
     [
-        ("node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has ended: the JVM ended with status -9"),
-        ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has ended: the JVM ended with status -9"),
-        ("fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was stopped: it has stood still for"),
+        ("node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM ended with status -9"),
+        ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM ended with status -9"),
+        ("fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was paused from outside: it has not run for"),
         (
             *("fault.applied", "session_relay", signal.SIGKILL),
-            "the relays to ZooKeeper have ended: their process ended with status -9",
+            "the session relays have exited: exit status -9",
         ),
     ],
 )
-def test_a_campaign_that_loses_what_it_stands_on_is_the_environments_fault(
-    tmp_path: Path, moment: str, victim: str, sent: signal.Signals, says: str
+def test_infrastructure_failure_in_a_campaign_is_an_environment_error(
+    tmp_path: Path, moment: str, victim: str, sent: signal.Signals, message: str
 ) -> None:
     command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
     running = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
@@ -140,6 +140,6 @@ def test_a_campaign_that_loses_what_it_stands_on_is_the_environments_fault(
         if any(victim in word for word in process.cmdline()) and not any("supervisor" in w for w in process.cmdline())
     ]
     os.kill(server, sent)
-    said, _ = running.communicate(timeout=scaled(120))
-    assert running.returncode == 6, said
-    assert says in said
+    output, _ = running.communicate(timeout=scaled(120))
+    assert running.returncode == 6, output
+    assert message in output

@@ -1,4 +1,4 @@
-"""Nodes in containers: the same fixtures and campaigns, and nothing is left in the engine, however they end."""
+"""Fixtures and campaigns work with nodes in containers, and leave nothing in the engine however they end."""
 
 from __future__ import annotations
 
@@ -107,9 +107,9 @@ def test_a_failover(kcluster, chaos):
     limit = chaos.inject("memory_limit", mb=64, target="node:0")
     limit.observed()
     node = kcluster.backend.run.cluster.process(0)
-    guards = [p for p in psutil.Process().children() if node.name in p.environ().get("KCONTROLLER_CONTAINER", "")]
+    guards = [p for p in psutil.Process().children() if node.machine.name in p.environ().get("KCONTROLLER_CONTAINER", "")]
     killed, (guard,) = node.pid, guards
-    guard.suspend()  # nobody sees the end of the node before the healing has begun
+    guard.suspend()  # hides the node's exit until healing has begun
     os.kill(killed, signal.SIGKILL)
     threading.Timer(1, guard.resume).start()
     limit.heal()
@@ -119,15 +119,15 @@ def test_a_failover(kcluster, chaos):
 """
 
 
-def ours(owner: int) -> list[str]:
-    """Containers, networks and volumes of that process."""
+def owned_by(owner: int) -> list[str]:
+    """Returns the containers, networks and volumes that belong to the process."""
     found = (*leftover_containers(), *leftover_networks(), *leftover_volumes())
     return [left.name for left in found if left.session.startswith(f"{owner}-")]
 
 
 def wait(what: str, owner: int, enough: Callable[[list[str]], bool]) -> None:
     deadline = time.monotonic() + scaled(60)  # noqa: TID251  # the time of the test itself
-    while not enough(found := ours(owner)):
+    while not enough(found := owned_by(owner)):
         if time.monotonic() > deadline:  # noqa: TID251
             pytest.fail(f"not within {scaled(60):g} s: {what}: {found}")
         time.sleep(0.2)  # noqa: TID251
@@ -141,11 +141,11 @@ def campaign(tmp_path: Path, in_containers: str) -> list[str]:
     return [*PROGRAM, "campaign", "run", str(file), *given]
 
 
-def test_a_campaign_holds_and_its_files_are_where_they_always_are(campaign: list[str], tmp_path: Path) -> None:
+def test_campaign_passes_and_writes_the_usual_files(campaign: list[str], tmp_path: Path) -> None:
     with subprocess.Popen(campaign, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as running:
-        said, _ = running.communicate(timeout=scaled(180))
-    assert running.returncode == 0, said
-    assert ours(running.pid) == []
+        output, _ = running.communicate(timeout=scaled(180))
+    assert running.returncode == 0, output
+    assert owned_by(running.pid) == []
     (record,) = (tmp_path / "runs").glob("**/run.json")
     run = record.parent
     faults = json.loads((run / "verdicts.json").read_text())["faults"]
@@ -160,7 +160,7 @@ def test_kill_9_leaves_nothing_in_the_engine(campaign: list[str]) -> None:
     running = subprocess.Popen(campaign, stdout=subprocess.DEVNULL)
     try:
         wait("a node runs", running.pid, lambda found: any("kcontroller-node-" in name for name in found))
-        assert any(name.endswith("-disk-0") for name in ours(running.pid))
+        assert any(name.endswith("-disk-0") for name in owned_by(running.pid))
     finally:
         running.send_signal(signal.SIGKILL)
         running.wait()
@@ -168,8 +168,8 @@ def test_kill_9_leaves_nothing_in_the_engine(campaign: list[str]) -> None:
 
 
 @pytest.fixture
-def without(zookeeper_image: str) -> Iterator[str]:
-    """A base without Python. What is made from it has its label: other tests build on ZooKeeper's image meanwhile."""
+def base_without_python(zookeeper_image: str) -> Iterator[str]:
+    """A base image without Python. Its label identifies derived images, since other tests use ZooKeeper's image too."""
     name = f"kcontroller-without-python:{os.getpid()}"
     recipe = f"FROM {zookeeper_image}\nLABEL base={name}"
     with engine() as client:
@@ -178,27 +178,31 @@ def without(zookeeper_image: str) -> Iterator[str]:
         client.images.remove(name, noprune=True)
 
 
-def test_a_start_that_fails_says_why_and_leaves_nothing(campaign: list[str], without: str) -> None:
-    outside, before = {**os.environ, BASE_VARIABLE: without}, nameless(without)
+def test_failed_image_build_reports_the_reason_and_leaves_nothing(
+    campaign: list[str], base_without_python: str
+) -> None:
+    outside, before = {**os.environ, BASE_VARIABLE: base_without_python}, dangling(base_without_python)
     with subprocess.Popen(
         campaign, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, env=outside
     ) as running:
-        said, _ = running.communicate(timeout=scaled(120))
-    assert running.returncode == 6, said
-    assert "the nodes' image cannot be built" in said
-    assert f"${BASE_VARIABLE}" in said
-    assert ours(running.pid) == []
-    assert nameless(without) == before
+        output, _ = running.communicate(timeout=scaled(120))
+    assert running.returncode == 6, output
+    assert "cannot build the node image" in output
+    assert f"${BASE_VARIABLE}" in output
+    assert owned_by(running.pid) == []
+    assert dangling(base_without_python) == before
 
 
-def nameless(base: str) -> set[str]:
-    """The images without a name that were made from it."""
+def dangling(base: str) -> set[str]:
+    """Returns the dangling images that were built from `base`."""
     with engine() as client:
         return set(client.api.images(quiet=True, filters={"dangling": True, "label": f"base={base}"}))
 
 
-def test_fixtures_are_the_same(pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The image has the test's own plugin too."""
+def test_fixtures_work_in_containers(
+    pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The node image includes the test's own plugin."""
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     for name in [name for name in os.environ if name.startswith("PYTEST_XDIST")]:
         monkeypatch.delenv(name)

@@ -1,4 +1,4 @@
-"""A node in a container has a disk of its own: full for it alone, there again when it is, and as new when it was wiped."""
+"""Each containerized node has its own disk, which can be filled or wiped and survives restarts."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_disks(kcluster, chaos):
 
     kcluster.create_topic("orders", partitions=1, replication_factor=2)
     kcluster.wait_until_converged()
-    wait("it was written down", lambda: CHECKPOINT in disks.files(1))
+    wait("the checkpoint is written", lambda: CHECKPOINT in disks.files(1))
     assert seen_where_nothing_is_done(kcluster.backend, [DiskFull, Disconnect, MemoryLimit]) == []
 
     had = written(disks)
@@ -51,7 +51,7 @@ def test_disks(kcluster, chaos):
         assert had.items() <= disks.files(1).items()
         before = disks.files(0)[CHECKPOINT]
         kcluster.create_topic("others-have-room", assignment={0: (0,)})
-        wait("the other has room", lambda: disks.files(0)[CHECKPOINT] > before)
+        wait("node 0 can still write", lambda: disks.files(0)[CHECKPOINT] > before)
         assert run.cluster.running == (0,)
     kcluster.wait_until_converged()
     assert had.keys() <= disks.files(1).keys()
@@ -68,7 +68,7 @@ def test_disks(kcluster, chaos):
     kcluster.wait_until_converged()
     joined = kcluster.add_node()
     kcluster.create_topic("more", assignment={0: (joined,)})
-    wait("one that joins has a disk too", lambda: CHECKPOINT in disks.files(joined))
+    wait("the added node writes its checkpoint", lambda: CHECKPOINT in disks.files(joined))
     with chaos.fault("disk_full", target=f"node:{joined}") as full:
         assert full.observed()["code"] == "ENOSPC"
     kcluster.check()
@@ -95,7 +95,7 @@ def test_log_dirs_and_an_ensemble(kcluster, chaos):
 """
 
 
-def test_a_full_disk_is_one_nodes_and_what_was_kept_is_there_again(
+def test_disk_faults_affect_one_node_and_data_survives_restarts(
     pytester: pytest.Pytester, in_containers: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)

@@ -1,4 +1,4 @@
-"""A program of the user's, in an image of theirs, as the nodes: the faults and the witness are the same."""
+"""Faults and evidence work for a user's program that runs in the user's own image."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.znode_invariants import exists_after_healing, owned_after_healing
 from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.image import base, image_name, last_used, node_image, use_again
+from pytest_kcontroller.cluster.hosts.docker.image import base, image_name, last_used, mark_used, node_image
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker import container_supervisor
 from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
@@ -29,8 +29,8 @@ from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
 from tests.integration.chaos.test_campaign_run import campaign, only_run, verdicts
 from tests.integration.infra.test_container_zookeeper import NO_IMAGE
-from tests.integration.system.test_peers import TALK, assert_links_are_hit_and_seen
-from tests.integration.system.test_system_campaign import ELECT, believed_by_both_us
+from tests.integration.system.test_peers import TALK, assert_link_faults_are_observed
+from tests.integration.system.test_system_campaign import ELECT, dual_leadership_us
 from tests.tools.programs import run_in
 
 FILE = """\
@@ -88,7 +88,7 @@ LEADER = "/my/leader"
 FORKING = """
 import os, runpy, signal, time
 
-if os.fork() == 0:  # one that works by forking, as a shell or a web server does; they stay when it is held up
+if os.fork() == 0:  # forks constantly, like a shell or a web server
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)
     workers = []
     while True:
@@ -104,7 +104,7 @@ runpy.run_path("/srv/elect.py", run_name="__main__")
 
 @pytest.fixture(scope="module")
 def image(in_containers: str) -> Iterator[str]:
-    """As somebody has built theirs; kazoo is in ours."""
+    """A user's image, built on the node image because that has kazoo."""
     context, name = io.BytesIO(), f"kcontroller-programs:{os.getpid()}"
     files = {"Dockerfile": DOCKERFILE.format(base=node_image(())).encode()}
     files |= {program.name: program.read_bytes() for program in (ELECT, TALK)}
@@ -120,7 +120,7 @@ def image(in_containers: str) -> Iterator[str]:
         client.images.remove(name)
 
 
-def test_faults_hit_containers_of_another_image(image: str, in_containers: str, tmp_path: Path) -> None:
+def test_faults_apply_to_containers_of_a_user_image(image: str, in_containers: str, tmp_path: Path) -> None:
     file = tmp_path / "imaged.toml"
     file.write_text(FILE.format(image=image))
     done = campaign(file, "--backend", "docker", "--zookeeper-image", in_containers, out=tmp_path / "runs")
@@ -129,25 +129,25 @@ def test_faults_hit_containers_of_another_image(image: str, in_containers: str, 
     assert [fault["status"] for fault in verdicts(run)["faults"]] == ["healed"] * 4
     history = read_history(run / "history")
     frozen, *_ = (event["node"] for event in history.of(FaultAsked))
-    assert believed_by_both_us(history, frozen) > 100_000
+    assert dual_leadership_us(history, frozen) > 100_000
     exited, *_ = history.of(ProcessExited)
-    assert exited["status"] == -15, "it has no word for SIGTERM, and had it all the same, though it is alone there"
+    assert exited["status"] == -15, "SIGTERM must reach a program that has no handler for it"
     assert any(event["type"] == "close-session" for event in history.of(ZkTxn))
 
 
-def test_one_that_does_not_start_is_told_with_what_a_person_can_type(kc_system: KSystems, image: str) -> None:
+def test_start_error_shows_a_docker_run_command(kc_system: KSystems, image: str) -> None:
     with pytest.raises(StartError) as ended:
         kc_system(["-c", "raise SystemExit('no licence')"], image=image, env={"ZK": "{zk}", "TOKEN": "s3"}, nodes=1)
-    by_hand = rf"start it by hand: docker run --rm --user \S+ .*--env ZK=\S+:\d+ .*--env TOKEN=\.\.\. .*{image} -c .*"
-    assert re.search(rf"{by_hand}# its ZooKeeper has ended with it(.|\n)*no licence", str(ended.value))
+    command = rf"start it by hand: docker run --rm --user \S+ .*--env ZK=\S+:\d+ .*--env TOKEN=\.\.\. .*{image} -c .*"
+    assert re.search(rf"{command}# this cluster's ZooKeeper has stopped(.|\n)*no licence", str(ended.value))
     with pytest.raises(StartError) as missing:
         kc_system("{zk}", image=NO_IMAGE, nodes=1)
     assert f"-> try `docker pull {NO_IMAGE}`, or name another image (`image` of the program)" in str(missing.value)
     for failed in (ended, missing):
-        assert "--network" not in str(failed.value), "it is gone by now"
+        assert "--network" not in str(failed.value), "the network no longer exists"
 
 
-def test_no_command_line_on_this_machine_has_its_environment(image: str, tmp_path: Path) -> None:
+def test_environment_values_do_not_appear_in_any_command_line(image: str, tmp_path: Path) -> None:
     secret, log = secrets.token_hex(), tmp_path / "log"
     program = ("-c", "import os; print(os.environ['TOKEN'])")
     name = f"kcontroller-test-{session_id()}"
@@ -168,13 +168,13 @@ def test_no_command_line_on_this_machine_has_its_environment(image: str, tmp_pat
     assert log.read_text() == f"{secret}\n"
 
 
-def test_its_zookeeper_that_does_not_start_is_not_that_of_others(pytester: pytest.Pytester, in_containers: str) -> None:
+def test_failed_zookeeper_container_does_not_fail_local_clusters(pytester: pytest.Pytester, in_containers: str) -> None:
     pytester.makeconftest(
         f"""
-        from pytest_kcontroller.cluster.hosts.docker import cluster
+        from pytest_kcontroller.cluster.hosts.docker import host
         from pytest_kcontroller.infra.zookeeper import source
 
-        cluster.DEFAULT_IMAGE = source.DEFAULT_IMAGE = {NO_IMAGE!r}
+        host.DEFAULT_IMAGE = source.DEFAULT_IMAGE = {NO_IMAGE!r}
         """
     )
     pytester.makepyfile(
@@ -191,36 +191,36 @@ def test_its_zookeeper_that_does_not_start_is_not_that_of_others(pytester: pytes
     )
 
 
-def test_a_base_that_was_built_anew_has_another_image(in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    names, called = list[str](), f"kcontroller-base:{os.getpid()}"
+def test_rebuilt_base_gives_a_new_image_name(in_containers: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    names, tag = list[str](), f"kcontroller-base:{os.getpid()}"
     first = base()
-    monkeypatch.setenv(BASE_VARIABLE, called)
+    monkeypatch.setenv(BASE_VARIABLE, tag)
     with engine() as client:
         for built in (first, in_containers):
-            client.images.get(built).tag(called)
+            client.images.get(built).tag(tag)
             names.append(image_name(client, ()))
-        client.images.remove(called)
+        client.images.remove(tag)
     assert len(set(names)) == 2
 
 
-def test_an_image_that_is_used_again_was_used_last(in_containers: str) -> None:
-    """Else another project's build would remove it as old, while a cluster of it has nodes to start."""
-    called = f"kcontroller-base:used-{os.getpid()}"
+def test_mark_used_updates_the_last_use(in_containers: str) -> None:
+    """Otherwise another project's build could remove the image while a cluster still needs it."""
+    tag = f"kcontroller-base:used-{os.getpid()}"
     with engine() as client:
         if any("containerd" in str(of) for of in client.info().get("DriverStatus") or ()):
             pytest.skip("containerd's image store does not keep when an image was named again")
-        assert not use_again(client, called)
-        client.images.get(in_containers).tag(called)
+        assert not mark_used(client, tag)
+        client.images.get(in_containers).tag(tag)
         try:
-            before = last_used(client.images.get(called).attrs)
-            assert use_again(client, called)
-            assert last_used(client.images.get(called).attrs) > before
+            before = last_used(client.images.get(tag).attrs)
+            assert mark_used(client, tag)
+            assert last_used(client.images.get(tag).attrs) > before
         finally:
-            client.images.remove(called)
+            client.images.remove(tag)
 
 
 def first_process(node: int) -> psutil.Process:
-    """Of the node's container."""
+    """Returns the first process of the node's container."""
     with engine() as client:
         mine = {"label": f"{SESSION_LABEL}={session_id()}", "name": f"kcontroller-node-{node}-"}
         (container,) = client.containers.list(filters=mine)
@@ -228,7 +228,7 @@ def first_process(node: int) -> psutil.Process:
 
 
 def states(node: int) -> set[str]:
-    """Of all that runs in the node's container."""
+    """Returns the states of all processes in the node's container."""
     first, found = first_process(node), set[str]()
     for process in (first, *first.children(recursive=True)):
         with contextlib.suppress(psutil.NoSuchProcess):
@@ -236,7 +236,7 @@ def states(node: int) -> set[str]:
     return found
 
 
-def test_a_fixture_has_it_as_nodes_and_holds_up_what_they_fork(kc_system: KSystems, image: str) -> None:
+def test_pause_stops_forked_processes_in_a_container(kc_system: KSystems, image: str) -> None:
     command = ["-c", FORKING, "{zk}", "{id}", "{session_timeout_ms}"]
     system = kc_system(command, image=image, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=4000)
     first = system.wait_for_owner(LEADER)
@@ -256,7 +256,7 @@ def test_a_fixture_has_it_as_nodes_and_holds_up_what_they_fork(kc_system: KSyste
     system.check(owned_after_healing(LEADER), exists_after_healing("/my/members/*", count=2))
 
 
-def test_a_fault_has_lasted_where_another_container_was_started_in_its_place(kc_system: KSystems, image: str) -> None:
+def test_container_fault_heals_after_the_container_was_replaced(kc_system: KSystems, image: str) -> None:
     command = ["/srv/elect.py", "{zk}", "{id}", "{session_timeout_ms}"]
     more: dict[str, Any] = {"nodes": 1, "ready": "znode:/my/members/{id}", "session_timeout_ms": 1000, "respawn": True}
     system = kc_system(command, image=image, **more)
@@ -271,10 +271,10 @@ def test_a_fault_has_lasted_where_another_container_was_started_in_its_place(kc_
     system.check()
 
 
-def test_faults_hit_what_containers_say_to_each_other_and_are_seen(kc_system: KSystems, image: str) -> None:
+def test_link_faults_between_containers_are_observed(kc_system: KSystems, image: str) -> None:
     command = ["/srv/talk.py", "{zk}", "{id}", "{peers}", "{peer:0}"]
     system = kc_system(command, image=image, nodes=3, ready="port")
-    assert_links_are_hit_and_seen(system)
+    assert_link_faults_are_observed(system)
 
     for node in system.nodes:
         assert any("lost" in line for line in system.messages(node)), "the programs have seen it too"

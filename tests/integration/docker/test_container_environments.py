@@ -1,4 +1,4 @@
-"""Containers in the environments that users have: no root, a shared network, an engine whose process ids are not ours."""
+"""Containers in users' environments: without root, on a shared network, and with an engine in another pid namespace."""
 
 import asyncio
 import json
@@ -57,7 +57,7 @@ async def main(image, directory):
         first = server.name
         await ensemble.pause(1)
         print(server.process_state())
-        await ensemble.mend()
+        await ensemble.heal()
         print(server.process_state(), server.name == first)
         await ensemble.kill(1)
         print(server.process_state())
@@ -135,13 +135,13 @@ def test_an_ensemble_listens_on_loopback_only(zookeeper_image, tmp_path):
 
 
 @needs_root
-def test_zookeeper_faults_work_when_the_engines_process_ids_are_not_ours(zookeeper_image, tmp_path):
+def test_zookeeper_faults_work_from_another_pid_namespace(zookeeper_image, tmp_path):
     done = run([*OWN_PIDS, sys.executable, "-c", PAUSE_AND_KILL, zookeeper_image, str(tmp_path)], tmp_path)
     assert done.stdout.splitlines() == ["T", "S True", "None"], done.stderr
 
 
 @needs_root
-def test_the_docker_backend_rejects_an_engine_whose_process_ids_are_not_ours(in_containers, tmp_path):
+def test_docker_backend_rejects_another_pid_namespace(in_containers, tmp_path):
     done = run([*OWN_PIDS, *campaign(tmp_path, in_containers)], tmp_path)
     assert done.returncode == 6, done.stdout + done.stderr
     assert "cannot see the processes of its containers" in done.stdout + done.stderr

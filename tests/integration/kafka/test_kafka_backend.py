@@ -1,4 +1,4 @@
-"""The backend `kafka`: `kcluster` is made of Kafka's own brokers, with the same faults, waits and invariants."""
+"""On the `kafka` backend, `kcluster` runs Apache Kafka brokers with the same faults, waits and invariants."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.nothing_done import seen_where_nothing_is_done
 
 LACKS = {*backends.backend("kafka").lacks}
-STOCK = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
-HERE = [one for one in STOCK if not LACKS & {*one.needs} and not one.on_zookeeper]
+BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
+HERE = [one for one in BUILTIN if not LACKS & {*one.needs} and not one.on_zookeeper]
 
 
 def wait_until_hosted(log, partition):
-    # By its own word: a disk that fails before has nothing on it that Kafka would miss.
+    # Kafka does not notice the failure of a disk that holds no partition yet.
     deadline = time.monotonic() + scaled(60)
     while f"Leader {partition} with topic id" not in log.read_text():
         assert time.monotonic() < deadline
@@ -51,14 +51,14 @@ def test_a_failover(kcluster, kafka_release, chaos):
     kcluster.net.heal()
     kcluster.wait_until_converged()
     with chaos.fault("graceful_stop", target=f"node:{second}") as stopped:
-        assert stopped.observed()["status"] == 143  # how a JVM says that SIGTERM has ended it
+        assert stopped.observed()["status"] == 143  # a JVM's exit status after SIGTERM
         kcluster.wait_for_controller(other_than=second)
         kcluster.wait_until_online("orders")
     new = kcluster.add_node()
     kcluster.create_topic("more", assignment={0: (new, 0)})
     kcluster.wait_until_converged()
     wait_until_hosted(kcluster.directory / "logs" / f"node-{new}.log", "more-0")
-    with chaos.fault("log_dir_failure", target=f"node:{new}") as fault:  # the only one that it has: it halts
+    with chaos.fault("log_dir_failure", target=f"node:{new}") as fault:  # its only log directory, so it halts
         assert fault.observed()["status"] == 1
     kcluster.wait_until_converged()
     kcluster.stop(new)
@@ -119,13 +119,13 @@ at_s = 0.2
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 
-def test_a_replay_has_the_release_of_its_run(kafka_release: KafkaReleases, tmp_path: Path) -> None:
-    """Which is not that of the other test, nor the one without the variable."""
+def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaReleases, tmp_path: Path) -> None:
+    """2.8.2 is neither the default release nor the one that the other test uses."""
     kafka_release("2.8.2")
     (tmp_path / "one.toml").write_text(CAMPAIGN)
     outside = {name: value for name, value in os.environ.items() if name != RELEASE_VARIABLE}
 
-    def played(*arguments: str, **variables: str) -> Path:
+    def run_cli(*arguments: str, **variables: str) -> Path:
         command = [sys.executable, "-c", PROGRAM, *arguments, "--json"]
         done = subprocess.run(
             command, cwd=tmp_path, env={**outside, **variables}, capture_output=True, text=True, timeout=scaled(120)
@@ -133,17 +133,17 @@ def test_a_replay_has_the_release_of_its_run(kafka_release: KafkaReleases, tmp_p
         assert done.returncode == 0, done.stderr
         return tmp_path / json.loads(done.stdout)["runs"][0]["directory"]
 
-    run = played("campaign", "run", "one.toml", "--backend", "kafka", **{RELEASE_VARIABLE: "2.8.2"})
-    again = played("replay", str(run))
+    run = run_cli("campaign", "run", "one.toml", "--backend", "kafka", **{RELEASE_VARIABLE: "2.8.2"})
+    again = run_cli("replay", str(run))
     assert again != run
     assert [json.loads((one / "run.json").read_text())["versions"]["kafka"] for one in (run, again)] == ["2.8.2"] * 2
 
 
-def test_the_same_tests_run_on_kafkas_brokers(kafka_release: KafkaReleases, tmp_path: Path) -> None:
-    kafka_release("3.9.1")  # skipped where it cannot be
+def test_fixtures_work_with_kafka_brokers(kafka_release: KafkaReleases, tmp_path: Path) -> None:
+    kafka_release("3.9.1")  # skips the test if the release is unavailable
     (tmp_path / "test_it.py").write_text(TESTS)
-    ours = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
-    outside = {name: value for name, value in os.environ.items() if name not in ours} | {"PYTHONPATH": str(HERE)}
+    excluded = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
+    outside = {name: value for name, value in os.environ.items() if name not in excluded} | {"PYTHONPATH": str(HERE)}
     command = [sys.executable, "-m", "pytest", "-c", os.devnull, "--rootdir", ".", "-p", "no:cacheprovider", "-ra"]
     ran = subprocess.run(
         [*command, "--kc-backend=kafka", "test_it.py"],
@@ -155,5 +155,5 @@ def test_the_same_tests_run_on_kafkas_brokers(kafka_release: KafkaReleases, tmp_
     )
     assert "1 failed, 2 passed" in ran.stdout, ran.stdout + ran.stderr
     assert f"\n{RELEASE_VARIABLE}=3.9.1 pytest test_it.py::test_fails --kc-backend=kafka\n" in ran.stdout
-    assert "Kafka's own brokers take no leader selectors of others" in ran.stdout
+    assert "Apache Kafka brokers do not support leader selectors" in ran.stdout
     assert "1 error" in ran.stdout, ran.stdout

@@ -5,18 +5,18 @@ import pytest
 pytestmark = pytest.mark.kcontroller(backends=["process"])
 
 
-def test_kafkas_controller_replaces_a_leader_that_goes(kafka_release, zookeeper, kc_stub_brokers):
+def test_kafka_controller_replaces_a_stopped_leader(kafka_release, zookeeper, kc_stub_brokers):
     release = kafka_release("3.9.1")
     broker = release.start_broker(zookeeper, id=1, config={"auto.leader.rebalance.enable": False})
     stubs = kc_stub_brokers(2)
 
-    said = release.tool(
+    output = release.tool(
         "kafka-topics",
         *("--bootstrap-server", broker.bootstrap_server),
         *("--create", "--topic", "orders", "--replica-assignment", "101:102"),
     )
 
-    assert "Created topic orders." in said
+    assert "Created topic orders." in output
     stubs[102].wait_for_leader("orders", by=101)
     stubs[101].stop()
     stubs[102].wait_for_leader("orders", by=102)

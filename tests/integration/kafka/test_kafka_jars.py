@@ -1,4 +1,4 @@
-"""The cache of releases, with a program in Maven's place that writes a jar: asked once, whole or not there."""
+"""The release cache, with a script in place of Maven: each release is downloaded once and appears atomically."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
 from pytest_kcontroller.infra.timing import scaled
 
-ASK = """
+FETCH = """
 import asyncio
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
-print(asyncio.run(release_jars("3.9.1", KafkaPlaces.of())))
+print(asyncio.run(release_jars("3.9.1", KafkaJarPaths.of())))
 """
 
 
 @pytest.fixture
 def maven(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """A shell script: what is in it goes on with `$out`, the directory that it was told."""
+    """The path of the fake Maven script. Its lines can use `$out`, the output directory."""
     program = tmp_path / "bin" / "mvn"
     program.parent.mkdir()
     monkeypatch.setenv("PATH", f"{program.parent}:/usr/bin:/bin")
@@ -32,9 +32,9 @@ def maven(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return program
 
 
-def does(program: Path, *lines: str) -> None:
-    told = 'for word; do case $word in -DoutputDirectory=*) out=${word#*=};; esac; done; mkdir "$out"'
-    program.write_text("\n".join(["#!/bin/sh", told, *lines]) + "\n")
+def write_script(program: Path, *lines: str) -> None:
+    prologue = 'for word; do case $word in -DoutputDirectory=*) out=${word#*=};; esac; done; mkdir "$out"'
+    program.write_text("\n".join(["#!/bin/sh", prologue, *lines]) + "\n")
     program.chmod(0o755)
 
 
@@ -43,21 +43,21 @@ def get(version: str = "3.9.1") -> Path:
 
 
 @pytest.mark.slow
-def test_many_who_ask_at_once_get_what_one_fetches(maven: Path, tmp_path: Path) -> None:
-    asked = tmp_path / "asked"
+def test_concurrent_callers_share_one_download(maven: Path, tmp_path: Path) -> None:
+    calls = tmp_path / "asked"
     own = 'touch "$out/kafka_2.13-3.9.1.jar"'
-    does(maven, f"echo asked >> {asked}", 'touch "$out/zookeeper-3.8.4.jar"', "sleep 0.5", own)
-    others = [subprocess.Popen([sys.executable, "-c", ASK], stdout=subprocess.PIPE, text=True) for _ in range(3)]
+    write_script(maven, f"echo asked >> {calls}", 'touch "$out/zookeeper-3.8.4.jar"', "sleep 0.5", own)
+    others = [subprocess.Popen([sys.executable, "-c", FETCH], stdout=subprocess.PIPE, text=True) for _ in range(3)]
     printed = {other.communicate(timeout=scaled(60))[0].strip() for other in others}
     assert printed == {str(get())} == {str(tmp_path / "cache" / "kafka-3.9.1")}
-    assert asked.read_text() == "asked\n"
+    assert calls.read_text() == "asked\n"
     assert KafkaJarPaths.of().installed() == ["3.9.1"]
     assert sorted(path.name for path in (tmp_path / "cache").iterdir()) == [".3.9.1.lock", "kafka-3.9.1"]
 
 
 @pytest.mark.slow
-def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> None:
-    does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', "echo '[ERROR] no such artifact'", "exit 1")
+def test_incomplete_download_is_not_installed(maven: Path, tmp_path: Path) -> None:
+    write_script(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', "echo '[ERROR] no such artifact'", "exit 1")
     with pytest.raises(
         EnvironmentFailure, match=r"(?s)Maven ended with status 1; it said:\n +\[ERROR\] no such artifact"
     ):
@@ -65,21 +65,21 @@ def test_what_did_not_become_whole_is_not_there(maven: Path, tmp_path: Path) -> 
     assert KafkaJarPaths.of().installed() == []
     begun = tmp_path / "begun"
     os.mkfifo(begun)
-    does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', f"echo > {begun}", "exec sleep 600")
-    killed = subprocess.Popen([sys.executable, "-c", ASK])
+    write_script(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', f"echo > {begun}", "exec sleep 600")
+    killed = subprocess.Popen([sys.executable, "-c", FETCH])
     begun.read_bytes()  # waits for it
     killed.kill()
     killed.wait()
     assert KafkaJarPaths.of().installed() == []
-    does(maven, 'touch "$out/kafka_2.13-3.9.1.jar"')
+    write_script(maven, 'touch "$out/kafka_2.13-3.9.1.jar"')
     assert get().name == "kafka-3.9.1"
 
 
 @pytest.mark.slow
-def test_a_directory_that_is_named_is_all_that_there_is(
+def test_explicit_jar_directory_disables_downloads(
     maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    does(maven, "exit 1")
+    write_script(maven, "exit 1")
     for version in ("2.8.2", "0.10.2.2"):
         (tmp_path / "jars" / version).mkdir(parents=True)
         (tmp_path / "jars" / version / f"kafka_2.13-{version}.jar").touch()
@@ -94,13 +94,13 @@ def test_a_directory_that_is_named_is_all_that_there_is(
 
 
 @pytest.mark.slow
-def test_without_maven_it_is_said_how_else(maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_errors_without_maven_or_a_usable_cache(maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(maven.parent))
     with pytest.raises(EnvironmentFailure, match=r"Maven is not on the path, .* Kafka 3.9.1\n.*KCONTROLLER_KAFKA_JARS"):
         get()
     with pytest.raises(UsageError, match="has no ZooKeeper mode"):
         get("4.1.0")
     (tmp_path / "cache").write_text("a file")
-    does(maven, "exit 1")
+    write_script(maven, "exit 1")
     with pytest.raises(EnvironmentFailure, match="cannot be kept"):
         get()

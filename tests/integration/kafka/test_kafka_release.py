@@ -1,4 +1,4 @@
-"""The fixture `kafka_release` where something fails, and at its end. That it works is what its neighbours show."""
+"""Error handling and cleanup of the `kafka_release` fixture."""
 
 from __future__ import annotations
 
@@ -22,9 +22,7 @@ RELEASE = "3.9.1"
 
 
 @pytest.mark.slow
-def test_what_does_not_work_is_shown_in_kafkas_own_words(
-    kafka_release: KafkaReleases, zookeeper: TestZooKeeper
-) -> None:
+def test_errors_quote_kafkas_output(kafka_release: KafkaReleases, zookeeper: TestZooKeeper) -> None:
     release = kafka_release(RELEASE)
     with pytest.raises(EnvironmentFailure, match=r"(?s)kafka-topics of Kafka 3.9.1 ended with status 1; .*nonsense"):
         release.tool("kafka-topics", "--nonsense")
@@ -34,19 +32,19 @@ def test_what_does_not_work_is_shown_in_kafkas_own_words(
         release.start_broker(zookeeper, id=2, config={"log.retention.ms": "never"})
 
 
-def test_no_zookeeper_there_is_said(kafka_release: KafkaReleases, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_broker_start_fails_without_zookeeper(kafka_release: KafkaReleases, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(broker, "START_S", 0.5)
     with pytest.raises(EnvironmentFailure, match=r"127\.0\.0\.1:1: Kafka 3.9.1, broker 0 cannot start: .* no session"):
         kafka_release(RELEASE).start_broker("127.0.0.1:1")
 
 
-def test_a_question_that_zookeeper_does_not_answer_has_an_end(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_zookeeper_query_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(broker, "ANSWER_S", 0.01)
 
-    async def asked() -> object:
+    async def query() -> object:
         return await broker._seen(asyncio.get_running_loop().create_future())
 
-    assert asyncio.run(asked()) is None
+    assert asyncio.run(query()) is None
 
 
 @pytest.mark.slow
@@ -70,7 +68,7 @@ def test_it(kafka_release, zookeeper):
     kafka_release("3.9.1").start_broker(zookeeper, id=1)
     os.kill(os.getpid(), signal.SIGKILL)
 """
-ASKED = """
+NEEDS_RELEASE = """
 def test_it(kafka_release):
     assert kafka_release("3.9.1").classpath
 """
@@ -78,8 +76,8 @@ def test_it(kafka_release):
 
 def run(directory: Path, test: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
     (directory / "test_it.py").write_text(test)
-    ours = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
-    outside = {name: value for name, value in os.environ.items() if name not in ours}
+    excluded = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
+    outside = {name: value for name, value in os.environ.items() if name not in excluded}
     command = [
         sys.executable,
         "-m",
@@ -107,23 +105,23 @@ def test_it(kafka_release, zookeeper):
 
 
 @pytest.mark.slow
-def test_its_directory_may_have_any_name(kafka_release: KafkaReleases, tmp_path: Path) -> None:
+def test_works_in_a_directory_with_special_characters(kafka_release: KafkaReleases, tmp_path: Path) -> None:
     kafka_release(RELEASE)
-    place = tmp_path / "größe \\u0041 50%20"
-    place.mkdir()
-    ran = run(place, WORKS, f"--basetemp={place / 'base'}", LC_ALL="C")
+    directory = tmp_path / "größe \\u0041 50%20"
+    directory.mkdir()
+    ran = run(directory, WORKS, f"--basetemp={directory / 'base'}", LC_ALL="C")
     assert ran.returncode == 0, ran.stdout
 
 
 @pytest.mark.slow
 def test_a_killed_pytest_leaves_no_broker(kafka_release: KafkaReleases, tmp_path: Path) -> None:
-    kafka_release(RELEASE)  # skipped where it cannot be
+    kafka_release(RELEASE)  # skips the test if the release is unavailable
     ran = run(tmp_path, KILLED)
     assert ran.returncode == -9
     own = str(tmp_path)
-    left = [process for process in psutil.process_iter() if own in _command(process)]
-    psutil.wait_procs(left, timeout=scaled(20))
-    assert not [process for process in left if process.is_running()]
+    remaining = [process for process in psutil.process_iter() if own in _command(process)]
+    psutil.wait_procs(remaining, timeout=scaled(20))
+    assert not [process for process in remaining if process.is_running()]
 
 
 def _command(process: psutil.Process) -> str:
@@ -134,11 +132,11 @@ def _command(process: psutil.Process) -> str:
 
 
 @pytest.mark.slow
-def test_where_a_release_cannot_be_had_the_test_is_skipped_or_fails(tmp_path: Path) -> None:
+def test_unavailable_release_skips_or_fails_the_test(tmp_path: Path) -> None:
     nowhere = {"KCONTROLLER_KAFKA_JARS": str(tmp_path / "nothing")}
-    ran = run(tmp_path, ASKED, **nowhere)
+    ran = run(tmp_path, NEEDS_RELEASE, **nowhere)
     assert (ran.returncode, "1 skipped" in ran.stdout) == (0, True), ran.stdout
     assert "Kafka 3.9.1 is not there; releases that are: none" in ran.stdout
-    ran = run(tmp_path, ASKED, "--kc-require=kafka", **nowhere)
+    ran = run(tmp_path, NEEDS_RELEASE, "--kc-require=kafka", **nowhere)
     assert (ran.returncode, "1 failed" in ran.stdout) == (1, True), ran.stdout
     assert "--kc-require=kafka: " in ran.stdout

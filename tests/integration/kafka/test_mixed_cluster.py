@@ -1,4 +1,4 @@
-"""A broker of Kafka 3.9.1 among three nodes of ours: each side is the controller of the other, in turn."""
+"""A Kafka 3.9.1 broker among three built-in nodes. Each side takes turns as the controller of the other."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from kazoo.exceptions import NoNodeError
 from pytest_kcontroller import KafkaRelease, KafkaReleases, KCluster, ReleaseBroker
 from pytest_kcontroller.infra.timing import scaled
 
-OURS, THEIRS = (0, 1, 2), 3
+BUILTIN, KAFKA = (0, 1, 2), 3
 SESSION_MS = 3000
-TOPICS = {"ours": {0: (0, 1, 2), 1: (1, 2, 0), 2: (2, 0, 1)}, "theirs": {0: (THEIRS,)}}
+TOPICS = {"ours": {0: (0, 1, 2), 1: (1, 2, 0), 2: (2, 0, 1)}, "theirs": {0: (KAFKA,)}}
 WAIT_S = 60.0
 
 
 class Mixed:
-    """Nodes 0 to 2 are ours, broker 3 is Kafka's."""
+    """Nodes 0 to 2 are built-in, and broker 3 is Apache Kafka."""
 
     def __init__(self, kcluster: KCluster, kafka: ReleaseBroker) -> None:
         self.kcluster, self.kafka, self.zk = kcluster, kafka, kcluster.zk
 
-    # --- what there is
+    # --- reading ZooKeeper
 
     def read(self, path: str) -> dict[str, Any] | None:
-        """None: it is not there. In one step, as others write all the time."""
+        """Returns None for a missing znode. One request, because the brokers write concurrently."""
         try:
             found: dict[str, Any] = json.loads(self.zk.get(path)[0])
         except NoNodeError:
@@ -46,8 +46,8 @@ class Mixed:
     def state(self, topic: str, partition: int) -> dict[str, Any] | None:
         return self.read(f"/brokers/topics/{topic}/partitions/{partition}/state")
 
-    def unled(self) -> list[str]:
-        """Partitions that a live broker could lead and none does."""
+    def leaderless(self) -> list[str]:
+        """Returns the partitions that have a live replica but no live leader."""
         live, found = self.live(), list[str]()
         for topic in self.zk.get_children("/brokers/topics"):
             for number, replicas in json.loads(self.zk.get(f"/brokers/topics/{topic}")[0])["partitions"].items():
@@ -57,7 +57,7 @@ class Mixed:
         return found
 
     def until(self, wanted: Callable[[], bool], what: Callable[[], object]) -> None:
-        """Looks again whenever ZooKeeper has had the time to answer; says what was seen last."""
+        """Polls `wanted`. On a timeout, fails the test with the result of `what`."""
         pause = self.zk.handler.event_object()
         for _ in range(int(scaled(WAIT_S) / 0.05)):
             if wanted():
@@ -65,40 +65,39 @@ class Mixed:
             pause.wait(0.05)
         pytest.fail(f"not within {WAIT_S:g} s; seen last: {what()}")
 
-    # --- how the controllership passes
+    # --- moving the controller
 
     def delete(self) -> None:
-        """As soon as Kafka hears of it: a /controller that goes before it watches that again leaves it deaf
-        (UNWATCHED-CONTROLLER)."""
+        """Deletes /controller once Kafka watches it again. Kafka would miss an earlier deletion (UNWATCHED-CONTROLLER)."""
         self.until(self.kafka_watches, lambda: self.zk.command(b"wchp"))
         self.zk.delete("/controller")
 
     def kafka_watches(self) -> bool:
-        """Whether its session watches /controller, by ZooKeeper's word: each path, and below it who does."""
-        there = self.zk.exists(f"/brokers/ids/{THEIRS}")
+        """Returns True if `wchp` lists Kafka's session among the watchers of /controller."""
+        there = self.zk.exists(f"/brokers/ids/{KAFKA}")
         _, _, below = f"\n{self.zk.command(b'wchp')}".partition("\n/controller\n")
         return there is not None and hex(there.ephemeralOwner) in below.partition("\n/")[0].split()
 
     def kill(self) -> None:
-        """Its session ends by itself."""
+        """Kills the controller, waits for its session to expire, and restarts it."""
         controller = self.controller()
-        if controller == THEIRS:
+        if controller == KAFKA:
             self.kafka.kill()
         else:
             assert controller is not None
             self.kcluster.kill(controller)
         self.until(lambda: controller not in self.live(), self.live)
-        if controller == THEIRS:
+        if controller == KAFKA:
             self.kafka.start()
         else:
             self.kcluster.restart(controller)
 
     def expire(self) -> None:
-        """Naturally: ZooKeeper does not hear of it for as long as its session lasts."""
+        """Keeps the controller from reaching ZooKeeper until its session expires."""
         controller = self.controller()
-        if controller == THEIRS:
+        if controller == KAFKA:
             self.kafka.pause()
-            self.until(lambda: THEIRS not in self.live(), self.live)
+            self.until(lambda: KAFKA not in self.live(), self.live)
             self.kafka.resume()
         else:
             assert controller is not None
@@ -106,47 +105,45 @@ class Mixed:
         self.until(lambda: controller in self.live(), self.live)
 
     def pass_to(self, theirs: bool, how: Callable[[], None]) -> None:
-        """Whoever may win after that: the other side stands still for the moment that an election takes."""
+        """Deposes the controller with `how`, and pauses the other side so that the chosen side wins the election."""
         how()
-        with self.standing_still(theirs=not theirs):
-            while (now := self.controller()) is None or (now == THEIRS) is not theirs:
+        with self.paused(kafka=not to_kafka):
+            while (now := self.controller()) is None or (now == KAFKA) is not theirs:
                 if now is not None:
-                    self.delete() if theirs else self.zk.delete(
-                        "/controller"
-                    )  # whoever stands still watches nothing anew
+                    self.delete() if theirs else self.zk.delete("/controller")  # a paused broker sets no new watch
                 self.until(lambda: self.controller() is not None, self.live)
-        self.until(lambda: not self.unled(), self.unled)
+        self.until(lambda: not self.leaderless(), self.leaderless)
 
     @contextmanager
-    def standing_still(self, *, theirs: bool) -> Iterator[None]:
-        if theirs:
+    def paused(self, *, kafka: bool) -> Iterator[None]:
+        if kafka:
             self.kafka.pause()
         else:
-            for node in OURS:
+            for node in BUILTIN:
                 self.kcluster.pause(node)
         try:
             yield
         finally:
-            if theirs:
+            if kafka:
                 self.kafka.resume()
             else:
-                for node in OURS:
+                for node in BUILTIN:
                     self.kcluster.resume(node)
 
     def create(self, topic: str, assignment: dict[int, tuple[int, ...]]) -> None:
-        """As every tool has done it, for whoever is the controller."""
+        """Creates the topic by writing its znode, which works with either controller."""
         partitions = {str(number): list(replicas) for number, replicas in assignment.items()}
         self.zk.create(f"/brokers/topics/{topic}", json.dumps({"version": 1, "partitions": partitions}).encode())
-        self.until(lambda: not self.unled(), self.unled)
+        self.until(lambda: not self.leaderless(), self.leaderless)
 
-    # --- what the others have heard
+    # --- checking what the brokers received
 
     def kafka_leads(self, topic: str, partition: int) -> None:
-        """By its own word."""
+        """Waits until Kafka logs that it leads the partition."""
         said = f"Leader {topic}-{partition} with topic id "
         self.until(lambda: said in self.kafka.log.read_text(errors="replace"), self.kafka.last_lines)
 
-    def ours_leads(self, topic: str) -> None:
+    def builtin_leads(self, topic: str) -> None:
         def said() -> bool:
             return any(topic in event["topics"] for event in self.kcluster.khistory.of("broker.become-leader"))
 
@@ -154,11 +151,13 @@ class Mixed:
 
 
 @pytest.mark.kcontroller(session_timeout_ms=SESSION_MS, backends=["process"])
-def test_the_controllership_passes_to_and_fro(kcluster: KCluster, kafka_release: KafkaReleases, tmp_path: Path) -> None:
+def test_controller_moves_between_builtin_nodes_and_kafka(
+    kcluster: KCluster, kafka_release: KafkaReleases, tmp_path: Path
+) -> None:
     release = kafka_release("3.9.1")
     kafka = release.start_broker(
         kcluster,
-        id=THEIRS,
+        id=KAFKA,
         config={
             "auto.leader.rebalance.enable": False,
             "zookeeper.session.timeout.ms": SESSION_MS,
@@ -170,39 +169,39 @@ def test_the_controllership_passes_to_and_fro(kcluster: KCluster, kafka_release:
         mixed.create(topic, assignment)
     for number, how in enumerate((mixed.delete, mixed.kill, mixed.expire, mixed.delete, mixed.delete)):
         for side, theirs in (("theirs", True), ("ours", False)):
-            mixed.pass_to(theirs=theirs, how=how)
+            mixed.pass_to(to_kafka=theirs, how=how)
             made = f"made-by-{side}-{number}"
-            mixed.create(made, {0: (0, 1), 1: (THEIRS,)})
+            mixed.create(made, {0: (0, 1), 1: (KAFKA,)})
             mixed.kafka_leads(made, 1)
-            mixed.ours_leads(made)
+            mixed.builtin_leads(made)
     assert kcluster.controller_epoch > 10
-    its_tools_work_on_our_controller(mixed, release, tmp_path)
-    its_leader_asks_our_controller(mixed)
+    check_kafka_tools(mixed, release, tmp_path)
+    check_kafka_leader_shrinks_isr(mixed)
     kafka.stop()
     assert "Controlled shutdown request returned successfully" in kafka.log.read_text()
     kcluster.wait_until_converged()
     kcluster.check()
 
 
-def its_tools_work_on_our_controller(mixed: Mixed, release: KafkaRelease, tmp_path: Path) -> None:
-    """Asked of Kafka's broker, which tells them who the controller is."""
+def check_kafka_tools(mixed: Mixed, release: KafkaRelease, tmp_path: Path) -> None:
+    """The tools bootstrap from the Kafka broker, which directs them to the controller."""
     bootstrap = ("--bootstrap-server", mixed.kafka.bootstrap_server)
-    said = release.tool("kafka-topics", *bootstrap, "--create", "--topic", "tooled", "--replica-assignment", "0:1")
-    assert "Created topic tooled." in said
+    output = release.tool("kafka-topics", *bootstrap, "--create", "--topic", "tooled", "--replica-assignment", "0:1")
+    assert "Created topic tooled." in output
     plan = tmp_path / "plan.json"
     plan.write_text(json.dumps({"version": 1, "partitions": [{"topic": "tooled", "partition": 0, "replicas": [1, 0]}]}))
-    said = release.tool("kafka-reassign-partitions", *bootstrap, "--reassignment-json-file", str(plan), "--execute")
-    assert "Successfully started partition reassignment for tooled-0" in said
+    output = release.tool("kafka-reassign-partitions", *bootstrap, "--reassignment-json-file", str(plan), "--execute")
+    assert "Successfully started partition reassignment for tooled-0" in output
     one = ("--election-type", "preferred", "--topic", "tooled", "--partition", "0")
     assert "Successfully completed leader election" in release.tool("kafka-leader-election", *bootstrap, *one)
     assert (mixed.state("tooled", 0) or {})["leader"] == 1
 
 
-def its_leader_asks_our_controller(mixed: Mixed) -> None:
-    """A node of ours fetches no records: Kafka's leader takes it out of the ISR, and then it is reassigned away."""
-    mixed.create("half", {0: (THEIRS, 0)})
-    mixed.until(lambda: (mixed.state("half", 0) or {})["isr"] == [THEIRS], lambda: mixed.state("half", 0))
-    moved = {"version": 1, "partitions": [{"topic": "half", "partition": 0, "replicas": [THEIRS]}]}
+def check_kafka_leader_shrinks_isr(mixed: Mixed) -> None:
+    """A built-in node fetches no records, so the Kafka leader drops it from the ISR. It is then reassigned away."""
+    mixed.create("half", {0: (KAFKA, 0)})
+    mixed.until(lambda: (mixed.state("half", 0) or {})["isr"] == [KAFKA], lambda: mixed.state("half", 0))
+    moved = {"version": 1, "partitions": [{"topic": "half", "partition": 0, "replicas": [KAFKA]}]}
     mixed.zk.create("/admin/reassign_partitions", json.dumps(moved).encode())
     mixed.until(lambda: not mixed.zk.exists("/admin/reassign_partitions"), lambda: mixed.state("half", 0))
-    assert json.loads(mixed.zk.get("/brokers/topics/half")[0])["partitions"] == {"0": [THEIRS]}
+    assert json.loads(mixed.zk.get("/brokers/topics/half")[0])["partitions"] == {"0": [KAFKA]}

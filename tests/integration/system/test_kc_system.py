@@ -1,4 +1,4 @@
-"""The fixture `kc_system`: what a test does to a program of its own, and what it sees of it."""
+"""The `kc_system` fixture: injecting faults into a user's program and observing it."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ pytestmark = pytest.mark.kcontroller(backends=["process"])
 
 
 @pytest.fixture(autouse=True)
-def nothing_is_there_for_another_run(request: pytest.FixtureRequest) -> Iterator[None]:
-    """A plugin that runs a failed test again does so with the same item: what it had is not to be mended then."""
+def no_cluster_left_in_stash(request: pytest.FixtureRequest) -> Iterator[None]:
+    """A rerun plugin reuses the test item, so no cluster may stay in its stash."""
     yield
     assert not request.node.stash.get(clusters_key, {})
 
@@ -85,8 +85,8 @@ def test_a_leader_is_killed_paused_cut_off_and_loses_its_session(kc_system: KSys
 
 
 @pytest.mark.slow
-def test_a_leader_that_only_its_service_may_read(kc_system: KSystems) -> None:
-    """Who owns a znode is seen by the harness, whatever ACL it and its parents have."""
+def test_finds_the_owner_of_a_znode_with_a_restrictive_acl(kc_system: KSystems) -> None:
+    """The harness can read ownership whatever the ACLs of the znode and its parents are."""
     command = [sys.executable, ELECT.with_name("elect_apart.py"), *COMMAND[2:]]
     system = kc_system(command, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
     with pytest.raises(NoAuthError):
@@ -102,8 +102,8 @@ def test_a_leader_that_only_its_service_may_read(kc_system: KSystems) -> None:
 
 
 @pytest.mark.slow
-def test_of_a_node_with_several_sessions_the_one_that_owns_is_meant(kc_system: KSystems) -> None:
-    """Each of them may make the znode that says that it is ready."""
+def test_session_expiry_targets_the_owning_session_of_several(kc_system: KSystems) -> None:
+    """Any of a node's sessions may create its readiness znode."""
     command = [sys.executable, ELECT.with_name("elect_with_data.py"), *COMMAND[2:]]
     system = kc_system(command, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
     first = system.wait_for_owner(LEADER)
@@ -126,19 +126,19 @@ def test_of_a_node_with_several_sessions_the_one_that_owns_is_meant(kc_system: K
 
 
 @pytest.mark.slow
-def test_what_shall_be_in_the_end_is_waited_for_as_in_a_campaign(kc_system: KSystems) -> None:
+def test_check_waits_for_eventual_invariants(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=2, ready="znode:/my/members/{id}", session_timeout_ms=3000)
-    everybody = exists_after_healing("/my/members/*", count=2)
+    all_members = exists_after_healing("/my/members/*", count=2)
     system.expire_session(0, "natural")
-    system.check(everybody)  # node 0 is not connected yet, which is our doing and no finding
+    system.check(all_members)  # waits for node 0 to reconnect, instead of reporting a violation
 
     killed = system.chaos.inject("kill", target="node:0")
-    said = r"a node that is down \(node 0, fault kill-1\) cannot be checked\n  -> heal the fault first"
-    with pytest.raises(UsageError, match=said):
-        system.check(everybody)
+    message = r"a node that is down \(node 0, fault kill-1\) cannot be checked\n  -> heal the fault first"
+    with pytest.raises(UsageError, match=message):
+        system.check(all_members)
     killed.heal()
-    system.check(everybody)
-    system.kill(0)  # one that the test has ended itself may be down in the end
+    system.check(all_members)
+    system.kill(0)  # a node that the test killed itself may stay down
     system.check(one_owner(LEADER)[0])
 
 
@@ -153,12 +153,12 @@ server.serve_forever()
 
 @pytest.mark.slow
 @pytest.mark.parametrize("ready", ["port", "log:serving {dir}"])
-def test_a_port_or_a_line_says_that_it_is_ready(kc_system: KSystems, ready: str) -> None:
+def test_readiness_by_port_or_log_line(kc_system: KSystems, ready: str) -> None:
     from urllib.request import urlopen
 
     system = kc_system([sys.executable, "-c", SERVE, "{zk}", "{port}", "{dir}"], nodes=1, ready=ready)
-    with urlopen(f"http://{system.address(0)}/") as answer:
-        assert answer.status == 200
+    with urlopen(f"http://{system.address(0)}/") as response:
+        assert response.status == 200
 
 
 def program(text: str) -> list[str]:
@@ -166,7 +166,7 @@ def program(text: str) -> list[str]:
 
 
 BAD = {
-    "it ends at once": ("print('no licence'); sys.exit(3)", {}, "it ended with status 3 .*no licence"),
+    "it ends at once": ("print('no licence'); sys.exit(3)", {}, "it exited with status 3 .*no licence"),
     "it never gets a session": (
         "sys.stderr.write('no licence'); print('still here', flush=True); time.sleep(99)",
         {"ready_s": 1},
@@ -174,24 +174,24 @@ BAD = {
         r"it has no ZooKeeper session yet; not ready within ready_s = 1[ :].*no licence.*still here",
     ),
     "it hangs": ("while True: pass", {"ready_s": 1}, "it has no ZooKeeper session yet"),
-    "garbage": ("os.write(1, os.urandom(3000000)); sys.exit(1)", {}, "it ended with status 1"),
+    "garbage": ("os.write(1, os.urandom(3000000)); sys.exit(1)", {}, "it exited with status 1"),
     "no znode": (
         "k.KazooClient(os.environ['ZK']).start(); time.sleep(99)",
         {"ready_s": 2, "ready": "znode:/my/{id}", "env": {"ZK": "{zk}"}},
-        "there is no znode /my/0; / has zookeeper",
+        "znode /my/0 does not exist; / has zookeeper",
     ),
 }
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("how", BAD)
-def test_a_program_that_does_not_start_is_told_in_a_sentence(kc_system: KSystems, how: str) -> None:
-    text, more, said = BAD[how]
-    with pytest.raises(StartError, match=f"(?s)^node 0 did not start: .*({said})"):
+def test_start_error_gives_the_reason(kc_system: KSystems, how: str) -> None:
+    text, more, message = BAD[how]
+    with pytest.raises(StartError, match=f"(?s)^node 0 did not start: .*({message})"):
         kc_system([*program(text), "{zk}"], nodes=1, **more)
 
 
-ENDS = """
+NODE_1_EXITS = """
 client = k.KazooClient(sys.argv[1])
 client.start()
 client.ensure_path("/my/members")
@@ -203,14 +203,14 @@ time.sleep(500)
 
 
 @pytest.mark.slow
-def test_the_node_that_has_ended_is_named_before_one_that_is_not_ready(kc_system: KSystems) -> None:
-    """It was ready before, or was not seen to be."""
-    said = "(?s)^node 1 did not start: it ended .*the address is in use"
-    with pytest.raises(StartError, match=said):
-        kc_system([*program(ENDS), "{zk}", "{id}"], nodes=2, ready="znode:/my/members/{id}", ready_s=8)
+def test_start_error_names_the_exited_node_first(kc_system: KSystems) -> None:
+    """Whether or not that node was seen to be ready before it exited."""
+    message = "(?s)^node 1 did not start: it exited .*the address is in use"
+    with pytest.raises(StartError, match=message):
+        kc_system([*program(NODE_1_EXITS), "{zk}", "{id}"], nodes=2, ready="znode:/my/members/{id}", ready_s=8)
 
 
-DEAF = """
+IGNORES_SIGTERM = """
 signal.signal(signal.SIGTERM, signal.SIG_IGN)
 if os.fork() == 0:
     os.setsid()
@@ -224,21 +224,21 @@ while True:
 
 
 @pytest.mark.slow
-def test_one_that_ignores_the_signal_and_forks_leaves_nothing(kc_system: KSystems) -> None:
+def test_kill_removes_a_forking_program_that_ignores_sigterm(kc_system: KSystems) -> None:
     from pytest_kcontroller.errors import EnvironmentFailure
 
     def mine() -> list[Leftover]:
         return [each for each in leftovers() if each.session == session_id() and "time.sleep(600)" in each.command]
 
-    system = kc_system([*program(DEAF), "{zk}"], nodes=1, stop_s=0.5)
-    with pytest.raises(EnvironmentFailure, match=r"node 0 did not end within .* s after SIGTERM"):
+    system = kc_system([*program(IGNORES_SIGTERM), "{zk}"], nodes=1, stop_s=0.5)
+    with pytest.raises(EnvironmentFailure, match=r"node 0 did not exit within .* s after SIGTERM"):
         system.stop(0)
     assert mine() != []
     system.kill(0)
     assert mine() == []
 
 
-MORTAL = """
+EXITS_ON_SESSION_LOSS = """
 client = k.KazooClient(sys.argv[1], timeout=6)
 client.add_listener(lambda state: state == "LOST" and os._exit(4))
 client.start()
@@ -254,8 +254,8 @@ while True:
 
 
 @pytest.mark.slow
-def test_one_that_ends_when_its_session_does_is_started_again(kc_system: KSystems) -> None:
-    command = [*program(MORTAL), "{zk}", "/members/{id}"]
+def test_respawns_a_program_that_exits_on_session_loss(kc_system: KSystems) -> None:
+    command = [*program(EXITS_ON_SESSION_LOSS), "{zk}", "/members/{id}"]
     system = kc_system(command, nodes=1, ready="znode:/members/{id}", respawn=True)
     system.expire_session(0)
     system.wait_until_ready()
@@ -267,16 +267,16 @@ def test_one_that_ends_when_its_session_does_is_started_again(kc_system: KSystem
         await node._watch
         await system._cluster.kill(0)
 
-    with pytest.raises(UsageError, match="node 0 does not run"):
+    with pytest.raises(UsageError, match="node 0 is not running"):
         system._driver.call(kill_too_late())
-    system.wait_until_ready()  # as nothing was done to it
+    system.wait_until_ready()  # the rejected kill does not prevent the respawn
     assert [event["status"] for event in system.history.of("process.exited")] == [4, -9]
     assert system.history.of("node.respawned")
     system.check()
     system.kill(0)
 
     async def restart_twice() -> None:
-        """As when a fault is healed in the moment in which a program is started again anyway."""
+        """This happens when healing a fault coincides with a respawn."""
         await asyncio.gather(system._cluster.restart(0), system._cluster.restart(0))
 
     system._driver.call(restart_twice())
@@ -285,7 +285,7 @@ def test_one_that_ends_when_its_session_does_is_started_again(kc_system: KSystem
     system.check()
 
 
-def test_a_marker_that_says_nothing_to_it_is_told(pytester: pytest.Pytester) -> None:
+def test_rejects_the_kcluster_marker(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(
         """
         import pytest
@@ -330,7 +330,7 @@ def test_the_summary_begins_with_the_reason(pytester: pytest.Pytester) -> None:
         [
             "*- kc_system: to rerun -*",
             "*- kc_system 2: to rerun -*",
-            "FAILED test_it.py::test_1 - node 0 did not start: it ended *",
+            "FAILED test_it.py::test_1 - node 0 did not start: it exited *",
             "FAILED test_it.py::test_2 - value-never-decreases(/x) is violated: *",
         ]
     )
@@ -338,8 +338,8 @@ def test_the_summary_begins_with_the_reason(pytester: pytest.Pytester) -> None:
 
 
 @pytest.mark.slow
-def test_a_wrong_call_is_shown_where_it_is_made(pytester: pytest.Pytester) -> None:
-    """Wherever in our code it is refused."""
+def test_usage_error_traceback_ends_in_the_test(pytester: pytest.Pytester) -> None:
+    """It does not matter which module rejects the call."""
     pytester.makepyfile(
         test_it="""
         import pytest
@@ -377,38 +377,38 @@ def test_a_wrong_call_is_shown_where_it_is_made(pytester: pytest.Pytester) -> No
     result.stdout.fnmatch_lines(["E *kcontroller() has no argument 'node'"])
 
 
-def test_who_takes_it_for_the_system_is_told_to_call_it(kc_system: KSystems) -> None:
+def test_uncalled_factory_gives_a_hint(kc_system: KSystems) -> None:
     with pytest.raises(AttributeError, match=r"call it first, system = kc_system\(\.\.\.\), then system.kill"):
         kc_system.kill(0)  # type: ignore[attr-defined]
 
 
-def test_what_nodes_of_ours_are_told_is_refused(kc_system: KSystems) -> None:
+def test_rejects_builtin_node_settings(kc_system: KSystems) -> None:
     with pytest.raises(UsageError, match=r"log_dirs applies only to built-in nodes, not to kc_system\n  -> remove it"):
         kc_system(COMMAND, log_dirs=2)
 
 
 @pytest.mark.slow
-def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
+def test_error_messages_for_missing_output_and_invalid_calls(kc_system: KSystems) -> None:
     text = "print('INFO me - {}'); print('x'); k.KazooClient(sys.argv[1]).start(); time.sleep(99)"
     system = kc_system([*program(text), "{zk}"], nodes=2)
     system._driver.call(system._cluster.drain_output())
-    others = r"2 lines were printed that are no JSON object; the first: INFO me - \{\}"
+    others = r"2 printed lines were not JSON objects; the first: INFO me - \{\}"
     with pytest.raises(WaitTimeoutError, match=rf"node 0 prints .*: it has printed no JSON object; {others}"):
         system.wait_for_message(0, leads="/x", timeout_s=0.1)
     with pytest.raises(
-        UsageError, match=r'latency: this backend has no .*\n  -> name {peers} .*; or use mode="zookeeper"'
+        UsageError, match=r'latency: this backend does not support .*\n  -> use {peers} .*; or use mode="zookeeper"'
     ):
         system.chaos.inject("latency", target="node:0", delay_ms=1)
     with pytest.raises(UsageError, match=r"unknown endpoint 'zk'\n  -> use a node id, 'zookeeper' or 'client'"):
         system.net.cut(0, "zk")
-    for wrong, said in {
+    for wrong, message in {
         "owner-of:/x/": "'owner-of:/x/' is not a znode path: a path segment cannot be empty",
         "owner-of:/x/*": "'owner-of:/x/\\*' is not a znode path: .* not a pattern",
         "owner_of:/x": "unknown target 'owner_of:/x'\n  -> did you mean `owner-of:/a/znode`",
         "controller": "the target 'controller' needs built-in nodes\n  -> use one of owner-of:/a/znode, random, node:N",
         None: 'pause needs a target\n  -> pass target="owner-of:/a/znode", or random or node:N',
     }.items():
-        with pytest.raises(UsageError, match=said):
+        with pytest.raises(UsageError, match=message):
             system.chaos.inject("pause", target=wrong)
     with pytest.raises(UsageError, match="unknown fault 'freeze'\n  -> available: ") as offered:
         system.chaos.inject("freeze", target="random")
@@ -425,7 +425,7 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
     ):
         system.address(0)
     with pytest.raises(
-        UsageError, match=r"there is no link between node 0 and node 1\n  -> name {peers} in its command"
+        UsageError, match=r"there is no link between node 0 and node 1\n  -> use {peers} in its command"
     ):
         system.net.cut(0, 1)
     assert system.owner("/x") is None
@@ -433,11 +433,11 @@ def test_what_was_not_said_is_waited_for_and_told(kc_system: KSystems) -> None:
         system.wait_for_owner("/x/y", timeout_s=0.1)
     with pytest.warns(NeverExercisedWarning) as idle:
         system.check([*one_owner("/x")])
-    assert {str(told.message).partition(": nothing")[0] for told in idle} == {
+    assert {str(warning.message).partition(": nothing")[0] for warning in idle} == {
         "never exercised: one-owner(/x)",
         "never exercised: one-believer(/x)",
     }
-    assert {told.filename for told in idle} == {__file__}
-    assert any("objects; node 0: 2 lines were printed that are no JSON object" in str(told.message) for told in idle)
+    assert {warning.filename for warning in idle} == {__file__}
+    assert any("objects; node 0: 2 printed lines were not JSON objects" in str(warning.message) for warning in idle)
     with pytest.raises(UsageError, match=r"'/x' is not an invariant"):
         system.check("/x")  # type: ignore[arg-type]

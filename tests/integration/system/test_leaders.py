@@ -1,8 +1,7 @@
-"""The worked examples of docs/leaders.md: for kazoo's Election, Curator's LeaderLatch and a Go program, a campaign finds the
-moment in which two believe that they lead, and the program's mend holds.
+"""The examples of docs/leaders.md: kazoo's Election, Curator's LeaderLatch and a Go program.
 
-Java and Go programs are built once for a session; where their tools are not on the path, the test is skipped (or, with
-KC_TEST_REQUIRE=maven,go, fails).
+For each, a campaign finds a split brain, and the fenced version passes. The Java and Go programs are built once.
+Without their tools the test is skipped, or fails with KC_TEST_REQUIRE=maven,go.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ BUILD_S = 300
 
 @dataclass(frozen=True)
 class Example:
-    """`needs`: what builds it, with the commands of the page; `tool` is what KC_TEST_REQUIRE calls that."""
+    """`needs` lists the programs that the `build` commands use. `tool` is their name in KC_TEST_REQUIRE."""
 
     name: str
     flawed: str
@@ -60,7 +59,7 @@ GO = Example("go", "leader.toml", "/my/leader", tool="go", needs=("go",), build=
 
 @pytest.fixture(scope="session")
 def built(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Example], Path]:
-    """A copy of an example's directory, with what its program needs: kept until one of its files changes."""
+    """Builds an example in a copy of its directory, which is cached until a source file changes."""
 
     def build(example: Example) -> Path:
         if missing := [tool for tool in example.needs if shutil.which(tool) is None]:
@@ -69,50 +68,52 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Example], Path]
             )
         source = EXAMPLES / example.name
         content = hashlib.sha256(b"".join(path.read_bytes() for path in sorted(source.iterdir()))).hexdigest()[:16]
-        kept = cache_directory() or tmp_path_factory.getbasetemp()
-        place = kept / "leaders" / f"{example.name}-{content}"
-        if not place.exists():
-            place.parent.mkdir(parents=True, exist_ok=True)
-            with tempfile.TemporaryDirectory(prefix=f".{example.name}-", dir=place.parent) as made:
-                whole = shutil.copytree(source, Path(made) / "built")
+        cache = cache_directory() or tmp_path_factory.getbasetemp()
+        directory = cache / "leaders" / f"{example.name}-{content}"
+        if not directory.exists():
+            directory.parent.mkdir(parents=True, exist_ok=True)
+            with tempfile.TemporaryDirectory(prefix=f".{example.name}-", dir=directory.parent) as staging:
+                copy = shutil.copytree(source, Path(staging) / "built")
                 for command in example.build:
-                    run(command.split(), whole, status=0)
+                    run(command.split(), copy, status=0)
                 with contextlib.suppress(OSError):  # another worker was faster
-                    whole.rename(place)
-        return place
+                    copy.rename(directory)
+        return directory
 
     return build
 
 
-def run(command: list[str], place: Path, status: int) -> None:
+def run(command: list[str], directory: Path, status: int) -> None:
     environment = {**os.environ, "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     done = subprocess.run(
-        command, cwd=place, env=environment, capture_output=True, text=True, timeout=scaled(BUILD_S), check=False
+        command, cwd=directory, env=environment, capture_output=True, text=True, timeout=scaled(BUILD_S), check=False
     )
     assert done.returncode == status, f"{command}\n{done.stdout}{done.stderr}"
 
 
 def verdicts(out: Path, campaign: str) -> dict[str, Any]:
-    """Name of an invariant -> its verdict."""
+    """Returns the verdicts by invariant name."""
     (directory,) = out.glob(f"{campaign}/*")
     value = json.loads((directory / "verdicts.json").read_text())
     assert value["parts"]["observed"]["verdict"] == "held"
     return {entry["name"]: entry for entry in value["invariants"]}
 
 
-def violated(example: Example, place: Path, out: Path, seed: int, invariant: str) -> bool:
-    """With another seed: now and then Curator's leader is stopped between two pieces of work, and has no write left."""
-    run([*PROGRAM, "campaign", "run", example.flawed, "--seeds", str(seed), "--out", str(out)], place, status=1)
+def violated(example: Example, directory: Path, out: Path, seed: int, invariant: str) -> bool:
+    """Retries with another seed. Sometimes Curator's leader is paused between two tasks and has no write pending."""
+    run([*PROGRAM, "campaign", "run", example.flawed, "--seeds", str(seed), "--out", str(out)], directory, status=1)
     return bool(verdicts(out, "*")[invariant]["verdict"] == "violated")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("example", [KAZOO, CURATOR, GO], ids=lambda example: example.name)
-def test_two_believe_and_the_mend_holds(example: Example, built: Callable[[Example], Path], tmp_path: Path) -> None:
-    place, path = built(example), example.path
+def test_finds_split_brain_and_fencing_fixes_it(
+    example: Example, built: Callable[[Example], Path], tmp_path: Path
+) -> None:
+    directory, path = built(example), example.path
 
-    play = [*PROGRAM, "campaign", "run", example.flawed, "fenced.toml", "--seeds", "1", "--out", str(tmp_path)]
-    run(play, place, status=1)
+    command = [*PROGRAM, "campaign", "run", example.flawed, "fenced.toml", "--seeds", "1", "--out", str(tmp_path)]
+    run(command, directory, status=1)
 
     found = verdicts(tmp_path, f"{example.name}-{example.flawed.removesuffix('.toml')}")
     owner, believer = found[f"one-owner({path})"], found[f"one-believer({path})"]
@@ -127,9 +128,9 @@ def test_two_believe_and_the_mend_holds(example: Example, built: Callable[[Examp
     assert witness["owner"] != witness["lost"]["session"]
     fence = f"only-owner-writes({path}, /my/data/**)"
     written = found[fence]["verdict"] == "violated" or any(
-        violated(example, place, tmp_path / f"seed-{seed}", seed, fence) for seed in (2, 3, 4)
+        violated(example, directory, tmp_path / f"seed-{seed}", seed, fence) for seed in (2, 3, 4)
     )
-    assert written, "the late one was not heard out, so its fence would hold without a test"
+    assert written, "the old leader never wrote late, so the fenced run would prove nothing"
 
     found = verdicts(tmp_path, f"{example.name}-fenced")
     assert [name for name, entry in found.items() if entry["verdict"] == "violated"] == []

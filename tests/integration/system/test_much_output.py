@@ -1,4 +1,4 @@
-"""Programs that print more than is read as they print it: nothing that they said before the end is left out of a verdict."""
+"""A verdict covers all output of a program, even if the program prints faster than the harness reads."""
 
 from __future__ import annotations
 
@@ -32,13 +32,13 @@ threading.Event().wait()
 
 
 @pytest.mark.kcontroller(backends=["process"])
-def test_what_was_said_behind_a_burst_is_judged(kc_system: KSystems) -> None:
+def test_check_sees_a_message_behind_a_burst(kc_system: KSystems) -> None:
     system = kc_system([sys.executable, "-c", BURST, "{zk}", "{id}"], nodes=2)
     done = threading.Event()
     system.zk.ensure_path("/done")
 
     @system.zk.ChildrenWatch("/done")  # type: ignore[untyped-decorator]
-    def look(children: list[str]) -> None:
+    def on_children(children: list[str]) -> None:
         if len(children) == len(system.nodes):
             done.set()
 
@@ -80,11 +80,11 @@ operations_ok = 0
 
 
 @pytest.mark.parametrize("when", ["begin", "end"])
-def test_a_run_with_more_objects_than_are_read_does_not_hold(
+def test_too_many_json_objects_is_an_environment_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, when: str
 ) -> None:
-    """Also if it prints them when it is asked to end: what it said last is not known."""
-    monkeypatch.setattr(output, "MOST_SAID", 10)
+    """Even if the program prints them during shutdown, because its last messages are then unknown."""
+    monkeypatch.setattr(output, "MAX_EVENTS", 10)
     (tmp_path / "prints.py").write_text(PRINTS)
     file = tmp_path / "much.toml"
     file.write_text(FILE.format(directory=tmp_path, when=when))

@@ -1,4 +1,4 @@
-"""Links between the nodes of a user's program: faults hit what they say to each other, and are seen by our own looks."""
+"""Faults on the links between the nodes of a user's program, and the relay that lets the harness observe them."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ import pytest
 from kcontroller_chaos.catalogue import load_catalogue
 from pytest_kcontroller import KSystem, KSystems
 from pytest_kcontroller.cluster.capabilities import PEERS
-from pytest_kcontroller.cluster.nodes.program.peer_relay import NO_LINGER, WORD, PeerRelay
-from pytest_kcontroller.cluster.nodes.program.peers import LookTransport
+from pytest_kcontroller.cluster.nodes.program.kind import ProbeTransport
+from pytest_kcontroller.cluster.nodes.program.peer_relay import NO_LINGER, PROBE_MARKER, PeerRelay
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -27,9 +27,9 @@ from tests.tools.nothing_done import seen_where_nothing_is_done
 
 TALK = Path(__file__).parents[2] / "data" / "programs" / "talk.py"
 COMMAND = [sys.executable, TALK, "{zk}", "{id}", "{peers}", "{peer:0}"]
-STOCK = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
-ON_LINKS = {one.kind: one for one in reversed(STOCK) if PEERS in one.needs}
-"""Of each kind the first mode, which is on all links of the node."""
+BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
+ON_LINKS = {one.kind: one for one in reversed(BUILTIN) if PEERS in one.needs}
+"""The first mode of each fault kind, which affects all links of the node."""
 
 TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
     (
@@ -50,11 +50,11 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
     (("partition", 0, {"mode": "majority"}),),
     (("partition", 1, {"mode": "all"}),),
 )
-"""On links of their own: those between two nodes."""
+"""The faults in each group use different node pairs, so they can run together."""
 
 
-def assert_links_are_hit_and_seen(system: KSystem) -> None:
-    """Of three nodes of talk.py: what does nothing is not observed, and each kind of fault on links is."""
+def assert_link_faults_are_observed(system: KSystem) -> None:
+    """On three nodes of talk.py, no-op faults are not observed, and every kind of link fault is."""
     for node in system.nodes:
         for other in {*system.nodes} - {node}:
             system.wait_for_message(node, hears=other)
@@ -69,13 +69,13 @@ def assert_links_are_hit_and_seen(system: KSystem) -> None:
 
 @pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
-def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystems) -> None:
+def test_link_faults_between_programs_are_observed(kc_system: KSystems) -> None:
     system = kc_system(COMMAND, nodes=3, ready="port")
-    told = system.wait_for_message(1)
-    hosts = [told["peers"][name].rpartition(":")[0] for name in "012"]
+    message = system.wait_for_message(1)
+    hosts = [message["peers"][name].rpartition(":")[0] for name in "012"]
     assert hosts == ["127.2.2.1", "127.0.0.1", "127.2.2.3"], "proxies, and where it listens itself"
-    assert told["first"] == told["peers"]["0"]
-    assert_links_are_hit_and_seen(system)
+    assert message["first"] == message["peers"]["0"]
+    assert_link_faults_are_observed(system)
 
     joined = system.add_node()
     for other in system.nodes[:-1]:
@@ -84,7 +84,7 @@ def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystem
     system.wait_for_message(joined, lost=0)
     system.net.heal()
     with pytest.raises(
-        EnvironmentFailure, match=rf"node {joined} is connected with node 1 itself, at {told['peers']['1']}, "
+        EnvironmentFailure, match=rf"node {joined} is connected directly to node 1 at {message['peers']['1']}, "
     ):
         system.net.cut(joined, 1)
     system.net.heal()
@@ -97,27 +97,27 @@ def test_faults_hit_what_nodes_say_to_each_other_and_are_seen(kc_system: KSystem
 # --- the relay by itself
 
 
-class Told:
-    """A server that is not ours: what it was told on each connection, and how that ended."""
+class EchoProgram:
+    """A stand-in for the user's program. It records the data of each connection and how the connection ended."""
 
     def __init__(self, greeting: bytes = b"") -> None:
         self.connections: asyncio.Queue[tuple[bytes, str]] = asyncio.Queue()
         self._greeting = greeting
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answers what was said, in capitals, once there is no more of it."""
+        """Reads to the end, then echoes the data in upper case."""
         writer.write(self._greeting)
-        said, how = b"", "ended"
+        data, how = b"", "ended"
         try:
             while more := await reader.read(100_000):
-                said += more
+                data += more
         except ConnectionResetError:
             how = "broke"
-        self.connections.put_nowait((said, how))
-        if said == b"break":
+        self.connections.put_nowait((data, how))
+        if data == b"break":
             reset_at_close(writer)
         else:
-            writer.write(said.upper())
+            writer.write(data.upper())
         writer.close()
 
 
@@ -126,8 +126,8 @@ def reset_at_close(writer: asyncio.StreamWriter) -> None:
 
 
 @asynccontextmanager
-async def relayed(program: Told) -> AsyncIterator[Address]:
-    """Where a relay listens that stands before it."""
+async def relayed(program: EchoProgram) -> AsyncIterator[Address]:
+    """Yields the address of a relay in front of the program."""
     listening = await asyncio.start_server(program.serve, "127.0.0.1", 0)
     target = Address(*listening.sockets[0].getsockname()[:2])
     relay = await PeerRelay(Address("127.0.0.1", 0), target).start()
@@ -139,8 +139,8 @@ async def relayed(program: Told) -> AsyncIterator[Address]:
         await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()})
 
 
-async def said_to(address: Address, *pieces: bytes) -> bytes:
-    """And what comes back until the end."""
+async def exchange(address: Address, *pieces: bytes) -> bytes:
+    """Sends the pieces and returns the whole response."""
     reader, writer = await asyncio.open_connection(address.host, address.port)
     try:
         for piece in pieces:
@@ -152,7 +152,7 @@ async def said_to(address: Address, *pieces: bytes) -> bytes:
         writer.close()
 
 
-def in_time(work: Awaitable[None]) -> None:
+def run_with_timeout(work: Awaitable[None]) -> None:
     async def limited() -> None:
         async with within(scaled(10)):
             await work
@@ -160,31 +160,33 @@ def in_time(work: Awaitable[None]) -> None:
     asyncio.run(limited())
 
 
-@pytest.mark.parametrize("pieces", [[b"hello"], [WORD[:3], b"hello"], [WORD[:-1] + b"?"], [b"x" * 1_000_000]])
-def test_what_is_said_passes_as_it_is(pieces: list[bytes]) -> None:
+@pytest.mark.parametrize(
+    "pieces", [[b"hello"], [PROBE_MARKER[:3], b"hello"], [PROBE_MARKER[:-1] + b"?"], [b"x" * 1_000_000]]
+)
+def test_relay_forwards_data_unchanged(pieces: list[bytes]) -> None:
     async def run() -> None:
-        async with relayed(program := Told()) as address:
-            assert await said_to(address, *pieces) == b"".join(pieces).upper()
+        async with relayed(program := EchoProgram()) as address:
+            assert await exchange(address, *pieces) == b"".join(pieces).upper()
             assert await program.connections.get() == (b"".join(pieces), "ended")
 
-    in_time(run())
+    run_with_timeout(run())
 
 
 def test_a_program_may_speak_first() -> None:
     async def run() -> None:
-        async with relayed(Told(b"welcome\n")) as address:
+        async with relayed(EchoProgram(b"welcome\n")) as address:
             reader, writer = await asyncio.open_connection(address.host, address.port)
             assert await reader.readline() == b"welcome\n"
             writer.close()
 
-    in_time(run())
+    run_with_timeout(run())
 
 
 def test_a_reset_is_passed_on_to_either_side() -> None:
     async def run() -> None:
-        async with relayed(program := Told()) as address:
+        async with relayed(program := EchoProgram()) as address:
             with pytest.raises(ConnectionResetError):
-                await said_to(address, b"break")
+                await exchange(address, b"break")
             assert await program.connections.get() == (b"break", "ended")
             _, writer = await asyncio.open_connection(address.host, address.port)
             writer.write(b"half of")
@@ -193,20 +195,22 @@ def test_a_reset_is_passed_on_to_either_side() -> None:
             writer.close()
             assert (await program.connections.get())[1] == "broke"
 
-    in_time(run())
+    run_with_timeout(run())
 
 
-def test_we_are_answered_and_the_program_hears_nothing_of_it() -> None:
+def test_relay_serves_probes_without_involving_the_program() -> None:
     async def run() -> None:
-        async with relayed(program := Told()) as address:
-            client = RequestClient(LookTransport(), address)
+        async with relayed(program := EchoProgram()) as address:
+            client = RequestClient(ProbeTransport(), address)
             assert (await client.request(ApiVersionsRequest())).error_code == 0
             client.close()
-            assert await said_to(address) == b""
-            assert await said_to(address, WORD[:3]) == b"", "what a limit has left of it"
-            assert await said_to(address, WORD[:3], WORD[3:] + b"\xff\xff\xff\xff") == b"", "no frame: it is closed"
+            assert await exchange(address) == b""
+            assert await exchange(address, PROBE_MARKER[:3]) == b"", "a marker that limit_data truncated"
+            assert await exchange(address, PROBE_MARKER[:3], PROBE_MARKER[3:] + b"\xff\xff\xff\xff") == b"", (
+                "no frame: it is closed"
+            )
             assert program.connections.empty()
-            assert await said_to(address, b"is anybody there?") == b"IS ANYBODY THERE?"
+            assert await exchange(address, b"is anybody there?") == b"IS ANYBODY THERE?"
             assert program.connections.qsize() == 1
 
-    in_time(run())
+    run_with_timeout(run())

@@ -6,6 +6,7 @@ import asyncio
 import sys
 from pathlib import Path
 
+from pytest_kcontroller.cluster.hosts.local import LocalMachine
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
 from pytest_kcontroller.cluster.program import parse_program
@@ -13,24 +14,23 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
 
 
-def test_how_it_is_started_by_hand_has_what_it_was_told_and_no_secret(tmp_path: Path) -> None:
+def test_manual_start_command_shows_placeholders_but_no_secrets(tmp_path: Path) -> None:
     program = parse_program(
         [sys.executable, "servce.py", "{id}"], env={"ZK": "{zk}", "TOKEN": "s3cret"}, directory=str(tmp_path)
     )
     output = Output(tmp_path, RunStart.now(), print)
-    node = ProgramNode(0, program, {"zk": "127.1.1.250:99", "id": 0}, tmp_path, tmp_path / "w", lambda *_: None, output)
-    said = str(node.start_error("it ended with status 2", 1.0))
+    machine = LocalMachine(0, tmp_path / "w")
+    node = ProgramNode(program, {"zk": "127.1.1.250:99", "id": 0}, machine, tmp_path, lambda *_: None, output)
+    message = str(node.start_error("it exited with status 2", 1.0))
     output.stop()
     assert (
-        f"cd {tmp_path} && ZK=127.1.1.250:99 TOKEN=... {sys.executable} servce.py 0  # its ZooKeeper has ended" in said
+        f"cd {tmp_path} && ZK=127.1.1.250:99 TOKEN=... {sys.executable} servce.py 0  # this cluster's ZooKeeper"
+        in message
     )
-    assert (
-        f"-> there is no 'servce.py' in {tmp_path}, where it is started: another place is named with `directory`"
-        in said
-    )
+    assert f"-> 'servce.py' was not found in the working directory {tmp_path}: set `directory` to change it" in message
 
 
-ENDS_IN_ITS_OWN_WAY = """
+SAVES_ON_SIGINT = """
 import signal, sys
 signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGINT])
 print("ready", flush=True)
@@ -40,17 +40,17 @@ if signal.sigtimedwait([signal.SIGTERM], 0.3) is None:
 """
 
 
-def test_at_the_end_it_gets_its_own_signal_and_no_other(tmp_path: Path) -> None:
-    """By SIGTERM, which ends most programs at once, it could not save what it has."""
-    program = parse_program([sys.executable, "-c", ENDS_IN_ITS_OWN_WAY, "{zk}"], stop_signal="SIGINT")
+def test_shutdown_sends_only_the_programs_stop_signal(tmp_path: Path) -> None:
+    """SIGTERM would end this program before it saves its state."""
+    program = parse_program([sys.executable, "-c", SAVES_ON_SIGINT, "{zk}"], stop_signal="SIGINT")
     (tmp_path / "logs").mkdir()
     (tmp_path / "history").mkdir()
-    ends: list[int] = []
+    statuses: list[int] = []
 
     async def run() -> ProgramNode:
         output = Output(tmp_path / "history", RunStart.now(), print)
-        work = tmp_path / "work"
-        node = ProgramNode(0, program, {}, tmp_path, work, lambda _, status: ends.append(status), output)
+        machine = LocalMachine(0, tmp_path / "work")
+        node = ProgramNode(program, {}, machine, tmp_path, lambda _, status: statuses.append(status), output)
 
         async def ready(_: int) -> str | None:
             return None if node.has_printed("ready") else "it has not begun"
@@ -59,9 +59,9 @@ def test_at_the_end_it_gets_its_own_signal_and_no_other(tmp_path: Path) -> None:
         try:
             await node.wait_ready(ready)
         finally:
-            await node.end(scaled(10))
+            await node.shut_down(scaled(10))
             output.stop()
         return node
 
     assert asyncio.run(run()).has_printed("it has saved what it had")
-    assert ends == [0]
+    assert statuses == [0]

@@ -1,4 +1,4 @@
-"""A campaign on a program of the user's, as a person runs it: real ZooKeeper, real proxies, 40 lines with kazoo."""
+"""Campaigns on a small kazoo program, run from the command line with a real ZooKeeper and real proxies."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ when = "healed:asked"
 """
 
 
-def test_faults_hit_who_owns_the_znode_and_beliefs_are_in_the_history(tmp_path: Path) -> None:
+def test_faults_target_the_znode_owner_and_claims_are_recorded(tmp_path: Path) -> None:
     file = tmp_path / "mine.toml"
     file.write_text(FILE)
     done = campaign(file, out=tmp_path / "runs")
@@ -84,8 +84,8 @@ def test_faults_hit_who_owns_the_znode_and_beliefs_are_in_the_history(tmp_path: 
     assert {event["session"]: event["node"] for event in history.of(SessionGranted)}[frozen["session"]] == frozen[
         "node"
     ]
-    overlap_us = believed_by_both_us(history, frozen["node"])
-    assert overlap_us > 100_000, "who was frozen believed on for longer than its session lived"
+    overlap_us = dual_leadership_us(history, frozen["node"])
+    assert overlap_us > 100_000, "the paused node must claim leadership past its session"
     timeline = json.loads((run / "timeline.json").read_text())
     assert {entry["node"] for entry in timeline["sessions"] if entry["view"] == "zookeeper"} >= {0, 1}
 
@@ -104,8 +104,8 @@ time.sleep(600)
 """
 
 
-def test_a_program_that_is_never_ready_again_is_violated_and_no_environment_failure(tmp_path: Path) -> None:
-    """That its process runs again is the end of the fault."""
+def test_program_that_never_becomes_ready_again_is_a_violation(tmp_path: Path) -> None:
+    """The fault counts as healed once the process runs again, so this is not an environment error."""
     (tmp_path / "once.py").write_text(ONCE)
     head, _, faults = FILE.partition('id = "frozen"')
     assert faults
@@ -115,12 +115,12 @@ def test_a_program_that_is_never_ready_again_is_violated_and_no_environment_fail
     (tmp_path / "mine.toml").write_text(text)
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "nodes-stay-up: node 0 runs, and is not ready again: there is no znode /my/members/0" in done.stdout
+    assert "nodes-stay-up: node 0 runs, and is not ready again: znode /my/members/0 does not exist" in done.stdout
     value = verdicts(only_run(tmp_path / "runs"))
     assert [fault["status"] for fault in value["faults"]] == ["healed"]
 
 
-MORTAL = """\
+EXITS_ON_SESSION_LOSS = """\
 import sys, threading
 from kazoo.client import KazooClient
 client, lost = KazooClient(sys.argv[1], timeout=6), threading.Event()
@@ -132,8 +132,8 @@ sys.exit("the session has expired")
 """
 
 
-def test_a_program_that_ends_by_itself_is_shown_with_its_last_words(tmp_path: Path) -> None:
-    (tmp_path / "mortal.py").write_text(MORTAL)
+def test_unexpected_exit_is_reported_with_the_last_output(tmp_path: Path) -> None:
+    (tmp_path / "mortal.py").write_text(EXITS_ON_SESSION_LOSS)
     head, _, faults = FILE.partition('id = "frozen"')
     assert faults
     expiry = 'kind = "session_expiry"\nmode = "server"\ntarget = "node:0"\nat_s = 0.1\n'
@@ -142,14 +142,14 @@ def test_a_program_that_ends_by_itself_is_shown_with_its_last_words(tmp_path: Pa
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
     assert "nodes-stay-up: node 0 ended with status 1; it printed last: " in done.stdout
-    assert " | the session has expired (logs/node-0*.log, " in done.stdout, "kazoo has said something before"
+    assert " | the session has expired (logs/node-0*.log, " in done.stdout, "kazoo logs a line before it"
 
 
-def believed_by_both_us(history: History, frozen: int) -> int:
-    """From the other's belief that it leads until the frozen one gave up its own."""
-    said: list[dict[str, Any]] = [dict(event) for event in history.of(ProgramSaid)]
-    other = next(event for event in said if event["node"] != frozen and "leads" in event["said"])
-    gave_up = next(event for event in said if event["node"] == frozen and "follows" in event["said"])
+def dual_leadership_us(history: History, frozen: int) -> int:
+    """Returns the time from the other node's leadership claim until the paused node withdrew its own."""
+    messages: list[dict[str, Any]] = [dict(event) for event in history.of(ProgramSaid)]
+    other = next(event for event in messages if event["node"] != frozen and "leads" in event["said"])
+    gave_up = next(event for event in messages if event["node"] == frozen and "follows" in event["said"])
     return int(gave_up["at_us"]) - int(other["at_us"])
 
 
@@ -168,8 +168,8 @@ time.sleep(600)
 """
 
 
-def test_a_bounce_that_is_slower_than_the_session_says_both_times(tmp_path: Path) -> None:
-    """It was a kill and a start, so the run has not tested what it says."""
+def test_bounce_slower_than_the_session_timeout_reports_both_times(tmp_path: Path) -> None:
+    """Such a bounce is just a kill and a restart, so the run did not test what it should."""
     (tmp_path / "late.py").write_text(LATE)
     text = FILE.partition('id = "frozen"')[0] + 'kind = "bounce"\ntarget = "node:0"\nat_s = 0.1\n'
     text = text.replace("duration_s = 30", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
@@ -177,6 +177,6 @@ def test_a_bounce_that_is_slower_than_the_session_says_both_times(tmp_path: Path
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 6, done.stdout + done.stderr
     (fault,) = verdicts(only_run(tmp_path / "runs"))["faults"]
-    said = re.search(r"had expired: it took (\d+) ms to start, and the session timeout is 3000 ms", fault["why"])
-    assert said is not None, fault["why"]
-    assert int(said[1]) > 3000
+    match = re.search(r"had expired: it took (\d+) ms to start, and the session timeout is 3000 ms", fault["why"])
+    assert match is not None, fault["why"]
+    assert int(match[1]) > 3000

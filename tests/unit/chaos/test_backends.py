@@ -1,7 +1,8 @@
-"""The registry: what is asked of a backend before anything of it is imported or started."""
+"""The backend registry, which answers without importing or starting a backend."""
 
 from __future__ import annotations
 
+import asyncio
 import dataclasses
 from pathlib import Path
 
@@ -10,8 +11,14 @@ import pytest
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.runner.run import Options, check
-from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS, OPTIONAL
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, HOLDS
+from pytest_kcontroller.cluster.hosts.docker.host import DockerHost
 from pytest_kcontroller.cluster.hosts.docker.network import proxy_server_choice
+from pytest_kcontroller.cluster.hosts.local import LocalHost
+from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes
+from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.proxy.server_choice import (
     BINARY,
@@ -35,22 +42,22 @@ def test_a_campaign_needs_what_its_faults_need(tmp_path: Path) -> None:
     assert campaign(tmp_path, kill).needs == ()
     assert campaign(tmp_path, kill + hold).needs == (HOLDS,)
     assert campaign(tmp_path, '[[faults]]\nkind = "kill"\nwhen = "write:2"\n').needs == (CRASH_POINTS,)
-    drawn = '[generator]\nfaults = ["hold", "kill"]\nevery_s = [1, 2]\ncrash_points = 0.5\n'
-    assert campaign(tmp_path, drawn).needs == (CRASH_POINTS, HOLDS)
+    generated = '[generator]\nfaults = ["hold", "kill"]\nevery_s = [1, 2]\ncrash_points = 0.5\n'
+    assert campaign(tmp_path, generated).needs == (CRASH_POINTS, HOLDS)
 
 
-def test_a_backend_that_lacks_something_says_who_has_it() -> None:
-    bare = dataclasses.replace(backends.BACKENDS[0], name="bare", lacks=OPTIONAL)
+def test_missing_capability_error_names_the_backends_that_have_it() -> None:
+    bare = dataclasses.replace(backends.BACKENDS[0], name="bare", capabilities=())
     bare.check_has(())
-    with pytest.raises(NotOnThisBackend) as refused:
+    with pytest.raises(NotOnThisBackend) as caught:
         bare.check_has((HOLDS,), where="x.toml")
-    assert str(refused.value) == (
-        "x.toml: the backend bare has no hold points (a task of a node waits where it is told to)\n"
-        f"  -> use the backend {' or '.join(each.name for each in backends.BACKENDS if HOLDS not in each.lacks)}"
+    assert str(caught.value) == (
+        "x.toml: backend 'bare' does not support hold points (pausing a node's task at a named point)\n"
+        f"  -> use backend {' or '.join(each.name for each in backends.BACKENDS if HOLDS not in each.lacks)}"
     )
 
 
-def test_the_first_backend_that_has_everything_is_taken(tmp_path: Path) -> None:
+def test_selects_the_first_backend_that_can_run_the_campaign(tmp_path: Path) -> None:
     kill = '[[faults]]\nkind = "kill"\n'
     assert backends.first_able(campaign(tmp_path, f"{kill}at_s = 1\n")).name == backends.DEFAULT
     assert CRASH_POINTS not in backends.first_able(campaign(tmp_path, f'{kill}when = "write:2"\n')).lacks
@@ -69,14 +76,12 @@ def test_the_first_backend_that_has_everything_is_taken(tmp_path: Path) -> None:
         (Options(selectors={"offline": "offline"}), "", "--selector"),
     ],
 )
-def test_programs_are_told_nothing_that_is_for_our_nodes(
-    tmp_path: Path, options: Options, place: str, where: str
-) -> None:
-    """A run that passed over the mutant would say that it was found, or was not."""
+def test_rejects_builtin_node_options_for_a_program(tmp_path: Path, options: Options, place: str, where: str) -> None:
+    """A run that ignored the mutant would report a meaningless result for it."""
     of_program = campaign(tmp_path, '[system]\ncommand = "{python} -c pass {zk}"\n')
-    with pytest.raises(UsageError) as refused:
+    with pytest.raises(UsageError) as caught:
         check(of_program, options, place)
-    assert str(refused.value) == (
+    assert str(caught.value) == (
         f"{where}: is for nodes of ours, and [system] has programs of yours\n  -> leave it out"
     )
 
@@ -89,32 +94,45 @@ def no_proxies_named(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("no_proxies_named")
 @pytest.mark.parametrize(
-    ("variable", "said", "other"),
+    ("variable", "value", "other"),
     [
-        (CHOICE_VARIABLE, "http://127.0.0.1:8474", "a server of others"),
-        (URL_VARIABLE, "http://127.0.0.1:8474", "a server of others"),
-        (CHOICE_VARIABLE, "path", "a program of this machine"),
+        (CHOICE_VARIABLE, "http://127.0.0.1:8474", "an external Toxiproxy server"),
+        (URL_VARIABLE, "http://127.0.0.1:8474", "an external Toxiproxy server"),
+        (CHOICE_VARIABLE, "path", "a local Toxiproxy binary"),
     ],
 )
-def test_nodes_in_containers_have_no_proxies_outside_of_them(
-    variable: str, said: str, other: str, monkeypatch: pytest.MonkeyPatch
+def test_docker_rejects_a_proxy_server_outside_its_network(
+    variable: str, value: str, other: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That is said before an engine is looked for."""
-    monkeypatch.setenv(variable, said)
+    """The check needs no Docker engine."""
+    monkeypatch.setenv(variable, value)
     contained = next(each for each in backends.BACKENDS if each.containers)
-    where = rf"\${variable}: the proxies of nodes in containers are in the containers' network, and not on {other}"
+    where = (
+        rf"\${variable}: nodes in containers need their proxies inside the Docker network, so they cannot use {other}"
+    )
     with pytest.raises(NotOnThisBackend, match=where):
         contained.load().check(None)
 
 
 @pytest.mark.usefixtures("no_proxies_named")
-def test_nodes_in_containers_have_the_embedded_proxies_whatever_is_on_the_path(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_docker_ignores_a_toxiproxy_binary_on_the_path(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     binary = tmp_path / BINARY
     binary.touch(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
     assert (configured_server(), proxy_server_choice()) == (ServerChoice("path", str(binary)), ServerChoice("embedded"))
+
+
+def test_rejects_kafka_brokers_in_docker_before_anything_starts(tmp_path: Path) -> None:
+    with pytest.raises(NotOnThisBackend, match="Apache Kafka brokers cannot run in Docker containers"):
+        asyncio.run(RealCluster.start(ClusterSettings(), tmp_path, host=DockerHost(), kind=KafkaNodes))
+    assert not any(tmp_path.iterdir())
+
+
+def test_rejects_a_program_on_the_wrong_host(tmp_path: Path) -> None:
+    for image, host in (("", DockerHost()), ("serve:1", LocalHost())):
+        settings = ClusterSettings(program=Program(command=("serve", "{zk}"), image=image))
+        with pytest.raises(NotOnThisBackend, match="a program with an `image` must run in Docker"):
+            asyncio.run(RealCluster.start(settings, tmp_path, host=host))
 
 
 def test_an_unknown_backend_is_a_usage_error() -> None:

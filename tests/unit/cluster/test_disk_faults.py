@@ -1,4 +1,4 @@
-"""A directory that fails for real, and what was in it."""
+"""Failing and repairing a real directory."""
 
 from __future__ import annotations
 
@@ -19,28 +19,28 @@ def failed(tmp_path: Path) -> Path:
     return path
 
 
-def made_anew(path: Path, monkeypatch: pytest.MonkeyPatch, *, times: int) -> None:
-    """A process makes it, and writes there, just before it is put back."""
-    clear, seen = disk_faults._clear, []
+def recreate(path: Path, monkeypatch: pytest.MonkeyPatch, *, times: int) -> None:
+    """Simulates a writer that recreates the directory just before each repair attempt."""
+    clear, calls = disk_faults._clear, []
 
     def _clear(cleared: Path) -> None:
         clear(cleared)
-        seen.append(cleared)
-        if len(seen) <= times:
+        calls.append(cleared)
+        if len(calls) <= times:
             path.mkdir()
             (path / "other").write_text("y")
 
     monkeypatch.setattr(disk_faults, "_clear", _clear)
 
 
-def test_it_is_put_back_although_somebody_writes_there(failed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    made_anew(failed, monkeypatch, times=3)
-    disk_faults.mend(failed)
+def test_repair_retries_after_a_concurrent_write(failed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    recreate(failed, monkeypatch, times=3)
+    disk_faults.repair(failed)
     assert [file.name for file in failed.iterdir()] == ["file"]
-    disk_faults.mend(failed)
+    disk_faults.repair(failed)
 
 
-def test_who_never_stops_to_write_there_is_named(failed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    made_anew(failed, monkeypatch, times=disk_faults.TRIES)
-    with pytest.raises(EnvironmentFailure, match=r"log-dir-0: cannot be mended: Directory not empty"):
-        disk_faults.mend(failed)
+def test_repair_fails_if_a_writer_never_stops(failed: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    recreate(failed, monkeypatch, times=disk_faults.TRIES)
+    with pytest.raises(EnvironmentFailure, match=r"log-dir-0: cannot repair the directory: Directory not empty"):
+        disk_faults.repair(failed)

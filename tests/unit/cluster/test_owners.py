@@ -1,10 +1,10 @@
-"""The child that leads, by the names that recipes give their candidates."""
+"""Finding the winning child among the znode names that lock and election recipes use."""
 
 from __future__ import annotations
 
 import pytest
 
-from pytest_kcontroller.cluster.owners import foremost
+from pytest_kcontroller.cluster.owners import lowest_sequential
 
 
 @pytest.mark.parametrize(
@@ -17,4 +17,4 @@ from pytest_kcontroller.cluster.owners import foremost
     ],
 )
 def test_the_lowest_number_leads(children: list[str], first: str | None) -> None:
-    assert foremost(children) == first
+    assert lowest_sequential(children) == first

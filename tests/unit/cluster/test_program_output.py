@@ -1,4 +1,4 @@
-"""What a program prints: objects become events, everything else does no harm."""
+"""JSON objects that a program prints become events, and other output is harmless."""
 
 from __future__ import annotations
 
@@ -27,14 +27,14 @@ class Printing:
         self.reader.begin(0, "node-0", self.out, self.err)
 
     def events(self, printed: bytes) -> list[dict[str, object]]:
-        """Of a process that prints this and ends."""
+        """Returns the events of a process that prints this and exits."""
         with self.out.open("ab") as file:
             file.write(printed)
         asyncio.run(self.reader.settle("node-0"))
         return self.found()
 
     def found(self) -> list[dict[str, object]]:
-        """All that it said so far."""
+        """Returns the `program.said` events so far."""
         return [event for event in self.recorded() if event["kind"] == "program.said"]
 
     def recorded(self) -> list[dict[str, object]]:
@@ -44,9 +44,9 @@ class Printing:
 
 @pytest.fixture
 def printing(tmp_path: Path) -> Iterator[Printing]:
-    made = Printing(tmp_path)
-    yield made
-    made.reader.stop()
+    instance = Printing(tmp_path)
+    yield instance
+    instance.reader.stop()
 
 
 @pytest.mark.parametrize(
@@ -67,24 +67,24 @@ def printing(tmp_path: Path) -> Iterator[Printing]:
     ],
     ids=lambda text: repr(text[:12]),
 )
-def test_garbage_is_no_event_and_hides_none(printing: Printing, garbage: bytes) -> None:
+def test_garbage_is_skipped_without_hiding_events(printing: Printing, garbage: bytes) -> None:
     found = printing.events(b'{"n": 1}\n' + garbage + b'\n{"n": 2}\n')
     assert [event["said"] for event in found] == [{"n": 1}, {"n": 2}]
     assert not printing.failures
 
 
 @pytest.mark.parametrize(
-    ("printed", "told"),
+    ("printed", "summary"),
     [
         (b'{"n": 1}\n', ""),
-        (b"hello\n\n", "1 line was printed that is no JSON object; the first: hello"),
-        (b'INFO {"n": 1}\n{\n', '2 lines were printed that are no JSON object; the first: INFO {"n": 1}'),
-        (b"hello\n{\n} {\n", "3 lines were printed that are no JSON object; the first with a brace: {"),
+        (b"hello\n\n", "1 printed line was not a JSON object; the first: hello"),
+        (b'INFO {"n": 1}\n{\n', '2 printed lines were not JSON objects; the first: INFO {"n": 1}'),
+        (b"hello\n{\n} {\n", "3 printed lines were not JSON objects; the first with a brace: {"),
     ],
 )
-def test_of_lines_that_are_no_objects_the_most_telling_is_shown(printing: Printing, printed: bytes, told: str) -> None:
+def test_summary_quotes_the_most_useful_non_json_line(printing: Printing, printed: bytes, summary: str) -> None:
     printing.events(printed)
-    assert printing.reader.others(0) == told
+    assert printing.reader.non_json_summary(0) == summary
 
 
 TRACE = b"""\
@@ -103,7 +103,7 @@ Exception in thread "main" org.apache.zookeeper.KeeperException$SessionExpiredEx
         (b"", b"\x1b[31mno\n" + b"x" * 1000, ["\\x1b[31mno", "x" * 200 + "… (800 more characters)"]),
     ],
 )
-def test_the_last_words_of_a_process_are_kept(printing: Printing, out: bytes, err: bytes, last: list[str]) -> None:
+def test_records_the_last_lines_of_a_process(printing: Printing, out: bytes, err: bytes, last: list[str]) -> None:
     printing.out.write_bytes(out)
     printing.err.write_bytes(err)
     os.utime(printing.out, ns=(0, 0))
@@ -112,11 +112,11 @@ def test_the_last_words_of_a_process_are_kept(printing: Printing, out: bytes, er
     assert (ended["kind"], ended["seq"], ended["last"]) == ("program.ended", 0, last)
 
 
-def test_the_last_line_needs_no_end(printing: Printing) -> None:
+def test_last_line_needs_no_newline(printing: Printing) -> None:
     assert [event["said"] for event in printing.events(b'{"leads": "/l"}')] == [{"leads": "/l"}]
 
 
-def test_an_event_says_when_it_was_not_there_yet(printing: Printing) -> None:
+def test_event_has_the_interval_in_which_it_was_printed(printing: Printing) -> None:
     at = RunStart.now()
     (event, as_text) = printing.events(b'{"at_ns": %d}\n{"at_ns": "%d"}\n' % (at.monotonic_ns, at.monotonic_ns))
     assert event["writer"] == "node-0"
@@ -128,100 +128,96 @@ def test_an_event_says_when_it_was_not_there_yet(printing: Printing) -> None:
 @pytest.mark.parametrize(
     "at_ns", ["0", "-5", '"now"', '"0"', '"1795927856169333024"', "true", "1.5", "1795927856169333024", "9" * 30]
 )
-def test_a_time_that_is_not_of_this_run_is_none(printing: Printing, at_ns: str) -> None:
+def test_ignores_a_timestamp_outside_the_run(printing: Printing, at_ns: str) -> None:
     (event,) = printing.events(b'{"at_ns": %s}\n' % at_ns.encode())
     assert event["at_us"] is None
 
 
 @pytest.fixture
 def slow(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> Printing:
-    """It is read a line or two at a time, and only when the test looks."""
-    monkeypatch.setattr(output, "PIECE", 16)
+    """Reads a line or two per poll, and only polls when the test does."""
+    monkeypatch.setattr(output, "CHUNK_BYTES", 16)
     printing.reader._ended.set()
     printing.reader._thread.join()
     return printing
 
 
-def test_a_line_has_the_time_at_which_it_was_printed_however_late_it_is_read(slow: Printing) -> None:
+def test_event_time_is_independent_of_when_the_line_is_read(slow: Printing) -> None:
     with slow.out.open("ab", buffering=0) as out:
         out.write(b'{"n": 1}\n' * 100)
-        slow.reader._look()
-        slow.reader._look()
+        slow.reader._poll()
+        slow.reader._poll()
         not_yet_us = slow.reader.now_us()
-        slow.reader._look()
+        slow.reader._poll()
         out.write(b'{"leads": "/l"}\n')
-        slow.reader._look()
-        there_us = slow.reader.now_us()
+        slow.reader._poll()
+        printed_us = slow.reader.now_us()
         assert len(slow.found()) < 10
-        while slow.reader._look():
+        while slow.reader._poll():
             pass
     *burst, leads = slow.found()
     assert len(burst) == 100
-    assert not_yet_us <= int(str(leads["since_us"])) <= int(str(leads["t_us"])) <= there_us
+    assert not_yet_us <= int(str(leads["since_us"])) <= int(str(leads["t_us"])) <= printed_us
     assert all(int(str(event["t_us"])) < not_yet_us for event in burst)
     assert [event["seq"] for event in burst] == [*range(100)]
 
 
-def test_what_was_printed_before_somebody_asks_has_been_read(printing: Printing) -> None:
+def test_catch_up_reads_all_earlier_output(printing: Printing) -> None:
     printing.out.write_bytes(b'{"n": 1}\n' * 5000)
     asyncio.run(printing.reader.catch_up(60))
     assert len(printing.found()) == 5000
 
 
-def test_who_prints_more_than_can_be_read_is_told(slow: Printing) -> None:
+def test_catch_up_reports_a_backlog(slow: Printing) -> None:
     slow.out.write_bytes(b'{"n": 1}\n' * 5000)
-    with pytest.raises(EnvironmentFailure) as told:
+    with pytest.raises(EnvironmentFailure) as caught:
         asyncio.run(slow.reader.catch_up(0))
-    assert str(told.value) == (
-        f"{slow.out}: the program of node 0 prints more than can be read: of what it had printed, 45,000 bytes were not "
-        "read within 0 s\n  -> let it print less on stdout: what goes to stderr is kept, and nobody reads it"
+    assert str(caught.value) == (
+        f"{slow.out}: the program of node 0 prints faster than its output can be read: 45,000 bytes were still "
+        "unread after 0 s\n  -> print less on stdout; stderr is kept but not parsed"
     )
 
 
-def test_what_is_too_much_is_known_although_it_is_read_at_the_very_end(
-    slow: Printing, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(output, "MOST_SAID", 10)
+def test_event_limit_applies_to_output_read_at_stop(slow: Printing, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(output, "MAX_EVENTS", 10)
     slow.out.write_bytes(b'{"n": 1}\n' * 20)
     slow.reader.stop()
     assert slow.failures == [slow.reader.failure]
     assert len(slow.found()) == 10
 
 
-def test_a_history_that_cannot_be_written_is_told(printing: Printing) -> None:
+def test_reports_an_unwritable_history(printing: Printing) -> None:
     (printing.out.parent / "history" / "node-0.jsonl").mkdir()
     with printing.out.open("ab") as out:
         out.write(b'{"n": 1}\n')
     asyncio.run(printing.reader.settle("node-0"))
     (failure,) = printing.failures
-    assert failure.startswith("what the programs print cannot be recorded: [Errno 21] Is a directory: ")
+    assert failure.startswith("cannot record the output of the programs: [Errno 21] Is a directory: ")
 
 
-def test_who_prints_too_many_objects_is_told(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(output, "MOST_SAID", 10)
+def test_reports_too_many_json_objects(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(output, "MAX_EVENTS", 10)
     assert len(printing.events(b'{"n": 1}\n' * 20)) == 10
     assert printing.failures == [
-        "the program of node 0 has printed more than 10 JSON objects: print those that say what it believes"
+        "the program of node 0 has printed more than 10 JSON objects: print one only when its state changes"
     ]
 
 
-def test_who_fills_the_disk_is_told(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(output, "MOST_PRINTED", 1 << 20)
-    monkeypatch.setattr(output, "KEPT", 100)
+def test_reports_and_shortens_oversized_output(printing: Printing, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(output, "MAX_OUTPUT_BYTES", 1 << 20)
+    monkeypatch.setattr(output, "KEPT_BYTES", 100)
     printing.err.write_bytes(b"begin" + b"x" * (2 << 20) + b"end")
     printing.events(b"short")
-    left = printing.err.read_bytes()
-    assert left.startswith(b"beginxx") and left.endswith(b"xxend") and len(left) < 300
-    assert b"kcontroller has left out 2096960 bytes here" in left
+    remaining = printing.err.read_bytes()
+    assert remaining.startswith(b"beginxx") and remaining.endswith(b"xxend") and len(remaining) < 300
+    assert b"kcontroller omitted 2096960 bytes here" in remaining
     assert printing.out.read_bytes() == b"short"
     (failure,) = printing.failures
-    assert failure == "the program of node 0 has printed more than 1 MiB, which fills the disk: is it in a loop?"
+    assert failure == "the program of node 0 has printed more than 1 MiB, which could fill the disk: is it in a loop?"
 
 
-def test_a_text_is_found_once_all_of_it_is_there_and_nothing_is_read_twice(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(output, "AT_ONCE", 64)
+def test_search_finds_split_text_and_reads_only_new_data(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(output, "SEARCH_CHUNK_BYTES", 64)
     search = Search(tmp_path / "log", b"is ready")
     assert not search.finds(), "the file is not there"
     with (tmp_path / "log").open("wb", buffering=0) as log:
@@ -235,6 +231,6 @@ def test_a_text_is_found_once_all_of_it_is_there_and_nothing_is_read_twice(
         log.write(b"dy\n")
         assert search.finds()
         other = Search(tmp_path / "log", b"x\nit")
-        assert other.finds(), "over the end of a piece"
+        assert other.finds(), "across a chunk boundary"
     (tmp_path / "log").unlink()
     assert search.finds()

@@ -1,7 +1,7 @@
-"""What is in the image of the nodes: what a node imports here, as it is here, with the versions that are here.
+"""Lists the files for the node image: everything that a node imports in this environment.
 
-Files are copied, not installed: no package index is asked, and a node runs the code that its harness does, also where that
-is a clone. So the image's Python must be of the version of this one.
+The files are copied, not installed. The build therefore needs no package index, and nodes run the same code as the
+harness, even from a checkout. The image's Python version must match this one.
 """
 
 from __future__ import annotations
@@ -24,35 +24,32 @@ from pytest_kcontroller.plugin.manager import PATH_VARIABLE
 
 DISTRIBUTION = "pytest-kcontroller"
 EXTRAS = ("toxiproxy",)
-"""The embedded proxies run there too."""
-OURS = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos")
-"""As they are imported, which is not always where the distribution is."""
+"""The embedded proxy server also runs in the image."""
+OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos")
+"""Located by import, because an editable install keeps them outside the distribution."""
 NOT_NEEDED = ("pytest", "toxiproxy-python")
-"""By what runs in the image, unless the project wants it there."""
+"""Left out of the image unless the project asks for them."""
 REQUIREMENTS_VARIABLE = "KCONTROLLER_NODE_REQUIREMENTS"
 
 Files = dict[str, Path]
-"""Path in the image, relative -> path here."""
+"""Maps a relative path in the image to a local path."""
 
 
 def requirements() -> tuple[str, ...]:
-    """What the project wants in the image besides: names of installed distributions, or paths; blanks in quotes."""
+    """Returns the additional distributions and paths that the project asks for. A path with spaces must be quoted."""
     words = shlex.shlex(os.environ.get(REQUIREMENTS_VARIABLE, ""), posix=True, punctuation_chars=False)
     words.whitespace += ","
     words.whitespace_split, words.commenters = True, ""
     try:
         return tuple(words)
-    except ValueError as bad:
+    except ValueError as error:
         raise UsageError(
-            f"what is in the nodes' image cannot be read: {bad}", where=f"${REQUIREMENTS_VARIABLE}"
+            f"cannot parse the node image requirements: {error}", where=f"${REQUIREMENTS_VARIABLE}"
         ) from None
 
 
-def others(plugins: Sequence[str]) -> Files:
-    """What is not ours: dependencies, installed plugins, plugins by import name, and what `requirements` says.
-
-    Raises UsageError.
-    """
+def dependency_files(plugins: Sequence[str]) -> Files:
+    """Returns the files of dependencies, installed plugins, `plugins` and `requirements()`. Raises UsageError."""
     names = [point.dist.name for point in entry_points() if point.dist]
     folders = list[Path]()
     for wanted in requirements():
@@ -64,22 +61,22 @@ def others(plugins: Sequence[str]) -> Files:
         found |= _files_of(distribution)
     for module in plugins:
         top = module.partition(".")[0]
-        if top not in OURS:
+        if top not in OWN_PACKAGES:
             found |= _module(top)
     for folder in folders:
         found |= _folder(Path(folder))
     return found
 
 
-def ours() -> Files:
+def own_files() -> Files:
     found: Files = {}
-    for name in OURS:
+    for name in OWN_PACKAGES:
         found |= _module(name)
     return found
 
 
 def with_compiled(files: Mapping[str, Path]) -> Files:
-    """With what Python has compiled of them already: each node is a new process."""
+    """Adds the cached bytecode of the files, because every node start is a new process."""
     found = dict(files)
     for name, path in files.items():
         if path.suffix == ".py":
@@ -92,34 +89,34 @@ def with_compiled(files: Mapping[str, Path]) -> Files:
 def _with_dependencies(wanted: Iterable[str]) -> Iterator[Distribution]:
     from packaging.requirements import InvalidRequirement, Requirement
 
-    asked, seen = "a node's image", set[tuple[str, tuple[str, ...]]]()
+    root, seen = "the node image", set[tuple[str, tuple[str, ...]]]()
     try:
-        waiting = [(Requirement(each), asked) for each in wanted]
-    except InvalidRequirement as bad:
+        pending = [(Requirement(each), root) for each in wanted]
+    except InvalidRequirement as error:
         hint = "name an installed distribution, or the path of a package"
-        raise UsageError(f"is no name of a distribution: {bad}", where="kc_node_requirements", hint=hint) from None
-    given = set[str]()
-    while waiting:
-        requirement, by = waiting.pop()
+        raise UsageError(f"invalid distribution name: {error}", where="kc_node_requirements", hint=hint) from None
+    yielded = set[str]()
+    while pending:
+        requirement, required_by = pending.pop()
         extras = tuple(sorted(requirement.extras))
         name = _key(requirement.name)
-        if (name, extras) in seen or (name in NOT_NEEDED and by != asked):
+        if (name, extras) in seen or (name in NOT_NEEDED and required_by != root):
             continue
         seen.add((name, extras))
         try:
             distribution = importlib.metadata.distribution(requirement.name)
         except importlib.metadata.PackageNotFoundError:
             raise UsageError(
-                f"{requirement.name} is not installed here, and {by} is made of what is",
+                f"{requirement.name} is not installed here, but {required_by} needs it",
                 hint=f"pip install {requirement.name!r}, or leave it out of kc_node_requirements",
             ) from None
         for text in distribution.requires or ():
             needed = Requirement(text)
             marker = needed.marker
             if marker is None or any(marker.evaluate({"extra": extra}) for extra in (*extras, "")):
-                waiting.append((needed, distribution.name))
-        if name not in given:
-            given.add(name)
+                pending.append((needed, distribution.name))
+        if name not in yielded:
+            yielded.add(name)
             yield distribution
 
 
@@ -130,14 +127,14 @@ def _key(name: str) -> str:
 def _files_of(distribution: Distribution) -> Files:
     if distribution.files is None:
         raise UsageError(
-            f"{distribution.name} is installed in a way that does not say which files it has: there is no RECORD",
+            f"{distribution.name} does not list its installed files: there is no RECORD",
             hint="install it with pip, in a virtual environment",
         )
     found: Files = {}
     editable = _is_editable(distribution)
     for file in distribution.files:
         path = Path(str(distribution.locate_file(file)))
-        if file.suffix == ".pth":  # of others it does something at the start of a Python, as coverage's does
+        if file.suffix == ".pth":  # in a regular install it runs start-up code, as coverage's does
             found |= _editable(path, distribution.name) if editable else {}
         elif ".." not in file.parts and file.suffix != ".pyc" and path.is_file():
             found[file.as_posix()] = path
@@ -145,18 +142,18 @@ def _files_of(distribution: Distribution) -> Files:
 
 
 def _is_editable(distribution: Distribution) -> bool:
-    """As its installer has written down (PEP 610, PEP 660)."""
-    told = json.loads(distribution.read_text("direct_url.json") or "{}")
-    return bool(told.get("dir_info", {}).get("editable"))
+    """Reads the installer's record (PEP 610, PEP 660)."""
+    record = json.loads(distribution.read_text("direct_url.json") or "{}")
+    return bool(record.get("dir_info", {}).get("editable"))
 
 
 def _editable(pth: Path, name: str) -> Files:
-    """What an editable installation's .pth says: folders with packages."""
+    """Returns the packages in the directories that an editable install's .pth file lists."""
     found: Files = {}
     for line in pth.read_text(encoding="utf-8").splitlines():
         if line.startswith("import "):
             raise UsageError(
-                f"{name} is installed in a way that does not say where its files are: {pth.name}",
+                f"{name} is an editable install whose files cannot be located from {pth.name}",
                 hint="name the folders of its packages in kc_node_requirements",
             )
         for entry in sorted(Path(line).iterdir()) if line and Path(line).is_dir() else []:
@@ -166,13 +163,13 @@ def _editable(pth: Path, name: str) -> Files:
 
 
 def _module(name: str) -> Files:
-    """Of the top-level module or package `name`, as it would be imported here."""
+    """Returns the files of a top-level module or package, as this process would import it."""
     path = [*sys.path, *filter(None, os.environ.get(PATH_VARIABLE, "").split(os.pathsep))]
     spec = importlib.machinery.PathFinder.find_spec(name, path)
     if spec is None:
         raise UsageError(
             f"there is no module {name!r}",
-            hint="install it, or put its folder on PYTHONPATH: the nodes' image needs it",
+            hint="install it, or put its folder on PYTHONPATH: the node image needs it",
         )
     if spec.submodule_search_locations is None:
         return {} if spec.origin is None else _folder(Path(spec.origin))
@@ -183,12 +180,12 @@ def _module(name: str) -> Files:
 
 
 def _folder(path: Path) -> Files:
-    """A module, or all of a package's folder, under its own name. Raises UsageError."""
+    """Returns a module's file, or all files of a package directory. Raises UsageError."""
     if path.is_file():
         return {path.name: path}
     if not path.is_dir():
         hint = "name an installed distribution, or the path of a package"
-        raise UsageError(f"there is no {path}", where="kc_node_requirements", hint=hint)
+        raise UsageError(f"{path} does not exist", where="kc_node_requirements", hint=hint)
     path = path.resolve()
     files = [file for file in sorted(path.rglob("*")) if file.is_file() and "__pycache__" not in file.parts]
     return {file.relative_to(path.parent).as_posix(): file for file in files}

@@ -1,4 +1,4 @@
-"""The image of the nodes: a base with Python, and what contents.py says. Built once for each base and content."""
+"""Builds the node image from a Python base image and the files that contents.py lists, once per base and content."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.contents import Files, others, ours, with_compiled
+from pytest_kcontroller.cluster.hosts.docker.contents import Files, dependency_files, own_files, with_compiled
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine, pull
 
@@ -25,24 +25,26 @@ PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 BASE = f"python:{PYTHON}-slim"
 REPOSITORY = "kcontroller-node"
 LABEL = "kcontroller.node"
-PLACE = "/opt/kcontroller"
+INSTALL_DIR = "/opt/kcontroller"
 BUILD_S = 600
 KEPT, KEPT_FOR = 8, timedelta(hours=2)
-"""So many images, and so long after their last use: others on this machine may have them, and start more nodes of them."""
+"""An old image is removed only if it is not among the KEPT newest and was unused for KEPT_FOR. Another process may
+still start nodes from it.
+"""
 
 _NEVER = "0001-01-01T00:00:00Z"
 
 _SAME_PYTHON = (
     "import sys; here = '%d.%d' % sys.version_info[:2]; "
-    f"here == '{PYTHON}' or sys.exit(f'the base has Python {{here}}, and this is {PYTHON}')"
+    f"here == '{PYTHON}' or sys.exit(f'the base image has Python {{here}}, but {PYTHON} is required')"
 )
-"""Before anything is copied: a build that fails keeps what it has made so far, as an image without a name."""
+"""Runs before any COPY, because a failed build leaves its layers behind as a dangling image."""
 
 _COMPILE = (
-    f"import compileall; compileall.compile_dir('{PLACE}', quiet=1); "
+    f"import compileall; compileall.compile_dir('{INSTALL_DIR}', quiet=1); "
     "import pytest_kcontroller.node.process, pytest_kcontroller.infra.toxiproxy.api"
 )
-"""What was not compiled here is compiled once for all nodes."""
+"""Compiles the remaining modules once for all nodes."""
 
 
 def base() -> str:
@@ -50,22 +52,25 @@ def base() -> str:
 
 
 def node_image(plugins: Sequence[str]) -> str:
-    """Its name; built, if it is not there. Takes seconds then, and blocks.
+    """Returns the image's name. Builds the image first if it is missing, which blocks for several seconds.
 
-    Raises UsageError, EnvironmentFailure: there is no engine, or it cannot be built.
+    Raises UsageError, or EnvironmentFailure if there is no engine or the build fails.
     """
-    layers = [("others", with_compiled(others(plugins))), ("ours", with_compiled(ours()))]
+    layers = [("others", with_compiled(dependency_files(plugins))), ("ours", with_compiled(own_files()))]
     with engine() as client:
         name = image_name(client, layers)
-        if not use_again(client, name):
+        if not mark_used(client, name):
             _build(client, name, layers)
             _remove_old(client, name)
     return name
 
 
-def use_again(client: Any, name: str) -> bool:
-    """Whether it is there. Named once more it counts as used now, where the engine keeps the time of that: none has that of
-    a start, and one with containerd's image store has neither."""
+def mark_used(client: Any, name: str) -> bool:
+    """Returns True if the image exists, and tags it again to mark it as used.
+
+    No engine records when an image last started a container, and containerd's image store does not record tagging
+    either.
+    """
     from docker.errors import APIError, NotFound
 
     repository, _, tag = name.rpartition(":")
@@ -73,12 +78,12 @@ def use_again(client: Any, name: str) -> bool:
         return bool(client.api.tag(name, repository, tag))
     except NotFound:
         return False
-    except APIError:  # not everybody who may start containers may name images
+    except APIError:  # a user who may start containers may still not be allowed to tag images
         return bool(client.images.list(name=name))
 
 
 def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
-    """By all that makes it what it is. Raises EnvironmentFailure: the base is not there and cannot be had."""
+    """Returns a name derived from all inputs of the build. Raises EnvironmentFailure if the base is unavailable."""
     digest = hashlib.sha256(f"{_base_id(client)} {PYTHON} {_dockerfile()}".encode())
     for _, files in layers:
         for name, path in sorted(files.items()):
@@ -89,7 +94,7 @@ def image_name(client: Any, layers: Sequence[tuple[str, Files]]) -> str:
 
 
 def _base_id(client: Any) -> str:
-    """What its name means now: a base may be built anew under the same one."""
+    """Returns the base image's id, which changes if the base is rebuilt under the same name."""
     from docker.errors import APIError, ImageNotFound
 
     try:
@@ -97,20 +102,20 @@ def _base_id(client: Any) -> str:
             return str(client.images.get(base()).id)
         except ImageNotFound:
             return str(pull(client, base()).id)
-    except (APIError, OSError) as refused:
-        raise _unbuilt(refused, []) from None
+    except (APIError, OSError) as error:
+        raise _build_error(error, []) from None
 
 
 def _dockerfile() -> str:
-    """What changes rarely comes first: the engine keeps layers."""
+    """Puts the rarely changing steps first, so that the engine can reuse their layers."""
     return "\n".join(
         [
             f"FROM {base()}",
             f"RUN {json.dumps(['python3', '-c', _SAME_PYTHON])}",
             f"LABEL {LABEL}=",
-            f"ENV PYTHONPATH={PLACE} PYTHONUNBUFFERED=1",
-            f"COPY others {PLACE}",
-            f"COPY ours {PLACE}",
+            f"ENV PYTHONPATH={INSTALL_DIR} PYTHONUNBUFFERED=1",
+            f"COPY others {INSTALL_DIR}",
+            f"COPY ours {INSTALL_DIR}",
             f"RUN {json.dumps(['python3', '-c', _COMPILE])}",
             "",
         ]
@@ -120,7 +125,7 @@ def _dockerfile() -> str:
 def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
     from docker.errors import APIError
 
-    said: list[str] = []
+    output: list[str] = []
     try:
         steps = client.api.build(
             fileobj=_context(layers),
@@ -133,16 +138,18 @@ def _build(client: Any, name: str, layers: Sequence[tuple[str, Files]]) -> None:
             decode=True,
         )
         for step in steps:
-            said.append(str(step.get("stream", "")).strip())
+            output.append(str(step.get("stream", "")).strip())
             if "error" in step:
-                raise _unbuilt(step["error"], said)
-    except (APIError, OSError) as refused:  # the second: the engine does not answer any more
-        raise _unbuilt(refused, said) from None
+                raise _build_error(step["error"], output)
+    except (APIError, OSError) as error:  # OSError: the engine stopped responding
+        raise _build_error(error, output) from None
 
 
 def _remove_old(client: Any, name: str) -> None:
-    """Each change of what is installed makes a new one. What a container has stays, as does `name`, which was just built.
-    Others may be doing the same: what cannot be removed is theirs, and no start fails for it."""
+    """Removes old node images, except `name` and images that a container uses.
+
+    Errors are ignored, because another process may be removing the same images.
+    """
     from docker.errors import APIError
 
     with suppress(APIError, OSError):
@@ -156,46 +163,46 @@ def _remove_old(client: Any, name: str) -> None:
 
 
 def last_used(attributes: Mapping[str, Any]) -> datetime:
-    """Of what an engine says of an image: when it was named last, or made, if it knows no more."""
+    """Returns when the image was last tagged, or otherwise when it was created."""
     times = ((attributes.get("Metadata") or {}).get("LastTagTime"), attributes.get("Created"), _NEVER)
     return max(datetime.fromisoformat(time) for time in times if time)
 
 
 def unused(used: Mapping[T, datetime]) -> list[T]:
-    """By when each was used last, as the engine's clock has it: the newest one is of now."""
+    """Returns the images to remove. Ages are measured from the newest image, so only the engine's clock matters."""
     newest_first = sorted(used, key=used.__getitem__, reverse=True)
     return [image for image in newest_first[KEPT:] if used[newest_first[0]] - used[image] > KEPT_FOR]
 
 
 _HINT = (
-    f"the base needs Python {PYTHON} as python3 and the libraries of this machine's architecture; another one is named with "
-    f"${BASE_VARIABLE}, or pytest's --kc-node-base. Proxies and relays are in this image too, also where nodes are in yours"
+    f"the base image needs Python {PYTHON} as python3 and this machine's architecture; choose another with "
+    f"${BASE_VARIABLE} or pytest's --kc-node-base. Proxies and relays use this image even if the nodes use yours"
 )
 
 
-def _unbuilt(error: object, said: Sequence[str]) -> EnvironmentFailure:
-    why = str(getattr(error, "explanation", None) or error).strip()
-    what = "\n".join([f"the nodes' image cannot be built: {why}", *list(filter(None, said))[-5:]])
-    return EnvironmentFailure(what, where=base(), hint=_HINT)
+def _build_error(error: object, output: Sequence[str]) -> EnvironmentFailure:
+    reason = str(getattr(error, "explanation", None) or error).strip()
+    message = "\n".join([f"cannot build the node image: {reason}", *list(filter(None, output))[-5:]])
+    return EnvironmentFailure(message, where=base(), hint=_HINT)
 
 
 def _context(layers: Sequence[tuple[str, Mapping[str, Path]]]) -> io.BytesIO:
-    """What the engine is sent; times stay, since Python knows by them what it has compiled."""
+    """Returns the build context. It keeps modification times, which Python uses to validate bytecode."""
     context = io.BytesIO()
-    with tarfile.open(fileobj=context, mode="w", dereference=True) as tar:  # some installers make links to their cache
+    with tarfile.open(fileobj=context, mode="w", dereference=True) as tar:  # some installers symlink to their cache
         text = _dockerfile().encode()
         info = tarfile.TarInfo("Dockerfile")
         info.size = len(text)
         tar.addfile(info, io.BytesIO(text))
         for layer, files in layers:
             for name, path in sorted(files.items()):
-                tar.add(path, f"{layer}/{name}", recursive=False, filter=_everybodys)
+                tar.add(path, f"{layer}/{name}", recursive=False, filter=_world_readable)
     context.seek(0)
     return context
 
 
-def _everybodys(info: tarfile.TarInfo) -> tarfile.TarInfo:
-    """Nodes run as whoever runs the harness."""
+def _world_readable(info: tarfile.TarInfo) -> tarfile.TarInfo:
+    """Makes the file world-readable, because nodes run as the user who runs the harness."""
     info.uid = info.gid = 0
     info.uname = info.gname = ""
     info.mode = 0o644

@@ -1,4 +1,4 @@
-"""Which of the nodes' images are removed when there is a new one."""
+"""Which old node images are removed after a build."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import pytest
 from pytest_kcontroller.cluster.hosts.docker.image import KEPT, KEPT_FOR, last_used, unused
 
 NOW = datetime(2026, 12, 1, tzinfo=UTC)
-MADE = "2026-11-30T12:00:00.5Z"
+CREATED = "2026-11-30T12:00:00.5Z"
 
 
-def test_those_used_last_stay_and_whatever_somebody_may_still_use() -> None:
+def test_keeps_the_newest_and_the_recently_used_images() -> None:
     recent = {f"recent-{number}": NOW - number * timedelta(minutes=5) for number in range(KEPT + 2)}
     old = {f"old-{number}": NOW - KEPT_FOR - (number + 1) * timedelta(days=1) for number in range(KEPT + 2)}
     assert unused({}) == []
@@ -30,9 +30,9 @@ def test_those_used_last_stay_and_whatever_somebody_may_still_use() -> None:
         ({}, (12, 0, 0, 500000)),
     ],
 )
-def test_an_image_was_used_when_it_was_named_last(more: dict[str, object], expected: tuple[int, ...]) -> None:
-    assert last_used({"Created": MADE, **more}) == datetime(2026, 11, 30, *expected, tzinfo=UTC)
+def test_last_use_is_the_last_tag_time(more: dict[str, object], expected: tuple[int, ...]) -> None:
+    assert last_used({"Created": CREATED, **more}) == datetime(2026, 11, 30, *expected, tzinfo=UTC)
 
 
-def test_an_image_of_which_an_engine_knows_nothing_is_the_oldest() -> None:
+def test_image_without_timestamps_is_the_oldest() -> None:
     assert last_used({}) == last_used({"Created": "", "Metadata": None}) < NOW - timedelta(days=365_000)

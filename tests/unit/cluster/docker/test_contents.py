@@ -1,4 +1,4 @@
-"""What is copied into the nodes' image of what is installed here."""
+"""Copying installed distributions into the node image."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, others, requirements
+from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE, dependency_files, requirements
 from pytest_kcontroller.errors import UsageError
 
 
@@ -18,24 +18,26 @@ def site(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 
 def install(site: Path, name: str, files: dict[str, str], *, editable: bool = False, record: bool = True) -> None:
-    facts = f"{name.replace('-', '_')}-1.dist-info"
+    dist_info = f"{name.replace('-', '_')}-1.dist-info"
     url = {"url": "file:///x", "dir_info": {"editable": editable}}
-    files = {**files, f"{facts}/METADATA": f"Name: {name}\nVersion: 1\n", f"{facts}/direct_url.json": json.dumps(url)}
+    files = {
+        **files,
+        f"{dist_info}/METADATA": f"Name: {name}\nVersion: 1\n",
+        f"{dist_info}/direct_url.json": json.dumps(url),
+    }
     for file, text in files.items():
         (site / file).parent.mkdir(exist_ok=True)
         (site / file).write_text(text)
     if record:
-        (site / facts / "RECORD").write_text("".join(f"{file},,\n" for file in files))
+        (site / dist_info / "RECORD").write_text("".join(f"{file},,\n" for file in files))
 
 
 def wanted(monkeypatch: pytest.MonkeyPatch, text: str) -> set[str]:
     monkeypatch.setenv(REQUIREMENTS_VARIABLE, text)
-    return {*others(())}
+    return {*dependency_files(())}
 
 
-def test_what_runs_at_the_start_of_a_python_is_no_sign_of_an_editable_package(
-    site: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_pth_file_alone_does_not_mark_an_editable_install(site: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     code = site / "code" / "edited"
     code.mkdir(parents=True)
     (code / "__init__.py").write_text("")
@@ -44,25 +46,27 @@ def test_what_runs_at_the_start_of_a_python_is_no_sign_of_an_editable_package(
     install(site, "kc-found", {"__editable__.kc_found.pth": "import finder\n"}, editable=True)
     assert "kc_hooked.py" in wanted(monkeypatch, "kc-hooked")
     assert "edited/__init__.py" in wanted(monkeypatch, "kc-edited")
-    with pytest.raises(UsageError, match="does not say where its files are"):
+    with pytest.raises(UsageError, match="whose files cannot be located"):
         wanted(monkeypatch, "kc-found")
 
 
-def test_pytest_is_there_where_a_plugin_wants_it(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_pytest_is_included_only_on_request(monkeypatch: pytest.MonkeyPatch) -> None:
     assert "pytest/__init__.py" not in wanted(monkeypatch, "")
     assert "pytest/__init__.py" in wanted(monkeypatch, "pytest")
 
 
-def test_a_path_may_have_blanks(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_path_may_contain_spaces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(REQUIREMENTS_VARIABLE, "numpy>=1,'/my project/rules'\n./it")
     assert requirements() == ("numpy>=1", "/my project/rules", "./it")
 
 
 @pytest.mark.parametrize(
-    ("text", "says"),
-    [("!!", "is no name of a distribution"), ("kc-bare", "there is no RECORD"), ("'x", "cannot be read")],
+    ("text", "message"),
+    [("!!", "invalid distribution name"), ("kc-bare", "there is no RECORD"), ("'x", "cannot parse")],
 )
-def test_what_cannot_be_copied_is_said(site: Path, monkeypatch: pytest.MonkeyPatch, text: str, says: str) -> None:
+def test_rejects_a_requirement_that_cannot_be_copied(
+    site: Path, monkeypatch: pytest.MonkeyPatch, text: str, message: str
+) -> None:
     install(site, "kc-bare", {}, record=False)
-    with pytest.raises(UsageError, match=says):
+    with pytest.raises(UsageError, match=message):
         wanted(monkeypatch, text)
