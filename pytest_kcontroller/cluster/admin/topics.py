@@ -39,8 +39,8 @@ def check_topic(
     nodes: Sequence[int],
 ) -> None:
     """Validates a new topic as AdminZkClient.validateTopicCreate does. Raises UsageError."""
-    if (why := topic_name_error(name)) is not None:
-        raise UsageError(why, hint=RULE)
+    if (problem := topic_name_error(name)) is not None:
+        raise UsageError(problem, hint=RULE)
     for key, number, maximum in (
         ("partitions", partitions, MOST_PARTITIONS),
         ("replication_factor", replication_factor, len(nodes)),

@@ -45,7 +45,8 @@ def test_repair_restores_files_and_wipe_removes_them(on_backend: Any) -> None:
         (
             1,
             "log-dir-0",
-            "node 1 has only one log directory, which is its whole disk\n  -> use the name '', or start the cluster with more",
+            "node 1 has only one log directory, which is its whole disk\n"
+            "  -> use the name '', or start the cluster with more",
         ),
     ],
     ids=["of-several", "of-one"],

@@ -104,13 +104,13 @@ class Mixed:
             self.kcluster.expire_session(controller, "natural")
         self.until(lambda: controller in self.live(), self.live)
 
-    def pass_to(self, theirs: bool, how: Callable[[], None]) -> None:
+    def pass_to(self, to_kafka: bool, how: Callable[[], None]) -> None:
         """Deposes the controller with `how`, and pauses the other side so that the chosen side wins the election."""
         how()
         with self.paused(kafka=not to_kafka):
-            while (now := self.controller()) is None or (now == KAFKA) is not theirs:
+            while (now := self.controller()) is None or (now == KAFKA) is not to_kafka:
                 if now is not None:
-                    self.delete() if theirs else self.zk.delete("/controller")  # a paused broker sets no new watch
+                    self.delete() if to_kafka else self.zk.delete("/controller")  # a paused broker sets no new watch
                 self.until(lambda: self.controller() is not None, self.live)
         self.until(lambda: not self.leaderless(), self.leaderless)
 
@@ -168,12 +168,12 @@ def test_controller_moves_between_builtin_nodes_and_kafka(
     for topic, assignment in TOPICS.items():
         mixed.create(topic, assignment)
     for number, how in enumerate((mixed.delete, mixed.kill, mixed.expire, mixed.delete, mixed.delete)):
-        for side, theirs in (("theirs", True), ("ours", False)):
-            mixed.pass_to(to_kafka=theirs, how=how)
-            made = f"made-by-{side}-{number}"
-            mixed.create(made, {0: (0, 1), 1: (KAFKA,)})
-            mixed.kafka_leads(made, 1)
-            mixed.builtin_leads(made)
+        for side, to_kafka in (("theirs", True), ("ours", False)):
+            mixed.pass_to(to_kafka=to_kafka, how=how)
+            name = f"made-by-{side}-{number}"
+            mixed.create(name, {0: (0, 1), 1: (KAFKA,)})
+            mixed.kafka_leads(name, 1)
+            mixed.builtin_leads(name)
     assert kcluster.controller_epoch > 10
     check_kafka_tools(mixed, release, tmp_path)
     check_kafka_leader_shrinks_isr(mixed)
