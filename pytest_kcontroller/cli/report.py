@@ -52,13 +52,13 @@ def run(args: argparse.Namespace) -> int:
     except ImportError as missing:
         raise MissingExtraError("kcontroller report", "reports") from missing
     from kcontroller_reports.report import check_output, write_report
-    from kcontroller_reports.scan import Found, check_directories, find_runs
+    from kcontroller_reports.scan import ScanResult, check_directories, find_runs
     from kcontroller_reports.session import spark_session
     from pytest_kcontroller.cli._output import documented
 
     check_directories(args.directories)
     check_output(args.out)
-    found = Found((), ())
+    found = ScanResult((), ())
     with documented(lambda status: _print_json(args, status, runs=len(found.places), remarks=found.remarks)):
         _say("looking for runs")
         found = find_runs(args.directories)
@@ -79,15 +79,15 @@ def run(args: argparse.Namespace) -> int:
 def _tell(args: argparse.Namespace, remarks: Sequence[str], report: Report) -> None:
     """What the report says first, and where its parts are."""
     from kcontroller_reports.markdown import append_summary
-    from kcontroller_reports.overview import block_text
+    from kcontroller_reports.overview import overview_text
     from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
 
     for remark in report.remarks:
         _remark(remark)
-    print(block_text(report.block))
+    print(overview_text(report.overview))
     if github := os.environ.get("GITHUB_STEP_SUMMARY"):
         try:
-            append_summary(Path(github), report.summary, report.block)
+            append_summary(Path(github), report.summary, report.overview)
         except OSError as failed:
             print(
                 f"{github}: cannot be written ({failed.strerror}); report.md is not in the step summary",

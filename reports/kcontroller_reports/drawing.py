@@ -98,7 +98,7 @@ _RC: Final[dict[Any, Any]] = {
 }
 
 
-class Kinds:
+class FaultStyles:
     """The colour and hatch of each kind of fault. They are the same in every plot and every report."""
 
     def __init__(self, kinds: Sequence[str]) -> None:

@@ -94,7 +94,7 @@ def build_overview(summary: Summary) -> Overview:
     )
 
 
-def block_text(overview: Overview, *, width: int = 118) -> str:
+def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for a terminal, without a final newline. Control characters are escaped."""
     lines = [*_wrapped("kcontroller  " + "  ·  ".join((overview.title, *overview.header)), width)]
     lines += _wrapped("VERDICT  " + " · ".join(text for _, text in overview.verdicts), width)

@@ -15,7 +15,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup
 
 from kcontroller_reports.descriptions import describe, descriptions
-from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, Kinds
+from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
 from kcontroller_reports.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.formatting import as_sentence, milliseconds, pluralize, run_time, seconds, shorten
 from kcontroller_reports.overview import RECOVERY_ENDS, Overview, RecoveryLines
@@ -55,7 +55,7 @@ class SetupFigures:
 
 def page_html(summary: Summary, overview: Overview) -> str:
     """Renders the page. This reads the timeline of each run that is shown."""
-    kinds = Kinds([row.fault.partition(":")[0] for row in summary.fault_kinds])
+    kinds = FaultStyles([row.fault.partition(":")[0] for row in summary.fault_kinds])
     selected = build_run_details(summary, overview, kinds)
     environment = Environment(
         loader=PackageLoader("kcontroller_reports"),
@@ -109,7 +109,7 @@ def page_html(summary: Summary, overview: Overview) -> str:
     )
 
 
-def _figures(summary: Summary, overview: Overview, setup: Setup, kinds: Kinds) -> SetupFigures:
+def _figures(summary: Summary, overview: Overview, setup: Setup, kinds: FaultStyles) -> SetupFigures:
     recovery = [row for row in summary.recovery if row.setup == setup.name]
     times = {row.fault: row.times for row in recovery if row.times}
     of_kinds = tuple(row for row in summary.fault_kinds if row.setup == setup.name)

@@ -20,7 +20,7 @@ from kcontroller_reports.drawing import (
     TEXT,
     VIOLATED,
     ZOMBIE,
-    Kinds,
+    FaultStyles,
     figure,
     node_colour,
     svg,
@@ -162,7 +162,7 @@ class _Gantt(FaultLayout):
         )
         self.axes.add_patch(frame)
 
-    def fault(self, lane: _Lane, fault: Fault, kinds: Kinds, *, named: bool) -> None:
+    def fault(self, lane: _Lane, fault: Fault, kinds: FaultStyles, *, named: bool) -> None:
         begin, end = self.bar(fault)
         colour = kinds.colour(fault.kind)
         if begin > self.from_us or end < self.to_us:  # shading the whole plot would add no information
@@ -241,7 +241,7 @@ class View:
         return sorted({span.node: None for span in spans if span.node is not None})[: self.layout.nodes]
 
 
-def timeline_svg(timeline: Timeline, kinds: Kinds, view: View, *, label: str) -> str:
+def timeline_svg(timeline: Timeline, kinds: FaultStyles, view: View, *, label: str) -> str:
     """Plots faults, controllers, owners, leaders and both views of each session. Empty lanes are left out."""
     begin, end, layout = view.from_us, min(view.to_us, timeline.to_us), view.layout
     faults = [fault for fault in timeline.faults if fault.status != SKIPPED and view.shows(fault)]
@@ -410,7 +410,7 @@ _MAX_POINTS = 300
 _MIN_US = 1_000.0
 
 
-def recovery_svg(times: Mapping[str, Sequence[float]], kinds: Kinds) -> str:
+def recovery_svg(times: Mapping[str, Sequence[float]], kinds: FaultStyles) -> str:
     """Plots each recovery time on a logarithmic axis, one row per fault kind and mode. Five or more values get a box."""
     rows = list(times.items())
     finite = [value for values in times.values() for value in values if not math.isinf(value)]
@@ -455,7 +455,7 @@ def recovery_svg(times: Mapping[str, Sequence[float]], kinds: Kinds) -> str:
         )
 
 
-def _box(axes: Axes, y: float, values: Sequence[float], kinds: Kinds, kind: str) -> None:
+def _box(axes: Axes, y: float, values: Sequence[float], kinds: FaultStyles, kind: str) -> None:
     if len(values) < 5:
         return
     q1, q2, q3 = (max(nearest_rank(values, q), _MIN_US) / 1e6 for q in (0.25, 0.5, 0.75))

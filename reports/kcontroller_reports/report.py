@@ -34,7 +34,7 @@ class Report:
 
     page: Path
     summary: Summary
-    block: Overview
+    overview: Overview
     remarks: tuple[str, ...]
 
 
@@ -108,7 +108,7 @@ def write_report(
         _replace(destination, new, unfinished / "older")
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
-    return Report(page=out / PAGE, summary=summary, block=block, remarks=run_remarks)
+    return Report(page=out / PAGE, summary=summary, overview=block, remarks=run_remarks)
 
 
 def _remarks(rows: DataFrame) -> tuple[str, ...]:

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.drawing import Kinds
+from kcontroller_reports.drawing import FaultStyles
 from kcontroller_reports.failures import Consequence, Failure
 from kcontroller_reports.overview import FailureLines, Overview
 from kcontroller_reports.plots import NARROW, WIDE, View, timeline_svg
@@ -70,7 +70,7 @@ class RunDetails:
     failing: int  # the number of failed runs, of which at most SHOWN_FAILING_RUNS are plotted
 
 
-def build_run_details(summary: Summary, overview: Overview, kinds: Kinds) -> RunDetails:
+def build_run_details(summary: Summary, overview: Overview, kinds: FaultStyles) -> RunDetails:
     """Reads and plots the timelines of the runs that the page shows."""
     failing = [run for run in summary.runs if run.outcome not in (Outcome.HELD, "unfinished")]
     plots = [
@@ -97,7 +97,7 @@ def _shown_runs(summary: Summary, failing: Sequence[Run]) -> list[Run]:
     return [*worst, *list(held.values())[:SHOWN_HELD_RUNS]]
 
 
-def _run_plot(anchor: str, run: Run, kinds: Kinds) -> RunPlot:
+def _run_plot(anchor: str, run: Run, kinds: FaultStyles) -> RunPlot:
     timeline = read_timeline(Path(run.directory))
     if isinstance(timeline, str):
         return RunPlot(anchor, run, None, "", timeline)
@@ -111,7 +111,7 @@ def _run_plot(anchor: str, run: Run, kinds: Kinds) -> RunPlot:
 
 
 def _card(
-    lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: Kinds
+    lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: FaultStyles
 ) -> Card:
     timeline = plot_of_run.timeline if plot_of_run else None
     window = _window(failure, faults, timeline) if timeline else None
@@ -134,7 +134,7 @@ def _card(
     )
 
 
-def _window_view(timeline: Timeline, window: Window, kinds: Kinds) -> WindowView:
+def _window_view(timeline: Timeline, window: Window, kinds: FaultStyles) -> WindowView:
     at = next((n for n, event in enumerate(window.events) if event.witness and event.t_us >= window.at_us), None)
     if at is None:
         at = next((n for n, event in enumerate(window.events) if event.t_us >= window.at_us), len(window.events))

@@ -27,7 +27,7 @@ class RunLocation:
 
 
 @dataclass(frozen=True, slots=True)
-class Found:
+class ScanResult:
     """The run directories, sorted by path, and a remark for each thing that could not be used."""
 
     places: tuple[RunLocation, ...]
@@ -47,7 +47,7 @@ def check_directories(directories: Iterable[Path]) -> None:
 _ERRNO_MESSAGES = {errno.ENOENT: "there is no such directory", errno.ENOTDIR: "this is not a directory"}
 
 
-def find_runs(directories: Iterable[Path]) -> Found:
+def find_runs(directories: Iterable[Path]) -> ScanResult:
     """Searches the directories recursively. Problems inside them become remarks.
 
     Raises UsageError as `check_directories` does.
@@ -68,7 +68,7 @@ def find_runs(directories: Iterable[Path]) -> Found:
             problems, read_error = _check_history(folder / "history")
             remarks.extend(problems)
             places[path] = RunLocation(path=path, shown=str(folder), read_error=read_error)
-    return Found(places=tuple(places[path] for path in sorted(places)), remarks=tuple(remarks))
+    return ScanResult(places=tuple(places[path] for path in sorted(places)), remarks=tuple(remarks))
 
 
 def _run_directories(top: Path, remarks: list[str]) -> list[Path]:

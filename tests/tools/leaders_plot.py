@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 import kcontroller_reports
-from kcontroller_reports.drawing import NODE_COLOURS, Kinds
+from kcontroller_reports.drawing import NODE_COLOURS, FaultStyles
 from kcontroller_reports.page import node_hues
 from kcontroller_reports.plots import WIDE, View, timeline_svg
 from kcontroller_reports.timelines import read_timeline
@@ -27,7 +27,7 @@ def picture(run: Path) -> str:
     begin, end = min(fault.from_us for fault in timeline.faults), max(fault.to_us for fault in timeline.faults)
     margin = (end - begin) // 4
     view = View(max(timeline.from_us, begin - margin), min(timeline.to_us, end + margin), WIDE, window)
-    kinds = Kinds([fault.kind for fault in timeline.faults])
+    kinds = FaultStyles([fault.kind for fault in timeline.faults])
     drawn = timeline_svg(timeline, kinds, view, label="two believe that they lead")
     colours = re.findall(r"--[a-z0-9-]+: [^;]+;", STYLE.read_text(encoding="utf-8").partition("@media")[0])
     colours += [f"--node-{number}: hsl({hue} 45% 84%);" for number, hue in enumerate(node_hues(NODE_COLOURS))]

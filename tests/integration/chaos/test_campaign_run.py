@@ -184,7 +184,7 @@ def test_a_node_that_ends_by_itself_is_not_held(tmp_path: Path, monkeypatch: pyt
     plugin = ("--plugin", "crasher_plugin", "--selector", "offline=crasher")
     done = campaign(tmp_path / "crash.toml", *plugin, out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "ended with status 3" in done.stdout
+    assert "exited with status 3" in done.stdout
     assert "overloaded" not in done.stdout
 
 

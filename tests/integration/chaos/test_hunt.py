@@ -396,4 +396,4 @@ def test_what_was_found_is_said_where_it_cannot_be_kept(tmp_path: Path, capsys: 
     said = capsys.readouterr()
     assert "zombie seed 7: violated, and it could not be kept" in said.out
     assert "--seeds 7 --backend sim --mutant KAFKA-6082" in said.out
-    assert "no run directory can be made" in said.err
+    assert "cannot create a run directory" in said.err

@@ -137,7 +137,7 @@ def test_a_broker_that_halts_with_a_log_directory_left_does_not_stay_up(
 ) -> None:
     halts_with_one_left(monkeypatch)
     assert play(tmp_path, FAULT.replace("leader-of:orders-0", "node:1")) == 1
-    assert "nodes-stay-up: node 1 ended with status 1" in capsys.readouterr().out
+    assert "nodes-stay-up: node 1 exited with status 1" in capsys.readouterr().out
 
 
 def test_of_one_that_records_nothing_it_is_seen_at_the_end_of_the_fault(
@@ -157,7 +157,7 @@ def test_a_session_that_ends_while_the_node_lives_is_not_the_faults(
     failure = FAULT.replace("leader-of:orders-0", "node:1").replace("duration_s = 2", "duration_s = 5")
     pause = failure.replace("log_dir_failure", "pause").replace("at_s = 1", "at_s = 2").replace("= 5", "= 2.5")
     assert play(tmp_path, failure + pause) == 6
-    assert "the host was overloaded: ZooKeeper gave up" in capsys.readouterr().out
+    assert "the host was overloaded: ZooKeeper expired" in capsys.readouterr().out
 
 
 TWO_OF_THREE = """

@@ -51,9 +51,9 @@ NOTHING = head(1)
         (NO_ROOM, ["the generator found no room: its first action comes 4 to 5 s after the start"]),
         (
             REFUSED,
-            ["operations 0 of 2", "0 of 2 operations succeeded; 2 refused: ", "the topic 'orders' already exists"],
+            ["operations 0 of 2", "0 of 2 operations succeeded; 2 rejected: ", "the topic 'orders' already exists"],
         ),
-        (NOTHING, ["the file plans neither faults nor operations"]),
+        (NOTHING, ["the campaign has no faults and no operations"]),
     ],
     ids=["skipped", "in vain", "no room", "refused", "nothing"],
 )
@@ -70,7 +70,7 @@ def test_what_was_refused_is_told_where_the_rest_was_done(tmp_path: Path) -> Non
     status, output = run(tmp_path)
     assert status == 0, output
     assert "held" in output and "operations 1 of 3" in output
-    assert "operations: 2 refused: " in output
+    assert "operations: 2 rejected: " in output
     (history,) = tmp_path.glob("runs/c/*/history/engine.jsonl")
     assert history.read_text().count('"kind":"admin.fail"') == 2
 

@@ -125,8 +125,8 @@ def test_falls_back_to_builtin_selector_and_reports_the_failure(
     entries = {entry["name"]: entry for entry in verdicts["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["selectors-answer"]
     assert entries["leader-in-isr"]["verdict"] == "held", "by ZooKeeper's own log"
-    _, _, why = entries["selectors-answer"]["seen"].partition("and the stock rule decided; the first: ")
-    assert "of mine could not be used" in entries["selectors-answer"]["seen"]
+    _, _, why = entries["selectors-answer"]["seen"].partition("so the built-in rule decided; the first: ")
+    assert "mine gave " in entries["selectors-answer"]["seen"]
     assert (why[: len(begins)], why[len(why) - len(ends) :]) == (begins, ends)
     assert recovery_us(verdicts) == builtin_recovery_us, "the fallback adds no recovery time"
 

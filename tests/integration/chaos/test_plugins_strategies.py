@@ -81,7 +81,7 @@ def test_falls_back_to_striped_and_violates_strategies_answer(
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["strategies-answer"]
-    seen = f"1 answer of mine could not be used, and striped decided; the first: {why}"
+    seen = f"mine gave 1 invalid result, so the striped strategy decided; the first: {why}"
     assert entries["strategies-answer"]["seen"] == seen
     assert entries["strategies-answer"]["witness"]["topic"] == "t"
 
@@ -93,7 +93,7 @@ def test_hanging_strategy_is_called_only_once(tmp_path: Path, monkeypatch: pytes
     (path,) = tmp_path.glob("runs/placed/*/verdicts.json")
     entries = {entry["name"]: entry for entry in json.loads(path.read_text())["invariants"]}
     assert [name for name, entry in entries.items() if entry["verdict"] == "violated"] == ["strategies-answer"]
-    seen = "1 answer of mine could not be used, and striped decided; the first: the call did not return within"
+    seen = "mine gave 1 invalid result, so the striped strategy decided; the first: the call did not return within"
     assert entries["strategies-answer"]["seen"].startswith(f"{seen} {scaled(0.1):g} s; it was stuck at")
     assert entries["strategies-answer"]["seen"].endswith("; the strategy is disabled")
 

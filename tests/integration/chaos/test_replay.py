@@ -105,7 +105,7 @@ def test_a_schedule_that_lost_lines_is_noticed(tmp_path: Path) -> None:
         ("", ["c.toml", "--times", "0"], "--times: 0 is too small"),
         ("{}", ["."], "this run has no campaign.toml"),
         ("{", ["."], "run.json: cannot be read"),
-        ("[]", ["."], "run.json: is no JSON object"),
+        ("[]", ["."], "run.json: is not a JSON object"),
     ],
 )
 def test_what_cannot_be_replayed_is_said(tmp_path: Path, prepare: str, arguments: list[str], message: str) -> None:

@@ -17,7 +17,7 @@ import pytest
 from pyspark.sql import SparkSession
 
 from kcontroller_chaos.history.upgrade import SCHEMA
-from kcontroller_reports.overview import block_text
+from kcontroller_reports.overview import overview_text
 from kcontroller_reports.report import Report, check_output, write_report
 from kcontroller_reports.scan import find_runs
 from kcontroller_reports.session import ARCHIVE_AFTER_REPORTS, spark_jars, spark_session
@@ -165,7 +165,7 @@ def test_overview_has_verdicts_causes_and_replay_commands(
 
     result = report(spark, Path("out"), Path("runs"))
 
-    assert block_text(result.block).splitlines() == [
+    assert overview_text(result.overview).splitlines() == [
         "kcontroller  campaigns smoke, zombie  ·  2026-01-02 03:01 to 03:05 UTC  ·  commit 4f2a91c0ff  ·  seeds 1..5  ·",
         "  backend process  ·  ZooKeeper 3.9.3  ·  mutant KAFKA-6082 in 1 run  ·  5 runs, 62.5 s",
         "VERDICT  1 of 5 runs violated · 1 environment · 2 held · 1 did not finish",
@@ -203,14 +203,14 @@ def test_overview_has_verdicts_causes_and_replay_commands(
 def test_page_matches_overview(golden_report: tuple[Path, Report]) -> None:
     _, result = golden_report
     text = " ".join(Page(result.page).text)
-    for failure in result.block.failures:
+    for failure in result.overview.failures:
         assert failure.title in text
         assert failure.command is not None and failure.command in text
     for cause in result.summary.failures:
         assert f"in {cause.runs} of " in " ".join(text.split()) and cause.directory in text
         assert all(words in text for words in (cause.expected, cause.seen, cause.where) if words)
-    assert all(words in text for _, words in result.block.verdicts)
-    assert all(part in text for part in result.block.header)
+    assert all(words in text for _, words in result.overview.verdicts)
+    assert all(part in text for part in result.overview.header)
 
 
 @pytest.mark.slow
@@ -407,7 +407,7 @@ def test_control_characters_do_not_reach_the_terminal(spark: SparkSession, tmp_p
     bad = invariant("\x1b[31mred\x07", "safety", "violated", seen="a\x1b]0;title\x07\nb")
     FakeRun(tmp_path / "runs", 1, overall="violated", invariants=(bad,)).write()
 
-    text = block_text(report(spark, tmp_path / "out", tmp_path / "runs").block)
+    text = overview_text(report(spark, tmp_path / "out", tmp_path / "runs").overview)
 
     assert "\\x1b[31mred\\x07" in text
     assert not {"\x1b", "\x07"} & set(text)
@@ -514,7 +514,7 @@ def test_separates_setups_by_kafka_release_and_compat(spark: SparkSession, tmp_p
         ("process · kafka_compat KAFKA-1, KAFKA-2", 1),
         ("process", 2),
     ]
-    assert {"Kafka 2.8.2, 3.9.1", "kafka_compat KAFKA-1, KAFKA-2 in 1 run"} <= {*result.block.header}
+    assert {"Kafka 2.8.2, 3.9.1", "kafka_compat KAFKA-1, KAFKA-2 in 1 run"} <= {*result.overview.header}
 
 
 @pytest.mark.slow

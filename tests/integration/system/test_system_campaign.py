@@ -115,7 +115,10 @@ def test_program_that_never_becomes_ready_again_is_a_violation(tmp_path: Path) -
     (tmp_path / "mine.toml").write_text(text)
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "nodes-stay-up: node 0 runs, and is not ready again: znode /my/members/0 does not exist" in done.stdout
+    assert (
+        "nodes-stay-up: node 0 is running but did not become ready again: znode /my/members/0 does not exist"
+        in done.stdout
+    )
     value = verdicts(only_run(tmp_path / "runs"))
     assert [fault["status"] for fault in value["faults"]] == ["healed"]
 
@@ -141,7 +144,7 @@ def test_unexpected_exit_is_reported_with_the_last_output(tmp_path: Path) -> Non
     (tmp_path / "mine.toml").write_text(text.replace("\n\n[[faults]]", f'\ndirectory = "{tmp_path}"\n\n[[faults]]'))
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
-    assert "nodes-stay-up: node 0 ended with status 1; it printed last: " in done.stdout
+    assert "nodes-stay-up: node 0 exited with status 1; its last output: " in done.stdout
     assert " | the session has expired (logs/node-0*.log, " in done.stdout, "kazoo logs a line before it"
 
 

@@ -287,18 +287,24 @@ EVENT = {"writer": "engine", "seq": 0, "t_us": 0, "kind": "run.ended"}
 @pytest.mark.parametrize(
     ("answer", "seen"),
     [
-        ("return None", "Dry.check gave None, no Verdict"),
+        ("return None", "Dry.check returned None, which is not a Verdict"),
         ("return 1 / 0", "Dry.check raised ZeroDivisionError: division by zero"),
         ("raise SystemExit(3)", "Dry.check raised SystemExit: 3"),
-        ("return Verdict(verdict='perhaps')", "Dry.check gave the verdict 'perhaps'"),
+        ("return Verdict(verdict='perhaps')", "Dry.check returned the verdict 'perhaps'"),
         ("return Verdict.violated(1, seen='x', where='y', witness={'a': object()})", "cannot be written as JSON"),
         ("return Verdict.violated(1, seen='x', where='y', witness={'a': float('nan')})", "cannot be written as JSON"),
-        ("return Verdict.of(len(history.events) > 0)", "Dry.check gave `checks` = True, which is no number of checks"),
-        ("return Verdict.of(2**63)", "which is no number of checks"),
-        ("return Verdict.violated(1, seen=None, where='y', witness={})", "gave `seen` = None, which is no text"),
+        (
+            "return Verdict.of(len(history.events) > 0)",
+            "Dry.check returned `checks` = True, which is not a non-negative 64-bit integer",
+        ),
+        ("return Verdict.of(2**63)", "which is not a non-negative 64-bit integer"),
+        (
+            "return Verdict.violated(1, seen=None, where='y', witness={})",
+            "returned `seen` = None, which is not a string",
+        ),
         (
             "return Verdict.violated(1, seen='x', where='y', witness='zxid 5')",
-            "the witness 'zxid 5', which has no names",
+            "the witness 'zxid 5', which is not a mapping",
         ),
         ("return Verdict.violated(1, seen='x', where='y', witness={'t_us': 1.5})", "a witness with `t_us` = 1.5"),
         (
@@ -325,7 +331,7 @@ def test_an_invariant_that_fails_is_unknown_and_hides_nothing(write: Write, answ
 def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
     write: Write, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(invariants, "CHECK_S", 0.1)
+    monkeypatch.setattr(invariants, "CHECK_TIMEOUT_S", 0.1)
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", "while True: pass"))])
     found = {
         entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]

@@ -54,7 +54,7 @@ def test_a_file_with_a_program(tmp_path: Path) -> None:
         ),
         (SYSTEM + 'ready = "zonde:/x"\n', "`system.ready`: 'zonde:/x' is no readiness\n  -> did you mean `znode`?"),
         (SYSTEM + 'ready = "znode"\n', "`system.ready`: 'znode' is no readiness\n  -> write 'znode:/a/path'"),
-        (SYSTEM + 'ready = "znode:x"\n', "`system.ready`: 'x' is no path of a znode"),
+        (SYSTEM + 'ready = "znode:x"\n', "`system.ready`: 'x' is not a valid znode path"),
         (SYSTEM + 'ready = "port:80"\n', "`system.ready`: 'port:80' is no readiness\n  -> write 'port'"),
         (
             SYSTEM + 'ready = "port"\n',
@@ -244,7 +244,10 @@ def test_rules_about_brokers_do_not_judge_a_program() -> None:
     (entry,) = evaluate_history(build_history([{**ready, "why": "it has no session"}, ended]), invariants=judged)[
         "invariants"
     ]
-    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 runs, and is not ready again: it has no session")
+    assert (entry["verdict"], entry["seen"]) == (
+        "violated",
+        "node 0 is running but did not become ready again: it has no session",
+    )
     (entry,) = evaluate_history(build_history([killed, exited, ready, ended]), invariants=judged)["invariants"]
     assert entry["verdict"] == "held", "the test has ended it"
     stop = {"kind": "fault.asked", "fault": "s", "fault_kind": "graceful_stop", "node": 0, "ends_process": True}
@@ -254,7 +257,7 @@ def test_rules_about_brokers_do_not_judge_a_program() -> None:
     (entry,) = evaluate_history(build_history([asked, exited, again, healed, fallen, ended]), invariants=judged)[
         "invariants"
     ]
-    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 was started again, and has ended by itself")
+    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 was restarted, then exited unexpectedly")
     (entry,) = evaluate_history(build_history([asked, exited, fallen, ended]), invariants=judged)["invariants"]
     assert entry["verdict"] == "held", "the fault goes on"
     skipped = {**healed, "kind": "fault.skipped"}
@@ -266,4 +269,4 @@ def test_rules_about_brokers_do_not_judge_a_program() -> None:
     ]
     assert entry["verdict"] == "held", "it was started again, as it is to be"
     (entry,) = evaluate_history(build_history([killed, exited, again, ready, ended]), invariants=judged)["invariants"]
-    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 ended with status 1")
+    assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 exited with status 1")

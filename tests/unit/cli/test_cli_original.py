@@ -105,7 +105,7 @@ def test_a_line_of_the_schedule_that_is_no_action_is_named(
 def test_a_schedule_that_is_lost_is_not_blamed_on_the_campaign(
     run: Path, capsys: pytest.CaptureFixture[str], command: str
 ) -> None:
-    instead = "  -> restore it, or play the campaign file: kcontroller replay FILE --seed N\n"
+    instead = "  -> restore it, or run the campaign file: kcontroller replay FILE --seed N\n"
     (run / "schedule.jsonl").write_text("")
     said = refused(capsys, command)
     assert said == f"run/schedule.jsonl: is empty, and the run had 1 actions\n{instead}"
@@ -229,7 +229,7 @@ def test_the_release_of_the_run_is_chosen_and_said_in_what_is_to_be_typed(
         ('{"schema": 1, "overall": "violated", "invariants": [{}]}', "is not what a judged run has\n"),
         ('{"schema": 1, "overall": "violated", "invariants": []}', "is not what a judged run has\n"),
         ('{"schema": 1, "overall": "fine", "invariants": []}', "is not what a judged run has\n"),
-        ("", "cannot be read: it is no JSON: Expecting value: line 1 column 1 (char 0)\n"),
+        ("", "cannot be read: it is not valid JSON: Expecting value: line 1 column 1 (char 0)\n"),
     ],
 )
 @pytest.mark.parametrize("command", ["replay", "shrink"])

@@ -258,7 +258,7 @@ def test_a_run_says_how_much_of_its_plan_came_about() -> None:
     refused = {"id": "admin-0", "action": "create_topic", "status": "fail", "why": "the topic exists"}
     drawn = {**refused, "id": "drawn-3"}
     played = result("held", parts=parts, operations=[refused, drawn])
-    assert why(played) == ["operations: 1 refused: the topic exists"]
+    assert why(played) == ["operations: 1 rejected: the topic exists"]
 
 
 def test_what_is_odd_about_what_held_is_told_to_who_wants_to_know_more() -> None:

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_reports.drawing import Kinds, figure, svg
+from kcontroller_reports.drawing import FaultStyles, figure, svg
 from kcontroller_reports.plots import FaultLayout
 from kcontroller_reports.timelines import Fault
 
@@ -56,9 +56,9 @@ def test_aria_label_has_no_control_characters() -> None:
 
 def test_builtin_fault_style_is_independent_of_other_faults() -> None:
     builtin = list(load_catalogue(installed=False).kinds)
-    together = Kinds(builtin)
+    together = FaultStyles(builtin)
     for kind in builtin:
-        alone = Kinds([kind])
+        alone = FaultStyles([kind])
         message = f"{kind} is not among the known kinds of drawing.py"
         assert (alone.name(kind), alone.hatch(kind)) == (together.name(kind), together.hatch(kind)), message
     assert len({(together.name(kind), together.hatch(kind)) for kind in builtin}) == len(builtin)

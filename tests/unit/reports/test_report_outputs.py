@@ -18,7 +18,7 @@ from kcontroller_reports.failures import Consequence, Failure
 from kcontroller_reports.formatting import milliseconds, seconds, shorten
 from kcontroller_reports.junit import junit_xml
 from kcontroller_reports.markdown import LIMIT, append_summary, escape, report_md
-from kcontroller_reports.overview import block_text, build_overview, dates
+from kcontroller_reports.overview import build_overview, dates, overview_text
 from kcontroller_reports.page import page_html
 from kcontroller_reports.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
 from kcontroller_reports.summary_json import summary_json
@@ -297,14 +297,14 @@ def test_formatting() -> None:
 
 def test_replay_command_needs_a_seed() -> None:
     content = summary((replace(RUN, verdict="violated"),), (FAILURE, replace(FAILURE, seed=None)))
-    assert block_text(build_overview(content)).count("-> kcontroller replay runs/smoke/r") == 1
+    assert overview_text(build_overview(content)).count("-> kcontroller replay runs/smoke/r") == 1
 
 
 def test_explains_no_end_seen_only_if_it_occurs() -> None:
     for not_ended in (0, 1):
         result = summary(recovery=(Recovery("process", "kill", 1, not_ended, 0, None, None, None, 1e3, (1e3,)),))
         block = build_overview(result)
-        for text in (block_text(block), report_md(result, block), page_html(result, block)):
+        for text in (overview_text(block), report_md(result, block), page_html(result, block)):
             assert ("never finished its failover" in text) == bool(not_ended)
 
 
@@ -428,6 +428,6 @@ def test_shows_coverage_per_setup_and_notes() -> None:
     content = summary((*real, noted))
     block = build_overview(content)
     assert block.coverage == (("process", "8 of 1,500 faults applied"), ("sim", "0 of 7 faults applied"))
-    assert "COVERAGE  with process: 8 of 1,500 faults applied" in block_text(block)
+    assert "COVERAGE  with process: 8 of 1,500 faults applied" in overview_text(block)
     assert "Coverage with sim: 0 of 7 faults applied." in report_md(content, block)
     assert "the clock was set by +50 ms" in page_html(content, block)
