@@ -1,4 +1,4 @@
-"""What was done inside a process goes with it: a node that ends meanwhile has been healed of it."""
+"""A fault inside a node's process ends with that process, and then counts as healed."""
 
 from __future__ import annotations
 
@@ -54,13 +54,13 @@ duration_s = 4
         ('kind = "clock_jump"', "process", 4),
     ],
 )
-def test_a_node_that_is_killed_meanwhile_is_healed(fault: str, backend: str, held_s: int, tmp_path: Path) -> None:
-    """Also one that runs again by then."""
+def test_fault_is_healed_if_its_node_is_killed(fault: str, backend: str, held_s: int, tmp_path: Path) -> None:
+    """This also holds if the node has restarted by then."""
     file = tmp_path / "ended.toml"
     file.write_text(CAMPAIGN.format(fault=fault, held_s=held_s))
     status = main(["campaign", "run", str(file), "--backend", backend, "--out", str(tmp_path / "runs")])
-    (judged,) = tmp_path.glob("runs/ended/*/verdicts.json")
-    found = json.loads(judged.read_text())
-    faults = {fault["id"]: (fault["status"], fault["why"]) for fault in found["faults"]}
+    (path,) = tmp_path.glob("runs/ended/*/verdicts.json")
+    verdicts = json.loads(path.read_text())
+    faults = {fault["id"]: (fault["status"], fault["why"]) for fault in verdicts["faults"]}
     assert faults == {"held": ("healed", ""), "dead": ("healed", "")}
-    assert (found["overall"], status) == ("held", 0)
+    assert (verdicts["overall"], status) == ("held", 0)

@@ -1,4 +1,4 @@
-"""Faults on real links and sessions: seen by connections over real proxies, and not seen where nothing is done."""
+"""Link and session faults over real proxies are observed when injected, and not otherwise."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from tests.tools.nothing_done import seen_where_nothing_is_done
 
 REAL = backends.BACKENDS[0]
 pytestmark = pytest.mark.kcontroller(nodes=3, session_timeout_ms=6000, backends=[REAL.name])
-STOCK = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
-HERE = [one for one in STOCK if not set(one.needs) & set(REAL.lacks) and not one.on_zookeeper]
+BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
+SUPPORTED = [one for one in BUILTIN if not set(one.needs) & set(REAL.lacks) and not one.on_zookeeper]
 
 TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
     (
@@ -47,12 +47,12 @@ TOGETHER: Sequence[Sequence[tuple[str, int, Mapping[str, Any]]]] = (
         ("expiry_storm", 2, {}),
     ),
 )
-"""On links of their own: those between two nodes, and each node's to ZooKeeper."""
+"""Each group's faults are on separate links."""
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("faults", TOGETHER, ids=lambda faults: faults[0][0])
-def test_links_are_seen_to_be_hit_while_others_are_too(
+def test_concurrent_link_faults_are_observed(
     kcluster_module: KCluster, chaos: Chaos, faults: Sequence[tuple[str, int, Mapping[str, Any]]]
 ) -> None:
     injected = [chaos.inject(kind, target=f"node:{node}", **given) for kind, node, given in faults]
@@ -64,6 +64,6 @@ def test_links_are_seen_to_be_hit_while_others_are_too(
 
 
 @pytest.mark.slow
-def test_nothing_is_seen_where_nothing_is_done(kcluster_module: KCluster) -> None:
-    """That a campaign ends as it must then is tested in simulated time."""
-    assert seen_where_nothing_is_done(kcluster_module.backend, HERE) == []
+def test_no_fault_is_observed_without_injection(kcluster_module: KCluster) -> None:
+    """test_every_fault.py checks the resulting verdict on the simulator."""
+    assert seen_where_nothing_is_done(kcluster_module.backend, SUPPORTED) == []

@@ -1,7 +1,6 @@
 """Backs the fault times in docs/performance.md: every fault is injected, observed and healed on one cluster.
 
-What a backend cannot do is known beforehand; and without the injections nothing of it is observed (for real:
-test_every_fault_for_real.py).
+Also pins the faults that each backend lacks. test_every_fault_for_real.py has the no-op check on real processes.
 """
 
 from __future__ import annotations
@@ -14,53 +13,53 @@ import pytest
 from kcontroller_chaos import backends
 from tests.tools import fault_table
 
-PLAYED = ("sim", *(pytest.param(name, marks=pytest.mark.slow) for name in ("process", "docker")))
-"""Kafka's brokers take minutes of many processors: their newest times are kept, and what is said of them holds here."""
+BACKENDS = ("sim", *(pytest.param(name, marks=pytest.mark.slow) for name in ("process", "docker")))
+"""The kafka backend takes minutes on many cores, so only its stored times are checked."""
 BYTES = ("bandwidth", "limit_data", "slicer", "slow_close", "timeout")
-CONTAINED = ("disconnect", "memory_limit")
+CONTAINER_ONLY = ("disconnect", "memory_limit")
 SERVERS = ("zookeeper_kill_leader", "zookeeper_lose_quorum", "zookeeper_pause", "zookeeper_restart")
-POWERS = ("power_failure:lost", "power_failure:torn")
-OF_A_SIMULATOR = ("lagging_follower", "late_ephemerals", *POWERS)
+POWER_FAILURES = ("power_failure:lost", "power_failure:torn")
+SIM_ONLY = ("lagging_follower", "late_ephemerals", *POWER_FAILURES)
 SIZED = ("disk_full",)
-OF_OUR_NODES = ("clock_jump", "drop_reply", "hold", "hold_request", "session_expiry:client")
+BUILTIN_ONLY = ("clock_jump", "drop_reply", "hold", "hold_request", "session_expiry:client")
 STALLS = ("stall:controller-events", "stall:sender")
-HOLES = {
-    "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINED, *SERVERS),
-    "process": (*CONTAINED, *SIZED, *OF_A_SIMULATOR),
-    "kafka": (*CONTAINED, *SIZED, *OF_A_SIMULATOR, *OF_OUR_NODES, *STALLS),
-    "docker": OF_A_SIMULATOR,
+UNSUPPORTED = {
+    "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS),
+    "process": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY),
+    "kafka": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY, *BUILTIN_ONLY, *STALLS),
+    "docker": SIM_ONLY,
 }
 
 
-@pytest.mark.parametrize("name", PLAYED)
-def test_every_fault_is_seen_and_healed_on_one_cluster(
+@pytest.mark.parametrize("name", BACKENDS)
+def test_every_fault_is_observed_and_healed_on_one_cluster(
     request: pytest.FixtureRequest, tmp_path: Path, name: str
 ) -> None:
     backend = backends.backend(name)
     image = request.getfixturevalue("in_containers") if backend.containers else None
-    results = fault_table.play(tmp_path, backend, image=image)
-    said = fault_table.complaints(results)
-    assert sorted(fault_table.seen(results)) == sorted(fault_table.possible(backend)), said
-    assert {result.verdict for result in results} == {"held"}, said
+    results = fault_table.run_faults(tmp_path, backend, image=image)
+    details = fault_table.format_results(results)
+    assert sorted(fault_table.observation_times(results)) == sorted(fault_table.supported(backend)), details
+    assert {result.verdict for result in results} == {"held"}, details
 
 
 @pytest.mark.slow
-def test_without_its_injection_none_is_seen_and_each_is_named(tmp_path: Path) -> None:
+def test_every_noop_fault_is_reported_as_not_observed(tmp_path: Path) -> None:
     backend = backends.simulated()
-    results = fault_table.play(tmp_path, backend, noop=True)
+    results = fault_table.run_faults(tmp_path, backend, noop=True)
     assert {result.status for result in results} == {6}
-    said = "".join(result.details["parts"]["observed"]["detail"] for result in results)
-    assert [fault for fault in fault_table.possible(backend) if f"({fault})" not in said] == []
+    details = "".join(result.details["parts"]["observed"]["detail"] for result in results)
+    assert [fault for fault in fault_table.supported(backend) if f"({fault})" not in details] == []
 
 
 @pytest.mark.parametrize("name", backends.NAMES)
-def test_holes_are_listed_beforehand(name: str) -> None:
-    assert sorted(fault_table.holes(backends.backend(name))) == sorted(HOLES[name])
+def test_unsupported_faults_per_backend(name: str) -> None:
+    assert sorted(fault_table.unsupported(backends.backend(name))) == sorted(UNSUPPORTED[name])
 
 
-def test_the_table_has_all_of_it() -> None:
-    times = json.loads(fault_table.SEEN.read_text())
+def test_stored_times_cover_all_supported_faults() -> None:
+    times = json.loads(fault_table.TIMES.read_text())
     for name in backends.NAMES:
-        assert sorted(times[name]) == sorted(fault_table.possible(backends.backend(name))), (
+        assert sorted(times[name]) == sorted(fault_table.supported(backends.backend(name))), (
             "tests/tools/fault_table.py --write"
         )

@@ -1,5 +1,4 @@
-"""A run that tested nothing does not hold, and what is expected hides nothing: campaigns in simulated time, by exit status
-and words."""
+"""A run that tested nothing does not pass, and an expected failure hides no other failure."""
 
 from __future__ import annotations
 
@@ -31,10 +30,10 @@ SKIPPED = head(4) + (
     '[[faults]]\nkind = "kill"\ntarget = "node:1"\nwhen = "epoch.changed"\nif_possible = true\n'
     '[[faults]]\nkind = "pause"\ntarget = "leader-of:nosuch-0"\nat_s = 1\nif_possible = true\n'
 )
-IN_VAIN = head(12) + '[generator]\nfaults = ["hold_request", "drop_reply", "stall"]\n'
-NO_ROOM = head(6) + '[generator]\nfaults = ["kill"]\nevery_s = [4, 5]\n'
+MISSED = head(12) + '[generator]\nfaults = ["hold_request", "drop_reply", "stall"]\n'
+NO_TIME = head(6) + '[generator]\nfaults = ["kill"]\nevery_s = [4, 5]\n'
 CREATE = '[[workload]]\nkind = "admin"\naction = "create_topic"\n'
-REFUSED = (
+REJECTED = (
     head(6)
     + '[[faults]]\nkind = "kill"\ntarget = "node:1"\nat_s = 0.3\nduration_s = 5\n'
     + f'{CREATE}at_s = 3\ntopic = "late"\nreplication_factor = 3\n{CREATE}at_s = 3.5\ntopic = "orders"\n'
@@ -44,29 +43,36 @@ NOTHING = head(1)
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "messages"),
     [
-        (SKIPPED, ["faults 0 of 2", "0 of 2 faults were applied: 2 skipped: ", "no node was 'leader-of:nosuch-0'"]),
-        (IN_VAIN, ["faults 0 of ", " x no evidence within "]),
-        (NO_ROOM, ["the generator found no room: its first action comes 4 to 5 s after the start"]),
         (
-            REFUSED,
+            SKIPPED,
+            [
+                "faults 0 of 2",
+                "0 of 2 faults were applied: 2 skipped: ",
+                "no node matched the target 'leader-of:nosuch-0'",
+            ],
+        ),
+        (MISSED, ["faults 0 of ", " x no evidence within "]),
+        (NO_TIME, ["the generator had no time for a fault: its first action comes 4 to 5 s after the start"]),
+        (
+            REJECTED,
             ["operations 0 of 2", "0 of 2 operations succeeded; 2 rejected: ", "the topic 'orders' already exists"],
         ),
         (NOTHING, ["the campaign has no faults and no operations"]),
     ],
-    ids=["skipped", "in vain", "no room", "refused", "nothing"],
+    ids=["skipped", "missed", "no time", "rejected", "nothing"],
 )
-def test_a_run_that_tested_nothing_is_unknown_and_says_why(tmp_path: Path, text: str, said: list[str]) -> None:
+def test_run_that_tested_nothing_is_unknown_with_a_reason(tmp_path: Path, text: str, messages: list[str]) -> None:
     (tmp_path / "c.toml").write_text(text)
     status, output = run(tmp_path)
     assert status == 4, output
-    assert all(words in output for words in said), output
+    assert all(words in output for words in messages), output
 
 
 @pytest.mark.slow
-def test_what_was_refused_is_told_where_the_rest_was_done(tmp_path: Path) -> None:
-    (tmp_path / "c.toml").write_text(REFUSED + f'{CREATE}at_s = 4\ntopic = "small"\n')
+def test_rejected_operations_are_reported_in_a_passing_run(tmp_path: Path) -> None:
+    (tmp_path / "c.toml").write_text(REJECTED + f'{CREATE}at_s = 4\ntopic = "small"\n')
     status, output = run(tmp_path)
     assert status == 0, output
     assert "held" in output and "operations 1 of 3" in output
@@ -76,27 +82,27 @@ def test_what_was_refused_is_told_where_the_rest_was_done(tmp_path: Path) -> Non
 
 
 @pytest.mark.slow
-def test_a_file_with_neither_can_be_meant(tmp_path: Path) -> None:
+def test_zero_thresholds_allow_an_empty_campaign(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(NOTHING + "[thresholds]\nfaults_applied = 0\noperations_ok = 0\n")
     status, output = run(tmp_path)
     assert status == 0, output
 
 
-def test_plan_says_what_will_not_come_about(tmp_path: Path) -> None:
-    (tmp_path / "c.toml").write_text(NO_ROOM)
+def test_plan_warns_about_faults_that_cannot_run(tmp_path: Path) -> None:
+    (tmp_path / "c.toml").write_text(NO_TIME)
     status, output = kcontroller("campaign", "plan", "c.toml", folder=tmp_path)
-    assert (status, "note: the generator found no room" in output) == (0, True), output
+    assert (status, "note: the generator had no time for a fault" in output) == (0, True), output
     (tmp_path / "c.toml").write_text(SKIPPED)
     status, output = kcontroller("campaign", "plan", "c.toml", folder=tmp_path)
-    assert (status, "note: fault-1 (pause) is skipped: no topic of the file is called 'nosuch'" in output) == (0, True)
+    assert (status, "note: fault-1 (pause) is skipped: the file creates no topic 'nosuch'" in output) == (0, True)
 
 
 @pytest.mark.slow
-def test_a_hunt_counts_runs_that_tested_nothing_apart_and_goes_on(tmp_path: Path) -> None:
-    (tmp_path / "c.toml").write_text(NO_ROOM)
+def test_hunt_counts_empty_runs_separately_and_continues(tmp_path: Path) -> None:
+    (tmp_path / "c.toml").write_text(NO_TIME)
     status, output = kcontroller("hunt", "c.toml", "--max-runs", 3, folder=tmp_path)
     assert status == 4, output
-    assert "nothing tested in 3 of 3 runs: " in output and "the generator found no room" in output
+    assert "nothing tested in 3 of 3 runs: " in output and "the generator had no time for a fault" in output
     assert not (tmp_path / "runs").exists()
     assert "kcontroller hunt c.toml --from-seed " in output.splitlines()[-1]
 
@@ -120,7 +126,7 @@ def test_an_expected_failure_hides_no_environment_failure(tmp_path: Path) -> Non
     status, lines = zombie(tmp_path, NEVER + expected(FIRST, *CONSEQUENCES), "--mutant", "KAFKA-6082")
     assert status == 6, lines
     assert "violated, as expected, and environment" in lines[0]
-    assert lines[1].startswith("    not observed: never (hold)"), "what is not expected is said first"
+    assert lines[1].startswith("    not observed: never (hold)"), "the unexpected failure comes first"
 
 
 @pytest.mark.slow
@@ -132,7 +138,7 @@ def test_an_expected_failure_hides_no_other_violation(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_an_expected_failure_alone_is_no_failure_and_one_that_did_not_come_is_said(tmp_path: Path) -> None:
+def test_expected_failure_passes_and_its_absence_is_reported(tmp_path: Path) -> None:
     status, lines = zombie(tmp_path, expected(FIRST, *CONSEQUENCES), "--mutant", "KAFKA-6082")
     assert (status, "violated, as expected in " in lines[0]) == (0, True), lines
     status, lines = zombie(tmp_path, expected(FIRST))

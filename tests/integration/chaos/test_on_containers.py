@@ -1,4 +1,4 @@
-"""Fixtures and campaigns with ZooKeeper in a container: the same promises, the same witness."""
+"""Fixtures and campaigns work the same with ZooKeeper in a container."""
 
 from __future__ import annotations
 
@@ -65,9 +65,7 @@ def test_fixtures_run_on_a_container(pytester: pytest.Pytester, options: list[st
     run_in(pytester, *options).assert_outcomes(passed=2)
 
 
-def test_a_campaign_item_runs_on_a_container_and_its_witness_speaks(
-    pytester: pytest.Pytester, options: list[str]
-) -> None:
+def test_campaign_item_runs_on_a_container_and_keeps_its_txn_log(pytester: pytest.Pytester, options: list[str]) -> None:
     pytester.makeini(f"[pytest]\nkc_campaigns = {os.path.relpath(CAMPAIGNS / 'smoke.toml', pytester.path)}\n")
     ran = run_in(pytester, *options, "--kc-seed=1", "--kc-keep=always")
     ran.assert_outcomes(passed=1)
@@ -86,13 +84,13 @@ def test_kill_9_of_a_campaign_leaves_no_container(zookeeper_image: str, tmp_path
     command += ["--zookeeper", "container", "--zookeeper-image", zookeeper_image, "--out", str(tmp_path)]
     running = subprocess.Popen(command)
 
-    def ours() -> list[str]:
+    def containers() -> list[str]:
         mine = f"{running.pid}-"
         return [found.name for found in leftover_containers() if found.session.startswith(mine)]
 
-    def wait(what: str, there: bool) -> None:
+    def wait(what: str, present: bool) -> None:
         deadline = time.monotonic() + scaled(60)  # noqa: TID251  # the time of the test itself
-        while bool(ours()) != there:
+        while bool(containers()) != present:
             if time.monotonic() > deadline:  # noqa: TID251
                 pytest.fail(f"not within {scaled(60):g} s: {what}")
             time.sleep(0.1)  # noqa: TID251

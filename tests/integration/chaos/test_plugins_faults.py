@@ -1,4 +1,4 @@
-"""A user's fault that is wrong in a run: a sentence that says what it raised, and the other seeds are played."""
+"""A plugin fault that fails at run time is reported with its exception, and the other seeds still run."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ kind = "odd"
 at_s = 1
 target = "TARGET"
 """
-DEAF = """
+IGNORES_CANCEL = """
         import asyncio
         while True:
             try:
@@ -62,25 +62,25 @@ DEAF = """
     ("name", "steps", "part", "why"),
     [
         ("kct_inject", {"inject": "raise ValueError('wet')"}, "injected", "raised ValueError: wet (kct_inject.py:11)"),
-        ("kct_leaves", {"inject": "raise SystemExit(3)"}, "injected", "its inject raised SystemExit: 3"),
-        ("kct_own_timeout", {"inject": "raise TimeoutError"}, "injected", "its inject raised TimeoutError"),
+        ("kct_leaves", {"inject": "raise SystemExit(3)"}, "injected", "inject() raised SystemExit: 3"),
+        ("kct_own_timeout", {"inject": "raise TimeoutError"}, "injected", "inject() raised TimeoutError"),
         ("kct_cancel", {"inject": "import asyncio; raise asyncio.CancelledError"}, "injected", "raised CancelledError"),
-        ("kct_ends", {"inject": "import pytest; pytest.fail('wet')"}, "injected", "its inject raised Failed: wet"),
+        ("kct_ends", {"inject": "import pytest; pytest.fail('wet')"}, "injected", "inject() raised Failed: wet"),
         ("kct_ended", {"observe": "import asyncio; raise asyncio.CancelledError"}, "observed", "raised CancelledError"),
         ("kct_stops", {"heal": "import asyncio; raise asyncio.CancelledError"}, "healed", "raised CancelledError"),
-        ("kct_ctrl_c", {"inject": "raise KeyboardInterrupt"}, "injected", "its inject raised KeyboardInterrupt (kct_ctrl_c"),
-        ("kct_left", {"observe": "raise GeneratorExit"}, "observed", "its observe raised GeneratorExit (kct_left.py:14)"),
-        ("kct_none", {"observe": "return None"}, "observed", "it gave None, not a dict of what was seen"),
+        ("kct_ctrl_c", {"inject": "raise KeyboardInterrupt"}, "injected", "inject() raised KeyboardInterrupt (kct_ctrl_c"),
+        ("kct_left", {"observe": "raise GeneratorExit"}, "observed", "observe() raised GeneratorExit (kct_left.py:14)"),
+        ("kct_none", {"observe": "return None"}, "observed", "returned None, not a dict of evidence"),
         ("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
         ("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
-        ("kct_observe", {"observe": "return 1 / 0"}, "observed", "its observe raised ZeroDivisionError"),
-        ("kct_deaf", {"observe": DEAF}, "observed", "within 2 s; its observe kept running for 5 s after it was cancelled"),
-        ("kct_deaf_all", {"observe": DEAF, "target": "others"}, "observed", "its observe kept running for 2.5 s after it was"),
-        ("kct_deaf_heal", {"heal": DEAF}, "healed", "healing took longer than 20 s; its heal kept running for 5 s after"),
-        ("kct_heal", {"heal": "return {}['gone']"}, "healed", "its heal raised KeyError: 'gone'"),
+        ("kct_observe", {"observe": "return 1 / 0"}, "observed", "observe() raised ZeroDivisionError"),
+        ("kct_deaf", {"observe": IGNORES_CANCEL}, "observed", "within 2 s; observe() kept running for 5 s after it was cancelled"),
+        ("kct_deaf_all", {"observe": IGNORES_CANCEL, "target": "others"}, "observed", "observe() kept running for 2.5 s after it was"),
+        ("kct_deaf_heal", {"heal": IGNORES_CANCEL}, "healed", "healing took longer than 20 s; heal() kept running for 5 s after"),
+        ("kct_heal", {"heal": "return {}['gone']"}, "healed", "heal() raised KeyError: 'gone'"),
     ],
 )  # fmt: skip
-def test_what_a_fault_raises_is_told_and_the_other_seeds_are_played(
+def test_fault_exception_is_reported_and_other_seeds_run(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capsys: pytest.CaptureFixture[str],
@@ -97,16 +97,16 @@ def test_what_a_fault_raises_is_told_and_the_other_seeds_are_played(
     run = ["campaign", "run", str(tmp_path / "odd.toml"), "--backend", "sim", "--out", str(tmp_path / "runs")]
     assert main([*run, "--plugin", name]) == 6
     assert "Traceback" not in capsys.readouterr().err
-    judged = sorted(tmp_path.glob("runs/odd/*/verdicts.json"))
-    assert len(judged) == 2
-    for path in judged:
-        found = json.loads(path.read_text())
-        assert found["overall"] == "environment"
-        assert why in found["parts"][part]["detail"]
+    paths = sorted(tmp_path.glob("runs/odd/*/verdicts.json"))
+    assert len(paths) == 2
+    for path in paths:
+        verdicts = json.loads(path.read_text())
+        assert verdicts["overall"] == "environment"
+        assert why in verdicts["parts"][part]["detail"]
 
 
-def played(directory: Path, plugin: str, campaign: str) -> tuple[int, History]:
-    """One seed in simulated time, with a plugin that is named as the directory."""
+def run_seed(directory: Path, plugin: str, campaign: str) -> tuple[int, History]:
+    """Runs one seed on the simulator, with a plugin module named after the directory."""
     (directory / f"{directory.name}.py").write_text(plugin)
     (directory / "odd.toml").write_text(campaign.replace("TARGET", "random"))
     options = ("--backend", "sim", "--seeds", "1", "--out", "runs", "--plugin", directory.name)
@@ -118,47 +118,45 @@ def played(directory: Path, plugin: str, campaign: str) -> tuple[int, History]:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("ends_process", "status"), [(True, 0), (False, 6)])
-def test_a_healing_that_starts_a_process_has_the_time_of_a_start(
-    tmp_path: Path, ends_process: bool, status: int
-) -> None:
+def test_heal_that_restarts_a_process_gets_a_longer_timeout(tmp_path: Path, ends_process: bool, status: int) -> None:
     plugin = PLUGIN.format(inject="pass", observe="return {}", heal="await on.clock.sleep_us(45_000_000)")
     plugin = plugin.replace('kind = "odd"', f'kind = "odd"\n    ends_process = {ends_process}')
-    assert played(tmp_path, plugin, CAMPAIGN)[0] == status
+    assert run_seed(tmp_path, plugin, CAMPAIGN)[0] == status
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("broken", "step"), [("inject", "observed"), ("inject", "healed"), ("observe", "observed"), ("heal", "healed")]
 )
-def test_nobody_waits_for_a_step_that_has_failed(tmp_path: Path, broken: str, step: str) -> None:
-    """Nor for those of the faults that waited: a chain of them would take the campaign's time again and again."""
+def test_triggers_on_a_failed_step_fail_immediately(tmp_path: Path, broken: str, step: str) -> None:
+    """The failure propagates, or each fault in a chain would wait for the campaign's whole duration."""
     steps = {"inject": "pass", "observe": "return {}", "heal": "pass", broken: "raise ValueError"}
     campaign = CAMPAIGN.replace("duration_s = 3", "duration_s = 900") + 'id = "first"\n'
     for name, when in (("second", f"{step}:first"), ("third", "healed:second")):
         campaign += f'[[faults]]\nid = "{name}"\nkind = "depose"\ntarget = "controller"\nwhen = "{when}"\n'
-    status, history = played(tmp_path, PLUGIN.format(**steps), campaign)
+    status, history = run_seed(tmp_path, PLUGIN.format(**steps), campaign)
     assert status == 6
     assert [event["why"] for event in history.of("fault.not-applied") if event["fault"] != "first"] == [
-        f"{step}:first cannot happen any more",
-        "healed:second cannot happen any more",
+        f"{step}:first can no longer happen",
+        "healed:second can no longer happen",
     ]
     (ended,) = history.of("run.ended")
     assert ended["t_us"] < 10_000_000, "simulated time"
 
 
 @pytest.mark.slow
-def test_nobody_waits_for_the_answer_to_a_hold_that_was_not_applied(tmp_path: Path) -> None:
+def test_answered_trigger_fails_if_the_hold_was_not_applied(tmp_path: Path) -> None:
     campaign = CAMPAIGN.replace("duration_s = 3", "duration_s = 900") + 'id = "first"\n'
     campaign += '[[faults]]\nkind = "depose"\ntarget = "controller"\nwhen = "answered:old"\n'
     campaign += '[[faults]]\nid = "old"\nkind = "hold"\ntarget = "controller"\nwhen = "healed:first"\nduration_s = 1\n'
-    _, history = played(tmp_path, PLUGIN.format(inject="raise ValueError", observe="pass", heal="pass"), campaign)
-    assert "answered:old cannot happen any more" in [event["why"] for event in history.of("fault.not-applied")]
+    _, history = run_seed(tmp_path, PLUGIN.format(inject="raise ValueError", observe="pass", heal="pass"), campaign)
+    assert "answered:old can no longer happen" in [event["why"] for event in history.of("fault.not-applied")]
 
 
 @pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
-def test_one_that_hangs_on_real_nodes_is_given_up_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_hanging_fault_on_real_nodes_is_aborted_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "kct_hangs.py").write_text(PLUGIN.format(inject="pass", observe="while True: pass", heal="pass"))
     (tmp_path / "odd.toml").write_text(CAMPAIGN.replace("TARGET", "random") + "[cluster]\nsession_timeout_ms = 30000\n")
     monkeypatch.syspath_prepend(str(tmp_path))
@@ -167,5 +165,5 @@ def test_one_that_hangs_on_real_nodes_is_given_up_and_healed(tmp_path: Path, mon
     assert main([*run, "--plugin", "kct_hangs"]) == 6
     (path,) = tmp_path.glob("runs/odd/*/verdicts.json")
     why = json.loads(path.read_text())["parts"]["observed"]["detail"]
-    assert "its observe let nobody else go on, and was given up (kct_hangs.py:14)" in why
+    assert "observe() blocked the event loop and was aborted (kct_hangs.py:14)" in why
     assert len(read_history(path.parent / "history").of("fault.healed")) == 1

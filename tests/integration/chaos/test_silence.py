@@ -1,4 +1,4 @@
-"""A link is silent if a question finds no answer, for so long that it is not the machine that answers late."""
+"""A link counts as silent only if a probe times out for longer than a busy host can explain."""
 
 from __future__ import annotations
 
@@ -18,11 +18,11 @@ from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 BUSY_S = 0.1
-"""Of a core, in each look."""
+"""CPU time used by each probe."""
 
 
 @contextmanager
-def on_a_core_that_another_wants() -> Iterator[None]:
+def contended_core() -> Iterator[None]:
     mine = os.sched_getaffinity(0)
     core = {min(mine)}
     spin = [sys.executable, "-c", f"import os; os.sched_setaffinity(0, {core})\nprint(flush=True)\nwhile True: pass"]
@@ -37,8 +37,8 @@ def on_a_core_that_another_wants() -> Iterator[None]:
             other.kill()
 
 
-def looks_until_silent(*answers: bool) -> list[int]:
-    """The time limits of the looks that it took; of the first some are answered, of the others none."""
+def probe_timeouts(*answers: bool) -> list[int]:
+    """Returns the timeout of each probe. `answers` says which of the first probes get a response; later ones get none."""
     limits: list[int] = []
 
     async def unanswered(limit_us: int) -> bool:
@@ -55,11 +55,11 @@ def looks_until_silent(*answers: bool) -> list[int]:
 @pytest.mark.skipif(
     not Path("/proc/self/schedstat").exists(), reason="this kernel does not count what threads wait for"
 )
-def test_a_look_lasts_longer_where_we_have_no_core_ourselves() -> None:
-    with on_a_core_that_another_wants():
-        assert looks_until_silent() == [PROBE_US, MAX_PROBE_US]
+def test_probe_timeout_grows_when_starved_of_cpu() -> None:
+    with contended_core():
+        assert probe_timeouts() == [PROBE_US, MAX_PROBE_US]
 
 
-def test_simulated_time_knows_no_busy_machine() -> None:
-    with on_a_core_that_another_wants(), unscaled():
-        assert looks_until_silent(True, True) == [PROBE_US] * 3
+def test_simulation_ignores_cpu_starvation() -> None:
+    with contended_core(), unscaled():
+        assert probe_timeouts(True, True) == [PROBE_US] * 3

@@ -1,4 +1,4 @@
-"""tests/tools/sim_proof.py: what it says of a good tree, and that it can say no."""
+"""tests/tools/sim_proof.py passes on this tree, and can fail."""
 
 from __future__ import annotations
 
@@ -41,13 +41,13 @@ def test_two_seeds_of_smoke() -> None:
 
 
 @pytest.mark.slow
-def test_too_few_lines_are_said() -> None:
+def test_low_coverage_fails() -> None:
     done = prove(SMOKE, "--seeds", "1", "--least", 100)
     assert done.returncode == 1
     assert "NOT  lines of controller that ran" in done.stdout
 
 
-def test_an_import_of_the_simulator_is_named_wherever_it_is(tool: ModuleType, tmp_path: Path) -> None:
+def test_finds_imports_of_the_simulator(tool: ModuleType, tmp_path: Path) -> None:
     for part in ("controller", "broker", "node", "zookeeper"):
         (tmp_path / part).mkdir()
     (tmp_path / "zookeeper" / "store.py").write_text("import pytest_kcontroller.simple\n")
@@ -56,7 +56,7 @@ def test_an_import_of_the_simulator_is_named_wherever_it_is(tool: ModuleType, tm
     assert tool.importers(tmp_path) == ["broker/b.py:2", "node/n.py:2"]
 
 
-def test_a_history_that_differs_by_a_byte_has_another_digest(tool: ModuleType, tmp_path: Path) -> None:
+def test_digest_changes_with_one_byte(tool: ModuleType, tmp_path: Path) -> None:
     for number, text in enumerate(("a\n", "b\n"), start=1):
         history = tmp_path / "x" / f"run-{number}" / "history"
         history.mkdir(parents=True)

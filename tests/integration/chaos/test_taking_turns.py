@@ -1,5 +1,4 @@
-"""A fault that need not happen waits for the one that has its node: drawn ones follow each other, and to see and to heal one
-takes longer than was planned for it. Campaigns in simulated time."""
+"""The order in which conflicting faults and admin actions run when faults take longer than planned, on the simulator."""
 
 from __future__ import annotations
 
@@ -14,18 +13,19 @@ from kcontroller_chaos.campaign.schedule import draw
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
-PATIENCE_S = 10
-"""Simulated time is not stretched."""
+CONFLICT_TIMEOUT_S = 10
+"""Simulated time is not scaled."""
 HOLD = 'kind = "hold"\npoint = "controller.before-state-write"'
 KILL, LATENCY = 'kind = "kill"', 'kind = "latency"\nmode = "zookeeper"'
 PAUSE, EXPIRY = 'kind = "pause"', 'kind = "session_expiry"\nmode = "natural"'
 
 
-def played(
+def fault_events(
     folder: Path, *faults: str, duration_s: float, first: str = LATENCY, must: bool = False
 ) -> list[dict[str, Any]]:
-    """What was said of faults, in its order. Each is of node 1, and all but the `first` are latencies; `must`: none may
-    be skipped."""
+    """Returns the fault events. All faults target node 1, and all but `first` are latencies. `must` makes them
+    required.
+    """
     common = f'target = "node:1"\nif_possible = {json.dumps(not must)}\n'
     tables = [
         f"[[faults]]\n{first if number == 0 else LATENCY}\n{common}{fault}\n" for number, fault in enumerate(faults)
@@ -48,9 +48,9 @@ def table(name: str, kind: str, node: int, at_s: float, **more: object) -> str:
 
 
 def check_order(events: list[dict[str, Any]], *expected: str) -> None:
-    """Each as "a healed"."""
-    said = map(" ".join, steps([event for event in events if event["kind"].startswith("fault.")]))
-    assert [step for step in said if step in expected] == list(expected)
+    """Each expected step is written like "a healed"."""
+    order = map(" ".join, steps([event for event in events if event["kind"].startswith("fault.")]))
+    assert [step for step in order if step in expected] == list(expected)
 
 
 def steps(events: list[dict[str, Any]]) -> list[tuple[str, str]]:
@@ -58,32 +58,37 @@ def steps(events: list[dict[str, Any]]) -> list[tuple[str, str]]:
 
 
 @pytest.mark.slow
-def test_the_second_comes_when_the_first_is_healed(tmp_path: Path) -> None:
-    events = played(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 1.5\nduration_s = 0.5", duration_s=6)
+def test_optional_fault_waits_for_the_conflicting_one(tmp_path: Path) -> None:
+    events = fault_events(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 1.5\nduration_s = 0.5", duration_s=6)
     each = ["asked", "applied", "observed", "healed"]
     assert steps(events) == [(fault, step) for fault in ("fault-0", "fault-1") for step in each]
 
 
 @pytest.mark.slow
-def test_the_second_comes_when_its_node_is_back(tmp_path: Path) -> None:
-    """While it is down nobody could say what is in whose hands: it has no session."""
-    events = played(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 2\nduration_s = 0.5", duration_s=8, first=KILL)
+def test_optional_fault_waits_for_its_node_to_restart(tmp_path: Path) -> None:
+    """While the node is down it has no session, so there are no claims to compare."""
+    events = fault_events(tmp_path, "at_s = 1\nduration_s = 2", "at_s = 2\nduration_s = 0.5", duration_s=8, first=KILL)
     each = ["asked", "applied", "observed", "healed"]
     assert steps(events) == [(fault, step) for fault in ("fault-0", "fault-1") for step in each]
 
 
-def test_one_whose_turn_does_not_come_is_skipped_and_says_how_long_it_waited(tmp_path: Path) -> None:
-    long_s = PATIENCE_S + 5
-    events = played(tmp_path, f"at_s = 1\nduration_s = {long_s}", "at_s = 2\nduration_s = 1", duration_s=long_s + 3)
+def test_optional_fault_is_skipped_after_the_conflict_timeout(tmp_path: Path) -> None:
+    long_s = CONFLICT_TIMEOUT_S + 5
+    events = fault_events(
+        tmp_path, f"at_s = 1\nduration_s = {long_s}", "at_s = 2\nduration_s = 1", duration_s=long_s + 3
+    )
     (skipped,) = (event for event in events if event["kind"] == "fault.skipped")
     assert skipped["fault"] == "fault-1"
-    assert skipped["why"] == f"node 1 is in the hands of fault-0 (it waited {PATIENCE_S:g} s)"
+    assert (
+        skipped["why"]
+        == f"the fault on node 1 conflicts with the active fault fault-0 (waited {CONFLICT_TIMEOUT_S:g} s)"
+    )
 
 
 @pytest.mark.slow
-def test_one_that_lies_in_wait_is_skipped_when_it_is_taken_back(tmp_path: Path) -> None:
-    """Nobody has come to it in the time that its observation has; until it is over somebody still could."""
-    events = played(tmp_path, "at_s = 1\nduration_s = 8", "at_s = 2\nduration_s = 1", duration_s=10, first=HOLD)
+def test_missed_armed_fault_is_skipped_only_when_healed(tmp_path: Path) -> None:
+    """Observation has timed out, but the fault could still fire until it is healed."""
+    events = fault_events(tmp_path, "at_s = 1\nduration_s = 8", "at_s = 2\nduration_s = 1", duration_s=10, first=HOLD)
     assert steps([event for event in events if event["fault"] == "fault-0"]) == [
         ("fault-0", step) for step in ("asked", "applied", "skipped")
     ]
@@ -93,38 +98,43 @@ def test_one_that_lies_in_wait_is_skipped_when_it_is_taken_back(tmp_path: Path) 
 
 
 @pytest.mark.slow
-def test_one_that_was_to_come_at_a_moment_does_not_wait_until_it_is_over(tmp_path: Path) -> None:
-    events = played(tmp_path, "at_s = 1\nduration_s = 4", 'when = "observed:fault-0"\nduration_s = 1', duration_s=7)
+def test_triggered_optional_fault_does_not_wait(tmp_path: Path) -> None:
+    events = fault_events(
+        tmp_path, "at_s = 1\nduration_s = 4", 'when = "observed:fault-0"\nduration_s = 1', duration_s=7
+    )
     (skipped,) = (event for event in events if event["kind"] == "fault.skipped")
     (healed,) = (event for event in events if event["kind"] == "fault.healed")
-    assert (skipped["fault"], skipped["why"]) == ("fault-1", "node 1 is in the hands of fault-0")
+    assert (skipped["fault"], skipped["why"]) == (
+        "fault-1",
+        "the fault on node 1 conflicts with the active fault fault-0",
+    )
     assert skipped["t_us"] < healed["t_us"]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [KILL, EXPIRY], ids=["kill", "expiry"])
 @pytest.mark.parametrize("lasts", ["duration_s = 0.01", ""])
-def test_one_that_must_happen_waits_for_what_was_to_be_over_by_then(tmp_path: Path, first: str, lasts: str) -> None:
-    """The first is not healed before it is seen, which takes a session's time; the seed moves each by more than it lasts."""
+def test_required_fault_waits_for_its_predecessors(tmp_path: Path, first: str, lasts: str) -> None:
+    """Observing the first fault takes a session timeout, and the jitter is longer than each fault."""
     times = [f"at_s = {at_s}\n{lasts}" for at_s in (1, 1.01, 1.02, 1.03)]
-    events = played(tmp_path, *times, duration_s=8, first=first, must=True)
+    events = fault_events(tmp_path, *times, duration_s=8, first=first, must=True)
     each = ["asked", "applied", "observed", "healed"]
     assert steps(events) == [(f"fault-{number}", step) for number in range(4) for step in each]
 
 
-def test_what_the_file_has_at_once_is_at_once(tmp_path: Path) -> None:
+def test_overlapping_required_faults_run_concurrently(tmp_path: Path) -> None:
     times = ("at_s = 1\nduration_s = 4", "at_s = 2\nduration_s = 1")
-    said = steps(played(tmp_path, *times, duration_s=8, first='kind = "latency"', must=True))
-    assert said.index(("fault-1", "healed")) < said.index(("fault-0", "healed"))
+    order = steps(fault_events(tmp_path, *times, duration_s=8, first='kind = "latency"', must=True))
+    assert order.index(("fault-1", "healed")) < order.index(("fault-0", "healed"))
 
 
-def test_who_waits_for_one_that_is_held_up_does_not_give_up_meanwhile(tmp_path: Path) -> None:
+def test_trigger_timeout_starts_when_the_delayed_fault_starts(tmp_path: Path) -> None:
     times = ("at_s = 1", "at_s = 1.1\nduration_s = 0.8", 'when = "healed:fault-1"', 'when = "healed:fault-2"')
-    events = played(tmp_path, *times, duration_s=2, first=KILL, must=True)
+    events = fault_events(tmp_path, *times, duration_s=2, first=KILL, must=True)
     assert steps(events)[-1] == ("fault-3", "healed")
 
 
-def test_what_was_to_come_during_one_that_is_held_up_still_does(tmp_path: Path) -> None:
+def test_fault_planned_during_a_delayed_one_is_delayed_too(tmp_path: Path) -> None:
     tables = [
         table("a", KILL, 1, 1),
         table("b", PAUSE, 1, 1.5, duration_s=1.5),
@@ -136,13 +146,13 @@ def test_what_was_to_come_during_one_that_is_held_up_still_does(tmp_path: Path) 
     assert delayed == [("b", 3), ("c", 3)]
 
 
-def test_one_is_waited_for_that_began_during_another(tmp_path: Path) -> None:
+def test_waits_for_a_predecessor_that_overlapped_another(tmp_path: Path) -> None:
     tables = [table("a", LATENCY, 1, 1, duration_s=1.2), table("b", EXPIRY, 1, 1.7), table("c", KILL, 1, 2.7)]
     check_order(history_of(tmp_path, tables), "b applied", "a healed", "b healed", "c applied")
 
 
 @pytest.mark.parametrize("lasts", [{"duration_s": 8}, {"until": "epoch.changed"}], ids=str)
-def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path, lasts: dict[str, object]) -> None:
+def test_does_not_wait_for_a_node_that_is_down_by_plan(tmp_path: Path, lasts: dict[str, object]) -> None:
     tables = [
         table("a", LATENCY, 2, 0.2, duration_s=2.5),
         table("b", KILL, 1, 1, **lasts),
@@ -152,13 +162,13 @@ def test_a_node_that_the_file_has_dead_is_not_waited_for(tmp_path: Path, lasts: 
 
 
 @pytest.mark.slow
-def test_until_outlasts_faults_that_are_held_up(tmp_path: Path) -> None:
+def test_until_waits_for_delayed_faults(tmp_path: Path) -> None:
     kills = [table(f"k{number}", KILL, 1, 1 + number / 2) for number in range(5)]
     check_order(history_of(tmp_path, [*kills, table("a", LATENCY, 2, 0.5, until="healed:k4")]), "k4 healed", "a healed")
 
 
 @pytest.mark.slow
-def test_one_that_need_not_happen_holds_nobody_up_while_it_waits(tmp_path: Path) -> None:
+def test_waiting_optional_fault_blocks_nothing(tmp_path: Path) -> None:
     first, optional = table("a", LATENCY, 1, 0.5, until="observed:c"), table("b", LATENCY, 1, 1, if_possible=True)
     check_order(history_of(tmp_path, [first, optional, table("c", KILL, 2, 2)]), "c observed", "a healed", "b applied")
 
@@ -167,7 +177,7 @@ def creating(at_s: float) -> str:
     return f'[[workload]]\nkind = "admin"\naction = "create_topic"\ntopic = "more-{at_s}"\nat_s = {at_s}\n'
 
 
-def test_no_seed_turns_admin_actions_round(tmp_path: Path) -> None:
+def test_jitter_never_reorders_admin_actions(tmp_path: Path) -> None:
     (file := tmp_path / "c.toml").write_text(
         '[campaign]\nname = "c"\nduration_s = 3\n' + "".join(map(creating, (2.1, 2, 2.2)))
     )
@@ -178,17 +188,17 @@ def test_no_seed_turns_admin_actions_round(tmp_path: Path) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("late", [PAUSE, 'kind = "late_ephemerals"'])
-def test_an_admin_action_keeps_its_time(tmp_path: Path, late: str) -> None:
+def test_admin_action_keeps_its_time(tmp_path: Path, late: str) -> None:
     events = history_of(tmp_path, [table("a", KILL, 1, 1), table("b", late, 1, 1.5, duration_s=1), creating(2)])
     kinds = [event["kind"] for event in events]
     assert kinds.index("admin.invoke") < kinds.index("fault.healed")
 
 
-def test_an_admin_action_comes_when_what_lies_in_wait_for_it_is_in_place(tmp_path: Path) -> None:
+def test_admin_action_waits_until_the_hold_is_armed(tmp_path: Path) -> None:
     first = [table("a", KILL, 1, 1), table("b", LATENCY, 1, 1.5)]
     events = history_of(tmp_path, [*first, table("c", HOLD, 0, 2, target="controller"), creating(3), creating(3.5)])
-    said = [(event["kind"], event.get("fault")) for event in events]
-    assert said.index(("fault.applied", "c")) < said.index(("admin.invoke", None))
+    order = [(event["kind"], event.get("fault")) for event in events]
+    assert order.index(("fault.applied", "c")) < order.index(("admin.invoke", None))
     assert [event["op"] for event in events if event["kind"] == "admin.invoke"] == ["admin-0", "admin-1"]
 
 
@@ -196,18 +206,18 @@ def holding(name: str, at_s: float, **more: object) -> str:
     return table(name, HOLD, 0, at_s, target="controller", **more)
 
 
-IN_VAIN = '[[workload]]\nkind = "admin"\naction = "elect_preferred"\ntopic = "orders"\nat_s = 1.5\n'
+NO_OP_ACTION = '[[workload]]\nkind = "admin"\naction = "elect_preferred"\ntopic = "orders"\nat_s = 1.5\n'
 LATE = [table("kill", KILL, 1, 0.2, duration_s=0.2), table("next", LATENCY, 1, 0.5)]
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "first",
-    [[holding("a", 1)], [holding("a", 1), IN_VAIN], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
-    ids=["plain", "after an action in vain", "optional", "late"],
+    [[holding("a", 1)], [holding("a", 1), NO_OP_ACTION], [holding("a", 1, if_possible=True)], [*LATE, holding("a", 1)]],
+    ids=["plain", "after a no-op action", "optional", "late"],
 )
 @pytest.mark.parametrize("lasts", [{}, {"duration_s": 4}], ids=str)
-def test_two_holds_and_their_admin_actions_wait_in_no_ring(
+def test_two_holds_and_their_admin_actions_do_not_deadlock(
     tmp_path: Path, first: list[str], lasts: dict[str, object]
 ) -> None:
     events = history_of(tmp_path, [*first, holding("b", 2, **lasts), creating(3), creating(5)])
@@ -215,26 +225,26 @@ def test_two_holds_and_their_admin_actions_wait_in_no_ring(
 
 
 @pytest.mark.slow
-def test_a_hold_gets_the_next_action_too_if_the_first_is_in_vain(tmp_path: Path) -> None:
-    actions = [IN_VAIN.replace("1.5", "2.5"), creating(3), creating(5)]
+def test_hold_gets_the_next_action_if_the_first_misses(tmp_path: Path) -> None:
+    actions = [NO_OP_ACTION.replace("1.5", "2.5"), creating(3), creating(5)]
     check_order(history_of(tmp_path, [holding("a", 1), holding("b", 2), *actions]), "a observed", "b observed")
 
 
 @pytest.mark.slow
-def test_a_hold_that_need_not_happen_takes_no_action_from_one_that_must(tmp_path: Path) -> None:
+def test_optional_hold_takes_no_action_from_a_required_one(tmp_path: Path) -> None:
     kills = [table("k1", KILL, 1, 0.2, duration_s=0.2), table("k2", KILL, 1, 0.7, duration_s=0.2)]
     first = [*kills, table("slow", LATENCY, 1, 1.2, duration_s=3), table("a", HOLD, 2, 0.1, if_possible=True)]
     events = history_of(tmp_path, [*first, holding("b", 1.7, duration_s=2), creating(2.5)])
     check_order(events, "a skipped", "b observed")
 
 
-def test_a_hold_is_in_place_for_an_action_of_the_same_time(tmp_path: Path) -> None:
+def test_hold_is_armed_for_an_action_at_the_same_time(tmp_path: Path) -> None:
     (file := tmp_path / "c.toml").write_text(f'[campaign]\nname = "c"\nduration_s = 3\n{holding("a", 1)}{creating(1)}')
     assert draw(load_campaign(file), 1).during["admin-0"] == ("a",)
 
 
 @pytest.mark.slow
-def test_a_hold_that_a_fault_serves_does_not_take_the_action_of_the_next(tmp_path: Path) -> None:
+def test_hold_triggered_by_a_fault_leaves_the_action_to_the_next(tmp_path: Path) -> None:
     between = [table("b", KILL, 1, 1), table("c", LATENCY, 1, 1.5), table("d", PAUSE, 1, 2, duration_s=0.1)]
     events = history_of(tmp_path, [holding("a", 0.5), *between, holding("e", 2.5, duration_s=4), creating(3.5)])
     check_order(events, "a observed", "e observed")
@@ -250,19 +260,19 @@ def test_a_hold_that_a_fault_serves_does_not_take_the_action_of_the_next(tmp_pat
     ],
     ids=["short", "until", "long"],
 )
-def test_one_that_need_not_happen_overtakes_none_that_must(tmp_path: Path, optional: str) -> None:
+def test_optional_fault_never_overtakes_a_required_one(tmp_path: Path, optional: str) -> None:
     first = [table("a", KILL, 1, 1), table("b", PAUSE, 1, 1.5, duration_s=1), table("c", LATENCY, 2, 2, duration_s=1)]
     check_order(history_of(tmp_path, [*first, optional], duration_s=20), "c applied", "d applied")
 
 
-def test_a_chain_whose_first_never_begins_is_over_at_once(tmp_path: Path) -> None:
+def test_chain_fails_immediately_if_its_first_fault_never_starts(tmp_path: Path) -> None:
     chain = [f'[[faults]]\n{KILL}\nid = "k{n + 1}"\ntarget = "node:1"\nwhen = "healed:k{n}"\n' for n in range(3)]
     events = history_of(tmp_path, [table("k0", KILL, 1, 1, target="owner-of:/nothing"), *chain], status=6)
     first, *_, last = (event["t_us"] for event in events if event["kind"] == "fault.not-applied")
     assert first == last
 
 
-def test_a_node_that_is_dead_until_an_earlier_fault_is_healed_is_waited_for(tmp_path: Path) -> None:
+def test_waits_for_a_node_that_is_down_until_a_predecessor_heals(tmp_path: Path) -> None:
     tables = [
         table("a", KILL, 1, 1, until="healed:b"),
         table("b", EXPIRY, 2, 2),
@@ -271,6 +281,6 @@ def test_a_node_that_is_dead_until_an_earlier_fault_is_healed_is_waited_for(tmp_
     check_order(history_of(tmp_path, tables), "a healed", "c applied")
 
 
-def test_a_hold_that_need_not_happen_does_not_miss_its_action_for_what_is_late_elsewhere(tmp_path: Path) -> None:
+def test_optional_hold_is_not_delayed_by_unrelated_faults(tmp_path: Path) -> None:
     events = history_of(tmp_path, [*LATE, holding("a", 1, if_possible=True), creating(1.5)])
     check_order(events, "a observed", "next applied")

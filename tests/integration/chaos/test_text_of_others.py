@@ -1,4 +1,4 @@
-"""Whatever text a plugin raises: every seed is played, the status is the verdict's, and nothing reaches a terminal raw."""
+"""Unprintable text in a plugin's exception is escaped, and affects neither the other seeds nor the exit status."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ HERE = Path(__file__).parents[2] / "data" / "text_of_others"
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 
-def played(tmp_path: Path, campaign: Path, *more: str, encoding: str) -> subprocess.CompletedProcess[bytes]:
+def run_campaign(tmp_path: Path, campaign: Path, *more: str, encoding: str) -> subprocess.CompletedProcess[bytes]:
     path = os.pathsep.join([str(HERE), *filter(None, [os.environ.get("PYTHONPATH")])])
     environment = {**os.environ, "PYTHONPATH": path, "PYTHONIOENCODING": encoding}
     environment["GITHUB_STEP_SUMMARY"] = str(tmp_path / "summary.md")
@@ -34,8 +34,8 @@ def played(tmp_path: Path, campaign: Path, *more: str, encoding: str) -> subproc
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "utf-8"])
-def test_a_violation_with_odd_text_is_status_1_on_every_stream(tmp_path: Path, encoding: str) -> None:
-    done = played(tmp_path, HERE / "odd.toml", encoding=encoding)
+def test_violation_with_unprintable_text_exits_1_in_any_encoding(tmp_path: Path, encoding: str) -> None:
+    done = run_campaign(tmp_path, HERE / "odd.toml", encoding=encoding)
 
     assert (done.returncode, done.stderr) == (1, b"")
     text = done.stdout.decode(encoding)
@@ -50,7 +50,7 @@ def test_a_violation_with_odd_text_is_status_1_on_every_stream(tmp_path: Path, e
 def test_an_exception_without_a_repr_is_named_by_its_type(tmp_path: Path) -> None:
     campaign = tmp_path / "mute.toml"
     campaign.write_text((HERE / "odd.toml").read_text().replace('"odd-text" }', '"mute" }'))
-    done = played(tmp_path, campaign, "--seeds", "1", encoding="utf-8")
+    done = run_campaign(tmp_path, campaign, "--seeds", "1", encoding="utf-8")
 
     assert done.returncode == 1, done.stderr
     assert "the selector raised <MuteError whose repr raises RuntimeError>" in done.stdout.decode()

@@ -28,6 +28,6 @@ def test_three_readers_agree():
     ours = [(hex(t.session), hex(t.cxid), hex(t.zxid)) for t in read_all(LOG)]
     assert ours == theirs
     reader = [sys.executable, "-m", "tests.tools.zklog", str(LOG)]
-    told = subprocess.run(reader, capture_output=True, check=True, text=True, cwd=ROOT, timeout=scaled(60))
-    lines = told.stdout.splitlines()
+    result = subprocess.run(reader, capture_output=True, check=True, text=True, cwd=ROOT, timeout=scaled(60))
+    lines = result.stdout.splitlines()
     assert [line.split()[0] for line in lines] == [zxid for *_, zxid in theirs]

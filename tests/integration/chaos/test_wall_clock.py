@@ -1,4 +1,4 @@
-"""The wall clock is set while a campaign runs: what holds is held, and what is broken is found all the same."""
+"""A wall clock step during a campaign changes no verdict."""
 
 from __future__ import annotations
 
@@ -49,11 +49,10 @@ def shift(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("step_us", "mutant", "status"), [(1_000_000, None, 0), (-1_000_000, "KAFKA-3143", 1)])
-def test_a_clock_that_is_set_changes_no_verdict(
+def test_clock_step_changes_no_verdict(
     shift: Path, tmp_path: Path, step_us: int, mutant: str | None, status: int
 ) -> None:
-    """It is set while the session of the killed controller goes on: its expiry and the election come after it, and the node
-    itself only when its successor has seen that it is not there."""
+    """The step happens before the killed controller's session expires. The node restarts only after the failover."""
     (tmp_path / "clock.toml").write_text(CAMPAIGN)
     (tmp_path / "shift").write_bytes(struct.pack("=q", 0))
     command = [*PROGRAM, "campaign", "run", "clock.toml", *(["--mutant", mutant] if mutant else [])]
@@ -61,24 +60,24 @@ def test_a_clock_that_is_set_changes_no_verdict(
     with subprocess.Popen(
         command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     ) as process:
-        told = "runs/*/*/history/engine.jsonl"
-        while_it_runs(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(told)))
+        pattern = "runs/*/*/history/engine.jsonl"
+        while_it_runs(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)))
         with (tmp_path / "shift").open("r+b") as file:
             file.write(struct.pack("=q", step_us))
-        said, _ = process.communicate(timeout=scaled(120))
-    assert process.returncode == status, said
+        output, _ = process.communicate(timeout=scaled(120))
+    assert process.returncode == status, output
     (run,) = tmp_path.glob("runs/*/*")
     events = [json.loads(line) for line in (run / "history" / "zookeeper.jsonl").read_text().splitlines()]
-    (noted,) = json.loads((run / "verdicts.json").read_text())["notes"]
-    assert noted.startswith(f"the wall clock was set 1.000 s {'ahead' if step_us > 0 else 'back'}, ")
-    assert noted in said
+    (note,) = json.loads((run / "verdicts.json").read_text())["notes"]
+    assert note.startswith(f"the wall clock was set 1.000 s {'ahead' if step_us > 0 else 'back'}, ")
+    assert note in output
     kill, *_ = json.loads((run / "verdicts.json").read_text())["faults"]
     expired = next(event for event in events if event["zxid"] == kill["evidence"]["zxid"])
     lived_us = expired["t_us"] - kill["applied_us"]
-    assert 0 < lived_us < kill["observed_us"] - kill["applied_us"], "by the run's own time it came before it was seen"
+    assert 0 < lived_us < kill["observed_us"] - kill["applied_us"], "in run time, the expiry precedes its observation"
     about = json.loads((run / "run.json").read_text())
     began, ended = (datetime.fromisoformat(about[name]) for name in ("started", "ended"))
     last_us = json.loads((run / "history" / "engine.jsonl").read_text().splitlines()[-1])["t_us"]
     assert (ended - began).total_seconds() * 1e6 > last_us
     if mutant:
-        assert "dead-leave-isr-at-failover" in said
+        assert "dead-leave-isr-at-failover" in output

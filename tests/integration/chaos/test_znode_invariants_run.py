@@ -1,4 +1,4 @@
-"""`[[invariants]]` from the file to the verdict, and judged once more from the run's directory alone."""
+"""`[[invariants]]` are evaluated in a run, and again from the run directory alone."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ count = 3
 """
 
 
-def test_a_file_is_judged_by_its_own_invariants(tmp_path: Path) -> None:
+def test_campaign_is_checked_against_its_own_invariants(tmp_path: Path) -> None:
     path = tmp_path / "own.toml"
     path.write_text(CAMPAIGN, encoding="utf-8")
     result = asyncio.run(run_once(load_campaign(path), 1, Options(out=tmp_path / "runs", backend="sim")))
@@ -67,12 +67,12 @@ def test_a_file_is_judged_by_its_own_invariants(tmp_path: Path) -> None:
     found = {entry["name"]: entry["verdict"] for entry in result.details["invariants"] if "(" in entry["name"]}
     assert found == {
         "one-owner(/controller)": "held",
-        "one-believer(/controller)": "never exercised",  # our nodes print nothing of the kind
+        "one-believer(/controller)": "never exercised",  # built-in nodes print no leadership claims
         "only-owner-writes(/controller, /brokers/topics/*/partitions/**)": "held",
         "value-never-decreases(/controller_epoch)": "held",
         "ephemeral-back-within(/brokers/ids/*)": "held",
         "owned-after-healing(/controller)": "held",
         "exists-after-healing(/brokers/ids/*)": "held",
     }
-    assert result.details["notes"] == [], "that our nodes print nothing is no news"
+    assert result.details["notes"] == [], "no note about missing claims for built-in nodes"
     assert evaluate_run(result.path) == result.details

@@ -1,4 +1,4 @@
-"""The faults on ZooKeeper's own servers: each is seen and mended, and then the cluster is as it was before."""
+"""Each fault on ZooKeeper's servers is observed and healed, and the cluster recovers."""
 
 from __future__ import annotations
 
@@ -37,30 +37,34 @@ def leader(kcluster: KCluster) -> int:
 
 
 def wait_for_leader(kcluster: KCluster, other_than: int) -> None:
-    """The others notice after some time that theirs stands still."""
+    """The followers take a while to notice that their leader is paused."""
     cluster = kcluster._cluster
 
     async def another() -> str | None:
-        said = await cluster.capability(ZOOKEEPERS).zookeeper_modes(1)
-        return None if "leader" in [said[server] for server in said if server != other_than] else str(said)
+        reported = await cluster.capability(ZOOKEEPERS).zookeeper_modes(1)
+        return None if "leader" in [reported[server] for server in reported if server != other_than] else str(reported)
 
     kcluster.backend.driver.call(cluster.wait_until("another leads", another, timeout_s=scaled(30)))
 
 
-def is_whole(kcluster: KCluster) -> bool:
-    """One leads, two follow, nobody is stopped, and the nodes have what they need."""
+def is_healthy(kcluster: KCluster) -> bool:
+    """Returns whether there is one leader and two followers, none paused, and the nodes have converged."""
     kcluster.wait_until_converged()
     kcluster.check()
     cluster = kcluster._cluster
 
-    said: list[dict[int, str | None]] = []
+    reported: list[dict[int, str | None]] = []
 
     async def answers() -> str | None:
-        said.append(dict(await cluster.capability(ZOOKEEPERS).zookeeper_modes(10)))
-        return str(said[-1]) if None in said[-1].values() else None
+        reported.append(dict(await cluster.capability(ZOOKEEPERS).zookeeper_modes(10)))
+        return str(reported[-1]) if None in reported[-1].values() else None
 
     kcluster.backend.driver.call(cluster.wait_until("each server answers", answers, timeout_s=scaled(30)))
-    return states(kcluster) == ["S"] * 3 and sorted(map(str, said[-1].values())) == ["follower", "follower", "leader"]
+    return states(kcluster) == ["S"] * 3 and sorted(map(str, reported[-1].values())) == [
+        "follower",
+        "follower",
+        "leader",
+    ]
 
 
 @pytest.mark.slow
@@ -70,19 +74,21 @@ def test_restart(kcluster_module: KCluster, chaos: Chaos) -> None:
         assert states(kcluster_module)[server - 1] is None
         assert fault.nodes == ()
         kcluster_module.create_topic("of-two", partitions=2, replication_factor=2)  # two are enough
-    assert is_whole(kcluster_module)
+    assert is_healthy(kcluster_module)
 
 
 @pytest.mark.slow
 @pytest.mark.kcontroller(zookeeper=1, nodes=1, backends=["process"])
-def test_a_write_does_not_wait_for_the_healing(kcluster: KCluster, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Who heals is who waits."""
+def test_admin_write_times_out_while_zookeeper_is_down(kcluster: KCluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The waiting test is also the one that would heal the fault."""
     kcluster.create_topic("orders")
     kcluster.wait_until_converged()
     monkeypatch.setattr("pytest_kcontroller.cluster.base.ZOOKEEPER_S", 1.0)
     with kcluster.chaos.fault("zookeeper_restart"):
-        said = r"ZooKeeper has not answered for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
-        with pytest.raises(EnvironmentFailure, match=said):
+        reported = (
+            r"ZooKeeper has not answered for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
+        )
+        with pytest.raises(EnvironmentFailure, match=reported):
             kcluster.delete_topic("orders")
     monkeypatch.undo()
     kcluster.wait_until_converged()
@@ -95,18 +101,18 @@ def test_pause(kcluster_module: KCluster, chaos: Chaos) -> None:
         assert fault.observed() | {"t_us": 0} == {"servers": [before], "state": "T", "answers": False, "t_us": 0}
         wait_for_leader(kcluster_module, before)
         kcluster_module.create_topic("under-another", partitions=2, replication_factor=2)
-    assert is_whole(kcluster_module)
+    assert is_healthy(kcluster_module)
 
 
 @pytest.mark.slow
 def test_kill_leader(kcluster_module: KCluster, chaos: Chaos) -> None:
     before = leader(kcluster_module)
     with chaos.fault("zookeeper_kill_leader") as fault:
-        seen = fault.observed()
-        assert seen["servers"] == [before]
-        assert seen["leader"] == leader(kcluster_module) != before
+        evidence = fault.observed()
+        assert evidence["servers"] == [before]
+        assert evidence["leader"] == leader(kcluster_module) != before
         kcluster_module.create_topic("of-another-leader", partitions=2, replication_factor=2)
-    assert is_whole(kcluster_module)
+    assert is_healthy(kcluster_module)
 
 
 @pytest.mark.slow
@@ -114,35 +120,35 @@ def test_lose_quorum(kcluster_module: KCluster, chaos: Chaos) -> None:
     with chaos.fault("zookeeper_lose_quorum") as fault:
         assert len(fault.observed()["servers"]) == 2
         assert list(modes(kcluster_module).values()) == [None] * 3
-    assert is_whole(kcluster_module)
+    assert is_healthy(kcluster_module)
     kcluster_module.create_topic("after-all", partitions=2, replication_factor=2)
-    assert is_whole(kcluster_module)
+    assert is_healthy(kcluster_module)
 
 
 @pytest.mark.slow
-def test_one_that_somebody_else_takes_back_does_not_last(kcluster_module: KCluster, chaos: Chaos) -> None:
+def test_externally_reverted_fault_ends_early(kcluster_module: KCluster, chaos: Chaos) -> None:
     servers = kcluster_module._cluster.capability(ZOOKEEPERS)
     fault = chaos.inject("zookeeper_pause")
     (server,) = fault.observed()["servers"]
     kcluster_module.backend.driver.call(servers.recover_zookeeper([server]))
-    what = f"was not lasting: ZooKeeper's server {server}, which was stopped, goes on"
+    what = f"ended early: ZooKeeper server {server} was paused, but is running again"
     with pytest.raises(EnvironmentFailure, match=what):
         fault.heal()
 
 
 @pytest.mark.parametrize("fault", KINDS, ids=lambda fault: fault.kind)
-def test_what_does_not_happen_is_not_observed(
+def test_fault_without_effect_is_not_observed(
     kcluster_module: KCluster, chaos: Chaos, fault: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def strike(*_: object) -> None:
-        """Nothing."""
+    async def inject_server(*_: object) -> None:
+        """Does nothing."""
 
-    monkeypatch.setattr(fault, "strike", strike)
+    monkeypatch.setattr(fault, "inject_server", inject_server)
     monkeypatch.setattr(fault, "within_s", lambda *_: 1.0)
-    asked = chaos.inject(fault.kind)
+    injected = chaos.inject(fault.kind)
     with pytest.raises(EnvironmentFailure, match=rf"the fault {fault.kind}-\d was not observed: no evidence within"):
-        asked.heal()
-    chaos._faults.clear()  # it has said so, and would again at the end of the test
+        injected.heal()
+    chaos._faults.clear()  # otherwise teardown raises the same failure again
 
 
 @pytest.mark.parametrize(
@@ -151,13 +157,15 @@ def test_what_does_not_happen_is_not_observed(
         (
             "zookeeper_restart",
             {"target": "controller"},
-            "zookeeper_restart is on ZooKeeper's servers, and not on 'contr",
+            "zookeeper_restart affects ZooKeeper's servers, not 'contr",
         ),
-        ("kill", {"target": "zookeeper"}, "kill is on a node, and `zookeeper` is none"),
+        ("kill", {"target": "zookeeper"}, "kill affects a node, not `zookeeper`"),
         ("zookeeper_pause", {"server": "one"}, "'one' is not known"),
     ],
 )
-def test_what_cannot_be_is_refused(kcluster_module: KCluster, chaos: Chaos, kind: str, more: Any, what: str) -> None:
+def test_invalid_arguments_are_rejected(
+    kcluster_module: KCluster, chaos: Chaos, kind: str, more: Any, what: str
+) -> None:
     with pytest.raises(UsageError, match=what):
         chaos.inject(kind, **more)
     assert kcluster_module.controller is not None
@@ -165,9 +173,9 @@ def test_what_cannot_be_is_refused(kcluster_module: KCluster, chaos: Chaos, kind
 
 @pytest.mark.slow
 @pytest.mark.kcontroller(zookeeper=1, nodes=1)
-def test_one_server_alone(kcluster: KCluster, chaos: Chaos) -> None:
-    """It is all of ZooKeeper, whichever server is asked for; nobody could lead it."""
-    with pytest.raises(UsageError, match="zookeeper_kill_leader needs an ensemble, and ZooKeeper has one server"):
+def test_standalone_server(kcluster: KCluster, chaos: Chaos) -> None:
+    """The single server matches every role, but has no leader to kill."""
+    with pytest.raises(UsageError, match="zookeeper_kill_leader needs an ensemble, but ZooKeeper has one server"):
         chaos.inject("zookeeper_kill_leader")
     kcluster.create_topic("before")
     for kind in ("zookeeper_restart", "zookeeper_pause"):
@@ -198,23 +206,22 @@ duration_s = 6
 
 
 @pytest.mark.slow
-def test_the_harness_may_lose_its_session_too(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """To a server that stands still for longer than that lives: no host was overloaded. As a rule it does:
-    ZooKeeper may hear from the harness first when it goes on."""
+def test_expiry_of_the_harness_session_is_not_overload(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The long pause usually expires that session, unless ZooKeeper receives a ping first when it resumes."""
     monkeypatch.setattr("pytest_kcontroller.cluster.admin.session.TIMEOUT_MS", 2000)
     (tmp_path / "paused.toml").write_text(PAUSED)
     status = main(["campaign", "run", str(tmp_path / "paused.toml"), "--out", str(tmp_path / "runs")])
-    (judged,) = tmp_path.glob("runs/paused/*/verdicts.json")
-    found = json.loads(judged.read_text())
+    (path,) = tmp_path.glob("runs/paused/*/verdicts.json")
+    found = json.loads(path.read_text())
     assert (found["overloaded"], found["overall"], status) == ([], "held", 0)
 
 
 @pytest.mark.slow
-def test_the_campaign_on_an_ensemble_holds(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    """Two leaders end in the same moment, ZooKeeper's and the cluster's; the run is judged by what three logs have."""
+def test_ensemble_campaign_passes(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    """ZooKeeper's leader and the controller die together. The verdict uses the logs of all three servers."""
     status = main(["campaign", "run", str(CAMPAIGNS / "ensemble.toml"), "--seeds", "1", "--out", str(tmp_path)])
-    said = capsys.readouterr()
-    assert status == 0, said.out + said.err
+    reported = capsys.readouterr()
+    assert status == 0, reported.out + reported.err
     (run,) = tmp_path.glob("*/*")
     value = json.loads((run / "verdicts.json").read_text())
     assert [part["verdict"] for part in value["parts"].values()] == ["held"] * 5
@@ -225,7 +232,7 @@ def test_the_campaign_on_an_ensemble_holds(tmp_path: Path, capsys: pytest.Captur
 
 
 @pytest.mark.slow
-def test_one_that_is_not_injected_is_named(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_noop_fault_is_reported_as_not_observed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "one.toml"
     fault = '[[faults]]\nkind = "zookeeper_restart"\nat_s = 0.1\n'
     file.write_text(f'[campaign]\nname = "one"\nduration_s = 1\n[cluster]\nnodes = 1\n{fault}')

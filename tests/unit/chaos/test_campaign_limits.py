@@ -64,7 +64,7 @@ def test_planning_makes_a_linear_number_of_calls(tmp_path, entry):
     assert large - medium < 1.05 * (medium - small)
 
 
-def test_a_ring_is_reported_at_its_first_fault_not_at_one_that_waits_for_it(tmp_path):
+def test_cycle_is_reported_at_its_first_member(tmp_path):
     waits = {"outside": "c", "b": "c", "c": "b"}
     text = "".join(f'[[faults]]\nid = "{a}"\nkind = "pause"\nwhen = "healed:{b}"\n' for a, b in waits.items())
     with pytest.raises(UsageError, match=r"big.toml:11: .*: 'b' for 'c', 'c' for 'b'"):

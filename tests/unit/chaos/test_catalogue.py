@@ -1,4 +1,4 @@
-"""Faults and invariants of plugins: offered by name, checked when they are loaded, never trusted afterwards."""
+"""Plugin faults and invariants are validated when loaded, and their failures are contained afterwards."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ FLOOD = f'{CAMPAIGN}[[faults]]\nkind = "flood"\nat_s = 1\n'
 
 @pytest.fixture
 def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Write:
-    """Makes a plugin module; each has a name of its own, as imported modules stay."""
+    """Writes a plugin module under a unique name, because imported modules stay cached."""
     monkeypatch.syspath_prepend(str(tmp_path))
 
     def make(text: str) -> str:
@@ -99,7 +99,7 @@ def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Write:
 
 @pytest.fixture
 def loaded(write: Write, tmp_path: Path) -> Callable[[str], Any]:
-    """A campaign file, checked with the plugin of floods."""
+    """Loads a campaign with the `flood` plugin."""
 
     def load(text: str) -> Any:
         (tmp_path / "c.toml").write_text(text)
@@ -108,7 +108,7 @@ def loaded(write: Write, tmp_path: Path) -> Callable[[str], Any]:
     return load
 
 
-def test_the_fault_of_a_file_is_the_one_that_is_injected(loaded: Callable[[str], Any]) -> None:
+def test_schedule_uses_the_fault_object_of_the_file(loaded: Callable[[str], Any]) -> None:
     campaign = loaded(f'{FLOOD}mode = "flash"\ndepth_m = 3\n')
     (action,) = draw(campaign, 1).actions
     assert action.does is campaign.faults[0].fault
@@ -117,48 +117,46 @@ def test_the_fault_of_a_file_is_the_one_that_is_injected(loaded: Callable[[str],
     assert isinstance(action.does.depth_m, float)
 
 
-def test_the_first_mode_that_is_offered_is_the_default(loaded: Callable[[str], Any]) -> None:
+def test_first_registered_mode_is_the_default(loaded: Callable[[str], Any]) -> None:
     assert loaded(FLOOD).faults[0].fault.mode == "slow"
 
 
 @pytest.mark.parametrize(
     ("line", "message"),
     [
-        ("depth_m = 99", "c.toml:7: `faults.depth_m`: 99 is no number up to 10 m\n  -> how deep"),
+        ("depth_m = 99", "c.toml:7: `faults.depth_m`: 99 is not a number up to 10 m\n  -> how deep"),
         ("depth_m = 0", "0 is less than 0.1 m"),
         ("depth_m = 'deep'", "'deep' is not a number"),
         ("where = 'roofs'", "'roofs' is not known\n  -> did you mean `roof`?"),
-        ("drops = 3", "a fault of the kind flood has no key `drops`"),
+        ("drops = 3", "flood has no key `drops`"),
         ("dept_m = 3", "did you mean `depth_m`?"),
         ("mode = 'flush'", "flood has no mode 'flush'\n  -> did you mean `flash`?"),
     ],
 )
-def test_what_it_cannot_be_is_refused_with_file_line_and_key(
-    loaded: Callable[[str], Any], line: str, message: str
-) -> None:
+def test_invalid_parameter_reports_file_line_and_key(loaded: Callable[[str], Any], line: str, message: str) -> None:
     with pytest.raises(UsageError) as raised:
         loaded(f"{FLOOD}{line}\n")
     assert message in str(raised.value)
 
 
-def test_a_kind_that_nobody_offers_may_be_a_plugins(tmp_path: Path) -> None:
+def test_unknown_kind_suggests_a_missing_plugin(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(FLOOD)
     with pytest.raises(UsageError, match=r"c.toml:5: `faults.kind`: 'flood' is not known\n.*is a --plugin missing\?"):
         load_campaign(tmp_path / "c.toml")
 
 
-def test_a_schedule_is_read_back_as_the_same_faults(loaded: Callable[[str], Any], tmp_path: Path) -> None:
+def test_saved_schedule_loads_the_same_faults(loaded: Callable[[str], Any], tmp_path: Path) -> None:
     campaign = loaded(f'{CAMPAIGN}[generator]\nfaults = ["flood", "flood:flash", "kill"]\nheal_before_end_s = 1\n')
     schedule = draw(campaign, 3)
     assert {action.kind for action in schedule.actions} == {"flood", "kill"}
     schedule.save(tmp_path / "s")
     assert Schedule.load(tmp_path / "s", campaign) == schedule
     without = load_campaign(SMOKE)
-    with pytest.raises(UsageError, match="there is no fault 'flood'"):
+    with pytest.raises(UsageError, match="unknown fault 'flood'"):
         Schedule.load(tmp_path / "s", without)
 
 
-def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
+def test_plugin_appears_in_schema_listings_and_noop_fault(
     loaded: Callable[[str], Any], write: Write, capsys: pytest.CaptureFixture[str]
 ) -> None:
     campaign = loaded(FLOOD)
@@ -166,12 +164,12 @@ def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
     keys = reference.json_schema(campaign.catalogue)["properties"]["faults"]["items"]["properties"]
     assert "flood" in keys["kind"]["enum"]
     assert keys["depth_m"] == {
-        "description": "of flood: how deep (m)", "type": "number", "minimum": 0.1, "maximum": 10, "default": 1.5,
+        "description": "for flood: how deep (m)", "type": "number", "minimum": 0.1, "maximum": 10, "default": 1.5,
     }  # fmt: skip
     assert main(["faults", "flood", "--plugin", write(FAULTS)]) == 0
-    said = capsys.readouterr().out
-    assert "Water everywhere." in said
-    assert re.search(r"mode flash +all at once", said)
+    output = capsys.readouterr().out
+    assert "Water everywhere." in output
+    assert re.search(r"mode flash +all at once", output)
     assert main(["invariants", "dry", "--plugin", write(INVARIANTS)]) == 0
     assert "Nobody gets wet." in capsys.readouterr().out
 
@@ -179,40 +177,40 @@ def test_it_stands_in_the_schema_in_catalogues_and_behind_noop_fault(
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
-        ("[Flood, Flash]", "[Fault]", "Fault has no `kind`"),
-        ("[Flood, Flash]", "[Flood()]", "is no class below kcontroller_chaos.faults.Fault"),
-        ("[Flood, Flash]", "[Flood, Flood]", "offers 'flood' twice"),
+        ("[Flood, Flash]", "[Fault]", "Fault needs a `kind`"),
+        ("[Flood, Flash]", "[Flood()]", "is not a subclass of kcontroller_chaos.faults.Fault"),
+        ("[Flood, Flash]", "[Flood, Flood]", "provides 'flood' twice"),
         ("[Flood, Flash]", "None", "failed in kcontroller_faults"),
         ("[Flood, Flash]", "[1 / 0]", "failed in kcontroller_faults: ZeroDivisionError"),
-        ('kind = "flood"', 'kind = "Flood!"', "has no `kind` of small letters"),
-        ('kind = "flood"', 'kind = "kill"', "two plugins offer the fault 'kill'"),
-        ('kind = "flood"', 'kind = "flood"\n    claims = ("boat",)', "claims ('boat',): a tuple of"),
+        ('kind = "flood"', 'kind = "Flood!"', "needs a `kind` of lowercase letters"),
+        ('kind = "flood"', 'kind = "kill"', "two plugins provide the fault 'kill'"),
+        ('kind = "flood"', 'kind = "flood"\n    claims = ("boat",)', "`claims` = ('boat',); expected a tuple of"),
         ("@dataclass(frozen=True, kw_only=True)\nclass Flood", "class Flood", "is not decorated with @dataclass"),
         ("    async def inject(self, on):\n        pass\n", "", "has no method `inject`"),
         (
             'kind = "flood"',
             'kind = "flood"\n    exit_statuses = (-9)',
-            "`exit_statuses` = -9, which is no tuple of int",
+            "`exit_statuses` = -9, expected a tuple of int",
         ),
-        ('kind = "flood"', 'kind = "flood"\n    needs = ("boat",)', "which is no tuple of Capability"),
-        ('kind = "flood"', 'kind = "flood"\n    min_cluster_nodes = "2"', "`min_cluster_nodes` = '2', which is no int"),
+        ('kind = "flood"', 'kind = "flood"\n    needs = ("boat",)', "expected a tuple of Capability"),
+        ('kind = "flood"', 'kind = "flood"\n    min_cluster_nodes = "2"', "`min_cluster_nodes` = '2', expected int"),
         (
             'kind = "flood"',
             'kind = "flood"\n    def verify_active(self, on): pass',
-            "`verify_active` that is no `async def`",
+            "`verify_active` that is not `async def`",
         ),
-        ("async def observe", "def observe", "has a method `observe` that is no `async def`"),
+        ("async def observe", "def observe", "has a method `observe` that is not `async def`"),
         (
             "observe(self, on)",
             "observe(self)",
             "has a method `observe` with a wrong signature: write `observe(self, on)`",
         ),
         ("depth_m: float", "depth_m: list", "the type of depth_m is <class 'list'>, not str, int, float or bool"),
-        ("depth_m: float", "target: float", "has a parameter `target`, which every fault has"),
-        ("parameter(1.5,", "parameter(99.0,", "the default of depth_m: 99.0 is no number up to 10 m"),
+        ("depth_m: float", "target: float", "has a parameter `target`, which is a reserved key"),
+        ("parameter(1.5,", "parameter(99.0,", "the default of depth_m: 99.0 is not a number up to 10 m"),
     ],
 )
-def test_a_fault_that_cannot_be_used_is_a_sentence_with_its_plugin(
+def test_invalid_fault_error_names_the_plugin(
     write: Write, old: str, new: str, problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert old in FAULTS
@@ -223,26 +221,24 @@ def test_a_fault_that_cannot_be_used_is_a_sentence_with_its_plugin(
     assert name in str(raised.value)
     for command in (["faults"], ["campaign", "plan", str(SMOKE)], ["plugins", "list"]):
         assert main([*command, "--plugin", name]) == 2
-        said = capsys.readouterr()
-        assert name in said.err + said.out
+        output = capsys.readouterr()
+        assert name in output.err + output.out
 
 
 @pytest.mark.parametrize(
     ("old", "new", "problem"),
     [
         ("[Dry]", "[Invariant]", "has no `name`"),
-        ("[Dry]", "[Dry()]", "is no class below kcontroller_chaos.invariants.Invariant"),
-        ("[Dry]", "[Dry, Dry]", "two plugins offer the invariant 'dry'"),
+        ("[Dry]", "[Dry()]", "is not a subclass of kcontroller_chaos.invariants.Invariant"),
+        ("[Dry]", "[Dry, Dry]", "two plugins provide the invariant 'dry'"),
         ('source = "common sense"', "", "has no `source`"),
-        ("kind = SAFETY", 'kind = "maybe"', "has the kind 'maybe': safety or liveness"),
-        ("def check(self, history)", "def check(self)", "its `check` does not take (self, history)"),
+        ("kind = SAFETY", 'kind = "maybe"', "has the kind 'maybe'; expected safety or liveness"),
+        ("def check(self, history)", "def check(self)", "define check(self, history)"),
         ("def check(self, history)", "def chek(self, history)", "has no method `check`"),
-        ('name = "dry"', 'name = "leader-in-isr"', "two plugins offer the invariant 'leader-in-isr'"),
+        ('name = "dry"', 'name = "leader-in-isr"', "two plugins provide the invariant 'leader-in-isr'"),
     ],
 )
-def test_an_invariant_that_cannot_be_used_is_a_sentence_with_its_plugin(
-    write: Write, old: str, new: str, problem: str
-) -> None:
+def test_invalid_invariant_error_names_the_plugin(write: Write, old: str, new: str, problem: str) -> None:
     assert old in INVARIANTS
     name = write(INVARIANTS.replace(old, new))
     with pytest.raises(UsageError) as raised:
@@ -261,19 +257,19 @@ def test_an_invariant_that_cannot_be_used_is_a_sentence_with_its_plugin(
         ("", "it implements no hook"),
     ],
 )
-def test_a_module_that_is_no_plugin_is_said_alike_by_every_command(
+def test_every_command_reports_an_invalid_plugin_module(
     write: Write, command: str, text: str, problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
     name = write(text)
     words = [*command.split(), *([str(SMOKE)] if "campaign" in command else [])]
     assert main([*words, "--plugin", name]) == 2
-    said = capsys.readouterr().err
-    assert f"the plugin {name}" in said
-    assert problem in said
+    output = capsys.readouterr().err
+    assert f"the plugin {name}" in output
+    assert problem in output
 
 
 @pytest.mark.parametrize(("ends", "verdict"), [(True, "held"), (False, "violated")])
-def test_a_fault_of_a_plugin_may_end_a_process_if_it_says_so(ends: bool, verdict: str) -> None:
+def test_plugin_fault_may_end_a_process_if_declared(ends: bool, verdict: str) -> None:
     asked = {"kind": "fault.asked", "fault_kind": "flood", "mode": None, "node": 1, "nodes": [1], "ends_process": ends}
     exited = {"kind": "process.exited", "node": 1, "status": 7}
     tree = {"kind": "zk.tree", "brokers": []}
@@ -318,7 +314,7 @@ EVENT = {"writer": "engine", "seq": 0, "t_us": 0, "kind": "run.ended"}
         ),
     ],
 )
-def test_an_invariant_that_fails_is_unknown_and_hides_nothing(write: Write, answer: str, seen: str) -> None:
+def test_failing_invariant_is_unknown_and_others_still_run(write: Write, answer: str, seen: str) -> None:
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", answer))])
     found = {
         entry["name"]: entry for entry in evaluate_history(History((EVENT,)), None, known.invariants)["invariants"]
@@ -328,9 +324,7 @@ def test_an_invariant_that_fails_is_unknown_and_hides_nothing(write: Write, answ
     assert len(found) == len(known.invariants) > 10
 
 
-def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
-    write: Write, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_hanging_invariant_is_unknown_and_others_still_run(write: Write, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(invariants, "CHECK_TIMEOUT_S", 0.1)
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", "while True: pass"))])
     found = {
@@ -341,7 +335,7 @@ def test_an_invariant_that_never_answers_is_unknown_and_hides_nothing(
     assert len(found) == len(known.invariants) > 10
 
 
-def test_an_invariant_that_changes_events_changes_no_verdict_of_another(write: Write) -> None:
+def test_invariant_cannot_mutate_the_shared_history(write: Write) -> None:
     meddling = "history.events[0]['isr'].clear(); return Verdict.of(1)"
     known = load_catalogue([write(INVARIANTS.replace("return Verdict.of(len(history.events))", meddling))])
     history = History(({**EVENT, "isr": [1]},))

@@ -1,4 +1,4 @@
-"""Who does not hear whom in each shape of a partition."""
+"""Which nodes can reach each other in each partition shape."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from kcontroller_chaos.faults import _shapes
 COUNTS = range(1, 10)
 
 
-def heard(node: int, count: int, split: _shapes.Split) -> set[int]:
-    """By `node`, itself among them."""
+def reachable(node: int, count: int, split: _shapes.Split) -> set[int]:
+    """Returns the nodes that `node` can reach, including itself."""
     return {other for other in range(count) if (node, other) not in split and (other, node) not in split}
 
 
@@ -25,7 +25,7 @@ def others(node: int, count: int) -> Sequence[int]:
 
 @pytest.mark.parametrize("count", COUNTS)
 @pytest.mark.parametrize("shape", [_shapes.halves, _shapes.majority, _shapes.minority, _shapes.majorities_ring])
-def test_each_pair_is_named_once_and_nobody_is_apart_from_itself(shape: object, count: int) -> None:
+def test_pairs_are_unique_and_never_reflexive(shape: object, count: int) -> None:
     for node in range(count):
         split = shape(node, others(node, count))  # type: ignore[operator]
         assert len({frozenset(pair) for pair in split}) == len(split)
@@ -33,12 +33,12 @@ def test_each_pair_is_named_once_and_nobody_is_apart_from_itself(shape: object, 
 
 
 @pytest.mark.parametrize("count", COUNTS)
-def test_majority_and_minority_say_on_which_side_the_node_is(count: int) -> None:
+def test_target_is_in_the_majority_or_minority(count: int) -> None:
     for node in range(count):
-        large = heard(node, count, _shapes.majority(node, others(node, count)))
+        large = reachable(node, count, _shapes.majority(node, others(node, count)))
         assert len(large) == count // 2 + 1
         if count > 2:
-            small = heard(node, count, _shapes.minority(node, others(node, count)))
+            small = reachable(node, count, _shapes.minority(node, others(node, count)))
             assert len(small) == count - len(large)
 
 
@@ -46,31 +46,31 @@ def test_majority_and_minority_say_on_which_side_the_node_is(count: int) -> None
 def test_halves_are_two_sides(count: int) -> None:
     for node in range(count):
         split = _shapes.halves(node, others(node, count))
-        mine = heard(node, count, split)
+        mine = reachable(node, count, split)
         assert len(mine) == max(1, count // 2)
-        assert all(heard(one, count, split) == mine for one in mine)
+        assert all(reachable(one, count, split) == mine for one in mine)
 
 
 @pytest.mark.parametrize("count", COUNTS)
-def test_on_a_ring_everybody_hears_a_majority_and_no_two_the_same(count: int) -> None:
+def test_ring_gives_each_node_a_different_majority(count: int) -> None:
     for node in range(count):
         split = _shapes.majorities_ring(node, others(node, count))
-        seen = [heard(one, count, split) for one in range(count)]
+        seen = [reachable(one, count, split) for one in range(count)]
         assert all(one in seen[one] and 2 * len(seen[one]) > count for one in range(count))
         if count > 3:
             assert len({frozenset(each) for each in seen}) == count
 
 
 @pytest.mark.parametrize("count", range(3, 10))
-def test_a_bridge_is_heard_by_two_halves_that_do_not_hear_each_other(count: int) -> None:
+def test_bridge_connects_two_separated_halves(count: int) -> None:
     for node in range(count):
         split = _shapes.bridge(node, others(node, count))
-        assert heard(node, count, split) == set(range(count))
-        sides = {frozenset(heard(one, count, split) - {node}) for one in others(node, count)}
+        assert reachable(node, count, split) == set(range(count))
+        sides = {frozenset(reachable(one, count, split) - {node}) for one in others(node, count)}
         assert sorted(map(len, sides)) == [(count - 1) // 2, count // 2]
 
 
-def test_jepsens_names_are_taken_for_ours(tmp_path: Path) -> None:
+def test_jepsen_mode_names_are_aliases(tmp_path: Path) -> None:
     text = """\
 [campaign]
 name = "x"

@@ -1,4 +1,4 @@
-"""`[system]` of a campaign file: what a program of the user's can have, and what is for nodes of ours."""
+"""`[system]` in a campaign file: what a user's program supports, and what needs built-in nodes."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def loaded(tmp_path: Path, text: str) -> Campaign:
     return load_campaign(file)
 
 
-def test_a_file_with_a_program(tmp_path: Path) -> None:
+def test_loads_a_program(tmp_path: Path) -> None:
     campaign = loaded(tmp_path, SYSTEM + 'ready = "znode:/my/members/{id}"\n' + FAULT)
     assert campaign.program is not None
     assert campaign.program.command == (sys.executable, "-c", "pass", "--zk", "{zk}", "--id", "{id}")
@@ -88,58 +88,67 @@ def test_a_file_with_a_program(tmp_path: Path) -> None:
         ),
         ('[system]\ncommand = "true \\u0000 {zk}"\n', "`system.command`: '\\x00' has a NUL in it"),
         (SYSTEM + 'directory = "\\u0000"\n', "`system.directory`: '\\x00' has a NUL in it"),
-        (SYSTEM + "[cluster]\nlog_dirs = 2\n", "campaign.toml:7: `cluster.log_dirs`: [system] has programs of yours"),
-        (SYSTEM + "[cluster]\nconfig = {}\n", "campaign.toml:7: `cluster.config`: [system] has programs of yours"),
-        (SYSTEM + '[[topics]]\nname = "t"\n', "campaign.toml:7: `topics.name`: [system] has programs of yours as"),
+        (SYSTEM + "[cluster]\nlog_dirs = 2\n", "campaign.toml:7: `cluster.log_dirs`: this key needs built-in nodes"),
+        (SYSTEM + "[cluster]\nconfig = {}\n", "campaign.toml:7: `cluster.config`: this key needs built-in nodes"),
+        (SYSTEM + '[[topics]]\nname = "t"\n', "campaign.toml:7: `topics.name`: topics need built-in nodes"),
         (
             SYSTEM + '[[workload]]\nkind = "admin"\naction = "create_topic"\nat_s = 1\ntopic = "t"\n',
-            "campaign.toml:8: `workload.action`: the action create_topic needs what a program of yours has not: brokers",
+            "campaign.toml:8: `workload.action`: the action create_topic needs brokers",
         ),
         (
             SYSTEM + FAULT.replace("owner-of:/my/leader", "controller"),
-            "`faults.target`: the target 'controller' is of nodes of ours\n  -> one of owner-of:/a/znode, random, node:N",
+            "`faults.target`: the target 'controller' needs built-in nodes\n  -> use one of owner-of:/a/znode, random, node:N",
         ),
         (
             SYSTEM + FAULT.replace('target = "owner-of:/my/leader"\n', ""),
-            "campaign.toml:6: `faults.target`: the key `target` is missing\n  -> one of owner-of:/a/znode, random, node:N",
+            "campaign.toml:6: `faults.target`: the key `target` is missing\n  -> use one of owner-of:/a/znode, random, node:N",
         ),
         (
             SYSTEM + FAULT.replace("owner-of:/my", "owner_of:/my"),
-            "`faults.target`: 'owner_of:/my/leader' is no target\n  -> did you mean `owner-of:/a/znode`?",
+            "`faults.target`: unknown target 'owner_of:/my/leader'\n  -> did you mean `owner-of:/a/znode`?",
         ),
         (SYSTEM + FAULT.replace("owner-of:/my/leader", "all"), "\n  -> available: node:N, owner-of:/a/znode, random"),
-        (SYSTEM + FAULT.replace("/my/leader", "/my/"), "'owner-of:/my/' names no znode: no part of a path is empty"),
-        (SYSTEM + FAULT.replace("/my/leader", "/my/*"), "'owner-of:/my/*' names no znode: it is one znode, or the"),
-        (SYSTEM + FAULT.replace("/my/leader", "leader"), "'owner-of:leader' names no znode: a path begins with /"),
+        (
+            SYSTEM + FAULT.replace("/my/leader", "/my/"),
+            "'owner-of:/my/' is not a znode path: a path segment cannot be empty",
+        ),
+        (
+            SYSTEM + FAULT.replace("/my/leader", "/my/*"),
+            "'owner-of:/my/*' is not a znode path: expected one znode or a lock",
+        ),
+        (
+            SYSTEM + FAULT.replace("/my/leader", "leader"),
+            "'owner-of:leader' is not a znode path: a path must start with /",
+        ),
         (
             SYSTEM + FAULT.replace("pause", "hold"),
-            "`faults.kind`: the fault hold needs what a program of yours has not: hold points",
+            "`faults.kind`: the fault hold needs hold points",
         ),
         (
             SYSTEM + FAULT.replace("pause", "partition"),
-            "partition:control needs what a program of yours has not: links between nodes (nodes reach each other over "
-            "proxies)\n  -> name {peers} in its command or env; or `mode = ",
+            "partition:control needs links between nodes (nodes reach each other over "
+            "proxies), which a [system] program does not provide\n  -> name {peers} in its command or env; or use `mode = ",
         ),
         (SYSTEM.replace("{zk}", "{peer:3}"), "`system.command`: {peer:3} is no node: there are 3\n  -> ids are 0 to 2"),
         (SYSTEM.replace("{zk}", "{python3}"), "nothing is filled in for {python3}\n  -> did you mean `python`?"),
         (SYSTEM.replace("{zk}", "{peer}"), "nothing is filled in for {peer}\n  -> did you mean `peers`?"),
-        (SYSTEM + FAULT.replace("pause", "partition"), 'or `mode = "zookeeper"` or another kind'),
-        (SYSTEM + FAULT.replace("pause", "clock_jump"), "\n  -> another kind"),
+        (SYSTEM + FAULT.replace("pause", "partition"), 'or use `mode = "zookeeper"` or another kind'),
+        (SYSTEM + FAULT.replace("pause", "clock_jump"), "\n  -> use another kind"),
         (
             SYSTEM + FAULT.replace("at_s = 2", 'when = "epoch.changed"'),
-            "`faults.when`: the trigger 'epoch.changed' is of nodes of ours\n  -> observed:FAULT, healed:FAULT",
+            "`faults.when`: the trigger 'epoch.changed' needs built-in nodes\n  -> use observed:FAULT or healed:FAULT",
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause", "depose"]\n',
-            "`generator.faults`: the fault depose needs what a program of yours has not: brokers",
+            "`generator.faults`: the fault depose needs brokers",
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\n',
-            '`generator.targets`: the key `targets` is missing\n  -> targets = ["owner-of:/a/znode", "random"], or one of',
+            '`generator.targets`: the key `targets` is missing\n  -> use targets = ["owner-of:/a/znode", "random"], or one of',
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\ntargets = ["others"]\n',
-            "`generator.targets`: the target 'others' is of nodes of ours\n  -> targets = [",
+            "`generator.targets`: the target 'others' needs built-in nodes\n  -> use targets = [",
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\ntargets = ["owner_of:/x"]\n',
@@ -147,20 +156,20 @@ def test_a_file_with_a_program(tmp_path: Path) -> None:
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\ntargets = ["owner-of:/x/*"]\n',
-            "`generator.targets`: 'owner-of:/x/*' names no znode",
+            "`generator.targets`: 'owner-of:/x/*' is not a znode path",
         ),
     ],
 )
-def test_what_is_wrong_has_file_line_and_key(tmp_path: Path, text: str, message: str) -> None:
-    with pytest.raises(UsageError) as refused:
+def test_invalid_system_reports_file_line_and_key(tmp_path: Path, text: str, message: str) -> None:
+    with pytest.raises(UsageError) as raised:
         loaded(tmp_path, text)
-    assert message in str(refused.value)
+    assert message in str(raised.value)
 
 
-def test_what_a_program_can_have_is_offered_and_nothing_else(tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"'freeze' is not known\n  -> available: ") as refused:
+def test_hint_lists_only_faults_that_programs_support(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=r"'freeze' is not known\n  -> available: ") as raised:
         loaded(tmp_path, SYSTEM + FAULT.replace("pause", "freeze"))
-    offered = str(refused.value).partition("available: ")[2].partition(";")[0].split(", ")
+    offered = str(raised.value).partition("available: ")[2].partition(";")[0].split(", ")
     assert {"pause", "kill", "latency", "session_expiry"} <= {*offered}
     assert not {"depose", "hold", "clock_jump", "disconnect"} & {*offered}
     in_image = '[system]\nimage = "mine:1"\ncommand = "{zk}"\n'
@@ -169,27 +178,27 @@ def test_what_a_program_can_have_is_offered_and_nothing_else(tmp_path: Path) -> 
 
 
 @pytest.mark.parametrize("place", ["{peers}", "{peer:2}"])
-def test_a_program_that_is_told_of_others_has_links_to_them(tmp_path: Path, place: str) -> None:
+def test_peer_placeholder_enables_link_faults(tmp_path: Path, place: str) -> None:
     generator = '[generator]\nfaults = ["latency"]\ntargets = ["random"]\n'
-    for told in (SYSTEM.replace("{id}", place), SYSTEM + f"env = {{ OTHERS = '{place}' }}\n"):
-        campaign = loaded(tmp_path, told + FAULT.replace("pause", "partition") + generator)
+    for system in (SYSTEM.replace("{id}", place), SYSTEM + f"env = {{ OTHERS = '{place}' }}\n"):
+        campaign = loaded(tmp_path, system + FAULT.replace("pause", "partition") + generator)
         assert campaign.faults[0].fault.mode == "control"
 
 
-def test_braces_of_the_program_itself_are_left_alone(tmp_path: Path) -> None:
+def test_other_braces_in_the_command_are_kept(tmp_path: Path) -> None:
     command = f"[system]\ncommand = '''{sys.executable} '{{\"a\": {{1}}}}' ${{HOME}} {{{{id}}}} {{zk}}'''\n"
     assert loaded(tmp_path, command).program is not None
     filters = f"[system]\ncommand = '{sys.executable} \"{{port: 9}}\" {{id}} {{zk}}'\n"
     assert loaded(tmp_path, filters).program is not None
 
 
-def test_what_is_quoted_is_meant_for_the_program(tmp_path: Path) -> None:
+def test_quoted_shell_operators_are_arguments(tmp_path: Path) -> None:
     words = "-d ';' -e \"> 5\" a\\>b \\| {zk}"
     program = loaded(tmp_path, f"[system]\ncommand = '''{sys.executable} {words}'''\n").program
     assert program is not None and program.command[1:] == ("-d", ";", "-e", "> 5", "a>b", "|", "{zk}")
 
 
-def test_a_jar_that_is_not_built_is_told_before_anything_starts(tmp_path: Path) -> None:
+def test_missing_jar_is_rejected_on_load(tmp_path: Path) -> None:
     java = tmp_path / "java"
     java.write_text("#!/bin/sh\n")
     java.chmod(0o755)
@@ -200,20 +209,20 @@ def test_a_jar_that_is_not_built_is_told_before_anything_starts(tmp_path: Path) 
     assert loaded(tmp_path, command).program is not None
 
 
-def test_a_generator_may_draw_owners(tmp_path: Path) -> None:
-    drawn = '[generator]\nfaults = ["pause", "kill"]\ntargets = ["owner-of:/my/leader", "random"]\n'
-    assert loaded(tmp_path, SYSTEM + drawn).generator is not None
+def test_generator_accepts_owner_targets(tmp_path: Path) -> None:
+    generator = '[generator]\nfaults = ["pause", "kill"]\ntargets = ["owner-of:/my/leader", "random"]\n'
+    assert loaded(tmp_path, SYSTEM + generator).generator is not None
 
 
 @pytest.mark.parametrize("name", ["sim", "kafka"])
-def test_a_backend_without_programs_says_which_has_them(name: str) -> None:
+def test_backend_without_programs_suggests_another(name: str) -> None:
     with pytest.raises(
         NotOnThisBackend, match=r"has no nodes that are programs of yours\n  -> use the backend process"
     ):
         backend(name).check_runs_programs()
 
 
-def test_what_is_in_an_image_runs_in_containers_and_nothing_else_does(tmp_path: Path) -> None:
+def test_image_requires_docker_and_docker_requires_an_image(tmp_path: Path) -> None:
     text = '[system]\nimage = "mine:1"\ncommand = ""\nenv = { ZK = "{zk}" }\n' + FAULT.replace("pause", "memory_limit")
     program = loaded(tmp_path, text).program
     assert program is not None and (program.image, program.command) == ("mine:1", ())
@@ -228,45 +237,49 @@ def test_what_is_in_an_image_runs_in_containers_and_nothing_else_does(tmp_path: 
         backend("docker").check_runs_programs()
 
 
-def test_rules_about_brokers_do_not_judge_a_program() -> None:
+def test_program_is_checked_only_by_nodes_stay_up() -> None:
     from kcontroller_chaos.history.read import build_history
     from kcontroller_chaos.invariants import for_run, kcontroller_invariants
 
-    judged = for_run([made() for made in kcontroller_invariants()], program=True)
-    assert [one.name for one in judged] == ["nodes-stay-up"]
+    invariants = for_run([cls() for cls in kcontroller_invariants()], program=True)
+    assert [one.name for one in invariants] == ["nodes-stay-up"]
     ready = {"writer": "engine", "seq": 1, "t_us": 9, "kind": "node.ready", "node": 0, "why": ""}
     killed = {"writer": "engine", "seq": 0, "t_us": 3, "kind": "test.action", "action": "kill", "arguments": "0"}
     exited = {"writer": "engine", "seq": 3, "t_us": 4, "kind": "process.exited", "node": 0, "status": -9}
     again = {**exited, "seq": 4, "t_us": 5, "status": 1}
     ended = {"writer": "engine", "seq": 2, "t_us": 9, "kind": "run.ended"}
-    (entry,) = evaluate_history(build_history([ready, ended]), invariants=judged)["invariants"]
+    (entry,) = evaluate_history(build_history([ready, ended]), invariants=invariants)["invariants"]
     assert (entry["verdict"], entry["checks"]) == ("held", 1)
-    (entry,) = evaluate_history(build_history([{**ready, "why": "it has no session"}, ended]), invariants=judged)[
+    (entry,) = evaluate_history(build_history([{**ready, "why": "it has no session"}, ended]), invariants=invariants)[
         "invariants"
     ]
     assert (entry["verdict"], entry["seen"]) == (
         "violated",
         "node 0 is running but did not become ready again: it has no session",
     )
-    (entry,) = evaluate_history(build_history([killed, exited, ready, ended]), invariants=judged)["invariants"]
-    assert entry["verdict"] == "held", "the test has ended it"
+    (entry,) = evaluate_history(build_history([killed, exited, ready, ended]), invariants=invariants)["invariants"]
+    assert entry["verdict"] == "held", "the test killed it"
     stop = {"kind": "fault.asked", "fault": "s", "fault_kind": "graceful_stop", "node": 0, "ends_process": True}
     asked = {"writer": "engine", "seq": 6, "t_us": 2, **stop, "nodes": [0], "statuses": []}
     healed = {**asked, "seq": 7, "t_us": 6, "kind": "fault.healed"}
-    fallen = {**ready, "why": PROCESS_EXITED}
-    (entry,) = evaluate_history(build_history([asked, exited, again, healed, fallen, ended]), invariants=judged)[
+    crashed = {**ready, "why": PROCESS_EXITED}
+    (entry,) = evaluate_history(build_history([asked, exited, again, healed, crashed, ended]), invariants=invariants)[
         "invariants"
     ]
     assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 was restarted, then exited unexpectedly")
-    (entry,) = evaluate_history(build_history([asked, exited, fallen, ended]), invariants=judged)["invariants"]
-    assert entry["verdict"] == "held", "the fault goes on"
+    (entry,) = evaluate_history(build_history([asked, exited, crashed, ended]), invariants=invariants)["invariants"]
+    assert entry["verdict"] == "held", "the fault is still active"
     skipped = {**healed, "kind": "fault.skipped"}
-    (entry,) = evaluate_history(build_history([asked, exited, skipped, fallen, ended]), invariants=judged)["invariants"]
-    assert entry["verdict"] == "violated", "it was skipped"
-    respawned = {"writer": "engine", "seq": 5, "t_us": 6, "kind": "node.respawned", "node": 0}
-    (entry,) = evaluate_history(build_history([killed, exited, again, respawned, ready, ended]), invariants=judged)[
+    (entry,) = evaluate_history(build_history([asked, exited, skipped, crashed, ended]), invariants=invariants)[
         "invariants"
     ]
-    assert entry["verdict"] == "held", "it was started again, as it is to be"
-    (entry,) = evaluate_history(build_history([killed, exited, again, ready, ended]), invariants=judged)["invariants"]
+    assert entry["verdict"] == "violated", "it was skipped"
+    respawned = {"writer": "engine", "seq": 5, "t_us": 6, "kind": "node.respawned", "node": 0}
+    (entry,) = evaluate_history(build_history([killed, exited, again, respawned, ready, ended]), invariants=invariants)[
+        "invariants"
+    ]
+    assert entry["verdict"] == "held", "it was respawned as configured"
+    (entry,) = evaluate_history(build_history([killed, exited, again, ready, ended]), invariants=invariants)[
+        "invariants"
+    ]
     assert (entry["verdict"], entry["seen"]) == ("violated", "node 0 exited with status 1")

@@ -1,14 +1,11 @@
-"""Every fault on links that a file may ask for, or a seed may draw, is seen in the time that it says.
-
-Over simulated links, in virtual time.
-"""
+"""Every valid or generated link fault is observed within its `within_s`, on simulated links in virtual time."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, fields
 from itertools import product
-from random import Random  # noqa: TID251 - what kinds draw from
+from random import Random  # noqa: TID251 - for generate_random
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -37,25 +34,27 @@ from pytest_kcontroller.sim.network import SimNetwork
 from pytest_kcontroller.wire.messages import APIS
 from pytest_kcontroller.wire.server import Service, serve
 
-STOCK = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
-LINKS = [one for one in STOCK if issubclass(one, ToxicFault)]
+BUILTIN = [fault_class for kind in load_catalogue(installed=False).kinds.values() for fault_class in kind.classes]
+LINKS = [fault_class for fault_class in BUILTIN if issubclass(fault_class, ToxicFault)]
 AT = Placement(nodes=2, session_timeout_ms=6000)
 PORT = 9092
-SAYS: Mapping[bytes, int] = {b"srvr": 200, b"envi": 5_900, b"mntr": 16_500}
-"""Bytes that a ZooKeeper answers a four-letter word with."""
+RESPONSE_BYTES: Mapping[bytes, int] = {b"srvr": 200, b"envi": 5_900, b"mntr": 16_500}
+"""The size of ZooKeeper's response to each four-letter word."""
 STEP = 100
-"""Of a wide line real links carry what is long in steps, and simulated ones as it was written."""
+"""Real proxies pass a long response in chunks, while simulated links pass each write as a whole."""
 SILENCE_S = 2 * 10.0
-"""After which it closes a connection without a session: 10 s at the earliest. A simulated one opens as late as it is."""
+"""ZooKeeper closes an idle connection without a session after at least 10 s. Doubled, as a simulated one opens before
+its delay.
+"""
 LONGEST_FRAME = 0xFFFFF
 NODE = Service(handlers=dict.fromkeys(APIS, cast("Any", None)))
-"""What one of ours says of the requests that it serves."""
+"""Advertises the same APIs as a built-in node."""
 
 
 async def zookeeper(stream: Stream) -> None:
-    """What a ZooKeeper does with those who have no session."""
+    """Behaves like ZooKeeper towards a client without a session."""
 
-    async def heard(count: int) -> bytes:
+    async def read(count: int) -> bytes:
         data = b""
         while len(data) < count:
             async with within(SILENCE_S):
@@ -63,19 +62,19 @@ async def zookeeper(stream: Stream) -> None:
         return data
 
     try:
-        word = await heard(4)
-        if word in SAYS:
-            for _ in range(SAYS[word] // STEP):
+        word = await read(4)
+        if word in RESPONSE_BYTES:
+            for _ in range(RESPONSE_BYTES[word] // STEP):
                 stream.write(b"x" * STEP)
         elif (length := int.from_bytes(word, "big")) <= LONGEST_FRAME:
-            await heard(length)
+            await read(length)
     except TimeoutError:
         pass
 
 
 @dataclass
 class Links:
-    """The part of a cluster of two nodes and a ZooKeeper that a look over links needs."""
+    """The subset of a two-node cluster with ZooKeeper that link probes use."""
 
     network: SimNetwork
     transports: dict[str, Transport]
@@ -95,7 +94,7 @@ class Links:
             async with within(limit_s):
                 stream = await transport.connect(address)
                 stream.write(b"srvr")
-                await stream.read_exactly(SAYS[b"srvr"])
+                await stream.read_exactly(RESPONSE_BYTES[b"srvr"])
         except (TimeoutError, ConnectionClosedError):
             return None
         return self.clock.now_us() - began_us
@@ -116,8 +115,8 @@ class Links:
         return self
 
 
-def seen_after_s(fault: Fault, seed: int = 1) -> float:
-    """Raises TimeoutError: not in its time."""
+def observe_s(fault: Fault, seed: int = 1) -> float:
+    """Injects and observes the fault. Raises TimeoutError if that takes longer than `within_s`."""
     with Scheduler() as scheduler, unscaled():
         network, clock, engine = SimNetwork(scheduler, NamedRng(seed)), SimClock(scheduler), scheduler.process("engine")
         for name in ("0", "1", ZOOKEEPER):
@@ -141,7 +140,7 @@ def seen_after_s(fault: Fault, seed: int = 1) -> float:
             duration_s=None,
         )
 
-        async def played() -> int:
+        async def run() -> int:
             await fault.inject(on)
             began_us = clock.now_us()
             try:
@@ -151,18 +150,18 @@ def seen_after_s(fault: Fault, seed: int = 1) -> float:
             finally:
                 await fault.heal(on)
 
-        task = engine.create_task(played())
+        task = engine.create_task(run())
         return scheduler.run_until_complete(task) / 1e6
 
 
-def called(one: type[Fault]) -> str:
-    return f"{one.kind}:{one.mode}"
+def name_of(fault_class: type[Fault]) -> str:
+    return f"{fault_class.kind}:{fault_class.mode}"
 
 
-def values(one: type[Fault]) -> dict[str, list[Any]]:
-    """Of each parameter the least, the default and the greatest, or all that there are."""
+def values(fault_class: type[Fault]) -> dict[str, list[Any]]:
+    """Returns the minimum, default and maximum of each parameter, or all its choices."""
     found = {}
-    for field in fields(one):
+    for field in fields(fault_class):
         about = field.metadata
         if field.name != "peer":
             found[field.name] = list(about["choices"]) or sorted(
@@ -171,59 +170,59 @@ def values(one: type[Fault]) -> dict[str, list[Any]]:
     return found
 
 
-def possible(one: type[Fault], given: Mapping[str, Any]) -> Fault | None:
-    """None: it is refused before anything starts."""
+def possible(fault_class: type[Fault], given: Mapping[str, Any]) -> Fault | None:
+    """Returns None if validation would reject these parameters."""
     try:
-        fault = one(**given)
+        fault = fault_class(**given)
     except ValueError:
         return None
-    if called(one) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > MAX_HANDSHAKE_DELAY_MS:
+    if name_of(fault_class) == "latency:zookeeper" and given["delay_ms"] + given["jitter_ms"] > MAX_HANDSHAKE_DELAY_MS:
         return None  # accepted, but only the sim backend's ZooKeeper waits this long (docs/faults.md)
     return fault if check_placement(fault, AT) is None else None
 
 
-def at_the_ends(one: type[Fault]) -> Iterator[Fault]:
-    choices = values(one)
+def extremes(fault_class: type[Fault]) -> Iterator[Fault]:
+    choices = values(fault_class)
     for chosen in product(*choices.values()):
-        if (fault := possible(one, dict(zip(choices, chosen, strict=True)))) is not None:
+        if (fault := possible(fault_class, dict(zip(choices, chosen, strict=True)))) is not None:
             yield fault
 
 
-@pytest.mark.parametrize("one", LINKS, ids=called)
-def test_what_a_file_may_ask_for_at_most_and_at_least_is_seen(one: type[Fault]) -> None:
-    faults = list(at_the_ends(one))
+@pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
+def test_extreme_parameters_are_observed(fault_class: type[Fault]) -> None:
+    faults = list(extremes(fault_class))
     assert faults
     for fault in faults:
         try:
-            seen_after_s(fault)
+            observe_s(fault)
         except TimeoutError:
             pytest.fail(f"not seen: {fault}")
 
 
-@pytest.mark.parametrize("one", LINKS, ids=called)
+@pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
 @settings(max_examples=25, deadline=None)
 @given(data=st.data())
-def test_what_a_file_may_ask_for_is_seen(one: type[Fault], data: st.DataObject) -> None:
+def test_any_valid_parameters_are_observed(fault_class: type[Fault], data: st.DataObject) -> None:
     given_of = {
         name: data.draw(
             st.integers(some[0], some[-1]) if isinstance(some[0], int) else st.sampled_from(some), label=name
         )
-        for name, some in values(one).items()
+        for name, some in values(fault_class).items()
     }
-    if (fault := possible(one, given_of)) is not None:
-        seen_after_s(fault)
+    if (fault := possible(fault_class, given_of)) is not None:
+        observe_s(fault)
 
 
-@pytest.mark.parametrize("one", LINKS, ids=called)
-def test_what_a_seed_draws_is_seen(one: type[Fault]) -> None:
+@pytest.mark.parametrize("fault_class", LINKS, ids=name_of)
+def test_generated_parameters_are_observed(fault_class: type[Fault]) -> None:
     for seed in range(40):
-        fault = one.generate_random(Random(seed))
+        fault = fault_class.generate_random(Random(seed))
         assert check_placement(fault, AT) is None
-        seen_after_s(fault, seed)
+        observe_s(fault, seed)
 
 
-@pytest.mark.parametrize("one", STOCK, ids=called)
-def test_no_fault_may_be_asked_for_whose_time_to_be_seen_is_more_than_it_can_have(one: type[Fault]) -> None:
+@pytest.mark.parametrize("fault_class", BUILTIN, ids=name_of)
+def test_within_s_never_exceeds_the_runner_limit(fault_class: type[Fault]) -> None:
     cluster = SimpleNamespace(session_timeout_ms=MAX_SESSION_MS, stop_s=60, checkpoint_s=60, has=bool)
     on = SimpleNamespace(cluster=cluster, outlives_session=True, node=0)
-    assert all(fault.within_s(cast("Injection", on)) <= MAX_OBSERVE_S for fault in at_the_ends(one))
+    assert all(fault.within_s(cast("Injection", on)) <= MAX_OBSERVE_S for fault in extremes(fault_class))
