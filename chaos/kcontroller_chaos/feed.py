@@ -74,9 +74,7 @@ class EventSource(Protocol):
 
 
 class Feed:
-    """A run's events in arrival order. Save `position`, then call `wait(..., since=position)` to match only later
-    events.
-    """
+    """A run's events in arrival order. Save `position`, then call `wait(..., since=position)` to match only later events."""
 
     def __init__(self, tail: EventSource, txns: EventSource) -> None:
         self._tail, self._txns = tail, txns

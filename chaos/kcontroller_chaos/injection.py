@@ -20,8 +20,7 @@ Evidence = dict[str, Any]
 NO_NODE = -1
 """The value of `Injection.node` for a fault on ZooKeeper's servers."""
 PROGRAM_READY_TIMEOUT_S = 15.0
-"""How long healing waits for a restarted user's program to become ready, unscaled. This also delays `healed:` triggers.
-"""
+"""How long healing waits for a restarted user's program to become ready, unscaled. This also delays `healed:` triggers."""
 KeyProblem = tuple[str, str, str]
 """A validation error: the fault's key, the message and a hint."""
 
@@ -59,9 +58,7 @@ class Injection:
     target: str = ""
     """The target as written in the campaign or test."""
     kept: list[Any] = field(default_factory=list)
-    """State that `inject` passes to `observe` and `heal`, such as open connections. The fault object itself is
-    immutable.
-    """
+    """State that `inject` passes to `observe` and `heal`, such as open connections. The fault object itself is immutable."""
     others: tuple[int, ...] = field(init=False)
     """The other nodes at the start of the injection. Nodes that join later are not affected."""
 
@@ -205,9 +202,7 @@ def target_fields(members: Sequence[Injection]) -> dict[str, Any]:
 
 @with_former_names
 class Injectable(Protocol):
-    """The interface of a fault, or of a wrapper around one. `observe` must use evidence that is independent of
-    `inject`.
-    """
+    """The interface of a fault, or of a wrapper around one. `observe` must use evidence that is independent of `inject`."""
 
     async def inject(self, on: Injection) -> None:
         """Applies the fault. Raises EnvironmentFailure if it cannot be applied."""

@@ -38,7 +38,7 @@ _ENTRY: dict[str, tuple[type, ...]] = {
     "if_possible": (bool,),
     "parameters": (dict,),
 }
-"""The keys of a schedule.jsonl entry and their types."""
+"""The keys of a schedule.jsonl entry, in order, and their types."""
 _REQUIRED = ("id", "what", "kind", "stream", "mode", "parameters")
 
 
@@ -89,23 +89,7 @@ class Action:
     @property
     def entry(self) -> dict[str, Any]:
         """The action's line in schedule.jsonl (docs/formats.md)."""
-        return {
-            "id": self.id,
-            "what": self.what,
-            "kind": self.kind,
-            "stream": self.stream,
-            "mode": self.mode,
-            "target": self.target,
-            "at_us": self.at_us,
-            "when": self.when,
-            "after_us": self.after_us,
-            "still_us": self.still_us,
-            "duration_us": self.duration_us,
-            "until": self.until,
-            "within_us": self.within_us,
-            "if_possible": self.if_possible,
-            "parameters": self.parameters,
-        }
+        return {name: getattr(self, name) for name in _ENTRY}
 
     @classmethod
     def of_entry(cls, entry: Mapping[str, Any], catalogue: Catalogue) -> Action:

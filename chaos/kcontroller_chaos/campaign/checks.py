@@ -10,11 +10,7 @@ from dataclasses import replace
 from functools import partial
 
 from kcontroller_chaos.campaign import keys
-from kcontroller_chaos.campaign.specs import (
-    ClusterSpec,
-    FaultSpec,
-    GeneratorSpec,
-)
+from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.campaign.targets import check_target_syntax
 from kcontroller_chaos.catalogue import Catalogue
@@ -204,7 +200,7 @@ def check_no_deadlock(faults: Sequence[FaultSpec]) -> None:
             while (following := waits_for[cycle[-1]]) != spec.id:
                 cycle.append(following)
             what = "faults wait for each other: " + ", ".join(f"{fault!r} for {waits_for[fault]!r}" for fault in cycle)
-            raise InvalidEntryError("faults", index, "when", what, "give one `at_s`, or a trigger outside the cycle")
+            raise InvalidEntryError("faults", index, "when", what, "start one of them with `at_s` or another trigger")
 
 
 def check_generator(spec: GeneratorSpec, duration_s: float, *, has_topics: bool, programs: bool) -> None:

@@ -27,9 +27,7 @@ from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
 from kcontroller_chaos.campaign.toml_lines import Lines
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
-from kcontroller_chaos.catalogue.placement import (
-    is_crash_point,
-)
+from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
@@ -74,7 +72,7 @@ class Campaign:
     @property
     def awaited(self) -> tuple[ZnodeInvariant, ...]:
         """The znode invariants, which get time to become true at the end of a run."""
-        return tuple(one for one in self.invariants if isinstance(one, ZnodeInvariant))
+        return tuple(invariant for invariant in self.invariants if isinstance(invariant, ZnodeInvariant))
 
     @property
     def remarks(self) -> tuple[str, ...]:
@@ -116,7 +114,7 @@ class Campaign:
     def fault_names(self) -> frozenset[str]:
         """KIND and KIND:MODE of all scheduled and generated faults."""
         return frozenset(
-            name for one in self.fault_classes for name in {one.kind, f"{one.kind}:{one.mode or ''}".rstrip(":")}
+            name for cls in self.fault_classes for name in {cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")}
         )
 
     @property

@@ -1,6 +1,4 @@
-"""Declares the sections and keys of a campaign file. Validation, the JSON schema and the docs' tables all derive from
-it.
-"""
+"""Declares the sections and keys of a campaign file. Validation, the JSON schema and the docs' tables all derive from it."""
 
 from __future__ import annotations
 

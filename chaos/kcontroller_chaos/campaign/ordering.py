@@ -34,7 +34,7 @@ def follows(campaign: Campaign) -> Mapping[str, _Ids]:
 
 def during(campaign: Campaign) -> Mapping[str, _Ids]:
     """For each required fault with a start time: the other such faults that are active then. For each admin action: only
-    those of them that are armed for its effects."""
+    those of them that need workload, such as a `hold`."""
     required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]
     spans = [(spec, at_s, math.inf if spec.until else round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed]

@@ -1,6 +1,4 @@
-"""Turns a campaign and a seed into timed actions. Each has its own random stream, so adding one does not move the
-others.
-"""
+"""Turns a campaign and a seed into timed actions. Each has its own random stream, so adding one does not move the others."""
 
 from __future__ import annotations
 
@@ -34,8 +32,7 @@ class Schedule:
     topics: tuple[TopicSpec, ...] = ()
     """The campaign's initial topics. They are not stored in schedule.jsonl."""
     no_room: str = ""
-    """Why the generator produced no fault. Empty if it did, if there is no generator, or if the reason was not stored.
-    """
+    """Why the generator produced no fault. Empty if it did, if there is no generator, or if the reason was not stored."""
     follows: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Maps each fault to the faults that the campaign file puts before it, regardless of jitter."""
     during: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
@@ -68,10 +65,10 @@ class Schedule:
         actions: list[Action] = []
         for where, value in read_actions(path):
             try:
-                given = value.pop("seed", None)
-                if type(given) is not int or not 0 <= given <= MAX_SEED:
-                    raise UsageError(f"`seed` is {json.dumps(given)}", hint=f"expected 0 to {MAX_SEED}")
-                seed = given
+                stored_seed = value.pop("seed", None)
+                if type(stored_seed) is not int or not 0 <= stored_seed <= MAX_SEED:
+                    raise UsageError(f"`seed` is {json.dumps(stored_seed)}", hint=f"expected 0 to {MAX_SEED}")
+                seed = stored_seed
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as error:
                 raise UsageError(f"invalid action: {error.what}", where=where, hint=error.hint) from None

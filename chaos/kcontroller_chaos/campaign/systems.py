@@ -89,4 +89,4 @@ def _missing(needs: Capabilities, has: Capabilities) -> Capability[object] | Non
 
 
 def _unsupported(subject: str, missing: Capability[object]) -> str:
-    return f"{subject} needs {missing}, which a [system] program does not provide"
+    return f"{subject} needs a feature that this program lacks: {missing}"

@@ -16,9 +16,7 @@ def is_program_target(target: str) -> bool:
 
 
 def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | None:
-    """Returns a message and a hint for a malformed target, or None. With `programs`, the hint lists only
-    PROGRAM_TARGETS.
-    """
+    """Returns a message and a hint for a malformed target, or None. With `programs`, the hint lists only PROGRAM_TARGETS."""
     name, colon, argument = target.partition(":")
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)

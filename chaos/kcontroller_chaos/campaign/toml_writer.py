@@ -43,7 +43,9 @@ def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Actio
     """Restores the file's times, without jitter, because they define the order. Generated actions keep their times."""
     times = {spec.id: spec.at_s for spec in campaign.faults}
     times |= {admin_id(number): spec.at_s for number, spec in enumerate(campaign.workload)}
-    return [one if (at_s := times.get(one.id)) is None else replace(one, at_us=round(at_s * 1e6)) for one in actions]
+    return [
+        item if (at_s := times.get(item.id)) is None else replace(item, at_us=round(at_s * 1e6)) for item in actions
+    ]
 
 
 def _fault(action: Action, duration_s: float) -> dict[str, Any]:
@@ -75,11 +77,11 @@ def _at_s(at_us: int, duration_s: float) -> float:
 def _sections(document: Mapping[str, Any]) -> Iterator[str]:
     for name, value in document.items():
         for head, table in (
-            [(f"[{name}]", value)] if isinstance(value, dict) else [(f"[[{name}]]", one) for one in value]
+            [(f"[{name}]", value)] if isinstance(value, dict) else [(f"[[{name}]]", item) for item in value]
         ):
             yield ""
             yield head
-            yield from (f"{_key(key)} = {format_value(one)}" for key, one in table.items())
+            yield from (f"{_key(key)} = {format_value(item)}" for key, item in table.items())
 
 
 def _key(name: str) -> str:
@@ -89,7 +91,7 @@ def _key(name: str) -> str:
 def format_value(value: object) -> str:
     """Formats a value as TOML, with strings escaped as in JSON. Raises TypeError for an unsupported type."""
     if isinstance(value, Mapping):
-        return f"{{ {', '.join(f'{_key(name)} = {format_value(one)}' for name, one in value.items())} }}"
+        return f"{{ {', '.join(f'{_key(name)} = {format_value(item)}' for name, item in value.items())} }}"
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(format_value, value))}]"
     if isinstance(value, bool):

@@ -15,8 +15,8 @@ def keys_of(kind: str) -> tuple[Key, ...]:
     return parameters(ACTIONS[kind], ACTION_TYPES)
 
 
-def action_of(kind: str, given: Mapping[str, Any]) -> AdminAction:
+def action_of(kind: str, arguments: Mapping[str, Any]) -> AdminAction:
     """Returns the action with these parameters and defaults for the rest. Raises InvalidKeyError."""
     if kind not in ACTIONS:
         raise InvalidKeyError("workload", "action", f"{kind!r} is not known", nearest(kind, ACTIONS))
-    return ACTIONS[kind](**check_values(kind, keys_of(kind), given))
+    return ACTIONS[kind](**check_values(kind, keys_of(kind), arguments))

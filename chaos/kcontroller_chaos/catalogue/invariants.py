@@ -17,12 +17,12 @@ def keys_of(kind: str) -> tuple[Key, ...]:
     return parameters(KINDS[kind][0], ACTION_TYPES)
 
 
-def invariants_of(kind: str, given: Mapping[str, Any]) -> tuple[ZnodeInvariant, ...]:
+def invariants_of(kind: str, arguments: Mapping[str, Any]) -> tuple[ZnodeInvariant, ...]:
     """Returns the kind's invariants (one per verdict) with these parameters. Raises InvalidKeyError."""
     if kind not in KINDS:
         raise InvalidKeyError("invariants", KIND, f"{kind!r} is not known", nearest(kind, KINDS))
-    check_values(kind, keys_of(kind), given, (KIND,))
-    invariants = tuple(one(**given) for one in KINDS[kind])
+    check_values(kind, keys_of(kind), arguments, (KIND,))
+    invariants = tuple(one(**arguments) for one in KINDS[kind])
     if (problem := invariants[0].parameter_error()) is not None:
         raise InvalidKeyError(kind, *problem)
     return invariants

@@ -95,11 +95,11 @@ class Key:
         return None
 
     def _check_nodes(self, value: list[Any]) -> tuple[str, str] | None:
-        invalid = next((one for one in value if type(one) is not int or one < 0), None)
+        invalid = next((item for item in value if type(item) is not int or item < 0), None)
         return None if invalid is None else (f"{shown(invalid)} in {shown(value)} is not a node id", self.help)
 
     def _check_range(self, value: list[Any]) -> tuple[str, str] | None:
-        numbers = [one for one in value if isinstance(one, int | float) and not isinstance(one, bool)]
+        numbers = [item for item in value if isinstance(item, int | float) and not isinstance(item, bool)]
         if len(numbers) != 2 or len(value) != 2 or not (self.minimum or 0) <= numbers[0] <= numbers[1]:
             minimum = f"{self.minimum or 0:g}"
             what = f"{shown(value)} is not a range: expected [min, max] with {minimum} <= min <= max"
@@ -148,9 +148,9 @@ def merged(declared: Mapping[str, Iterable[Key]], word: str, *, unless_alike: bo
     `unless_alike`, identical help texts are not attributed.
     """
     named: dict[str, dict[str, Key]] = {}
-    for one, keys in declared.items():
+    for owner, keys in declared.items():
         for key in keys:
-            named.setdefault(key.name, {})[one] = key
+            named.setdefault(key.name, {})[owner] = key
     return tuple(_merged(by_owner, word, unless_alike) for by_owner in named.values())
 
 
@@ -158,9 +158,9 @@ def _merged(by_owner: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
     keys = tuple(by_owner.values())
     same_default = keys[0].default is not REQUIRED and all(key.default == keys[0].default for key in keys)
     owners_by_help: dict[str, list[str]] = {}
-    for one, key in by_owner.items():
+    for owner, key in by_owner.items():
         default = "required" if key.default is REQUIRED else f"default {typed(key.default)}"
-        owners_by_help.setdefault(key.help if same_default else f"{key.help} ({default})", []).append(one)
+        owners_by_help.setdefault(key.help if same_default else f"{key.help} ({default})", []).append(owner)
     plain = unless_alike and len(owners_by_help) == 1
     minimum = [key.minimum for key in keys if key.minimum is not None]
     maximum = [key.maximum for key in keys if key.maximum is not None]

@@ -77,17 +77,17 @@ class Kind:
         """Returns the first mode that this cluster supports, or None."""
         return next((cls.mode for cls in self.classes if cls.mode and all(map(cluster.has, cls.needs))), None)
 
-    def fault(self, mode: str | None, given: Mapping[str, Any]) -> Fault:
+    def fault(self, mode: str | None, arguments: Mapping[str, Any]) -> Fault:
         """Returns the fault with these parameters and defaults for the rest. Raises InvalidKeyError."""
         fault_class = self.of(mode)
-        values = check_values(self.name, parameters(fault_class), given, [key.name for key in FAULT_KEYS])
+        values = check_values(self.name, parameters(fault_class), arguments, [key.name for key in FAULT_KEYS])
         try:
             return load_with_timeout(fault_class.__module__, lambda: fault_class(**values))
         except INTERRUPTS:
             raise
         except BaseException as error:
             what = f"{self.name} (plugin {self.plugin}) rejected its parameters: {safe_repr(error)}"
-            raise InvalidKeyError(self.name, next(iter(given), "kind"), what, "") from error
+            raise InvalidKeyError(self.name, next(iter(arguments), "kind"), what, "") from error
 
 
 def docstring_summary(declared: type) -> str:

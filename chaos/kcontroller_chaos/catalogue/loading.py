@@ -50,7 +50,7 @@ class Catalogue:
 
     def invariant(self, name: str) -> Invariant:
         """Returns the invariant. Raises UsageError, suggesting the closest name."""
-        known = {one.name: one for one in self.invariants}
+        known = {invariant.name: invariant for invariant in self.invariants}
         if name not in known:
             raise UsageError(f"unknown invariant {name!r}", hint=nearest(name, known))
         return known[name]

@@ -30,11 +30,11 @@ def current_fault_classes(offer: Any) -> list[Any]:
         return [offer]
     try:
         return _faults(offer)
-    except Exception as failed:
+    except Exception as error:
         raise UsageError(
-            f"the fault {offer.__module__}.{offer.__qualname__} cannot be used: {failed!r}",
+            f"the fault {offer.__module__}.{offer.__qualname__} cannot be used: {error!r}",
             hint="it needs `kind`, and for each mode a class in `work` with `ends_session`, `claims` and `may_miss`",
-        ) from failed
+        ) from error
 
 
 @cache

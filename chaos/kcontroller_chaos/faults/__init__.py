@@ -81,19 +81,16 @@ class Fault(ABC):
     skipped.
     """
     may_miss: ClassVar[bool] = False
-    """Whether the fault is armed for an event that may not occur. A generated fault that misses its event is skipped.
-    """
+    """Whether the fault is armed for an event that may not occur. A generated fault that misses its event is skipped."""
     needs_workload: ClassVar[bool] = False
-    """Whether the effect only shows when the cluster has work to do. Later admin actions then wait until it is applied.
-    """
+    """Whether the effect only shows when the cluster has work to do. Later admin actions then wait until it is applied."""
     needs: ClassVar[tuple[Capability[object], ...]] = ()
     """The optional backend capabilities that the fault requires (`cluster.capabilities`)."""
 
     min_cluster_nodes: ClassVar[int] = 1
     """The minimum number of nodes. A fault on links between nodes needs two, for example."""
     keeps_session: ClassVar[bool] = False
-    """Whether the evidence needs a session that survives or is closed by its client. A long `still_ms` would expire it.
-    """
+    """Whether the evidence needs a session that survives or is closed by its client. A long `still_ms` would expire it."""
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         """Returns why the fault could never be observed in this placement, or None. Not called for optional faults."""
@@ -137,7 +134,7 @@ class Fault(ABC):
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
         """Returns the exit statuses that the fault may cause on this cluster.
 
-        None means that the process must not exit. Empty allows any status, as for a user's program that is told to
+        None means that the process must not exit. Empty allows any status, as when a user's program is asked to
         stop.
         """
         if not self.ends_process:

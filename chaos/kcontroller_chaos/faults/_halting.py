@@ -8,7 +8,7 @@ from typing import Any, ClassVar
 
 from kcontroller_chaos.faults._processes import ProcessDownFault, wait_exit
 from kcontroller_chaos.feed import Event, writer_is
-from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS, REPORTS, Capability
 from pytest_kcontroller.model.history import BrokerLogDirFailed, ProcessExited
 
@@ -22,9 +22,7 @@ HALT_TIMEOUT_S = 3.0
 class HaltingFault(ProcessDownFault):
     """A disk fault that halts the broker. Healing repairs the disk and restarts the broker on its old data."""
 
-    ends_session = ends_process = True
     exit_statuses = (HALT_STATUS,)
-    claims = (PROCESS, SESSION, TASKS)
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS, DISKS)
 
     async def observe(self, on: Injection) -> Evidence:

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from dataclasses import dataclass
+from typing import ClassVar
 
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import TASKS, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import HOLDS, REPORTS
+from pytest_kcontroller.cluster.capabilities import HOLDS, REPORTS, Capability
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import HoldReached
 
@@ -29,7 +30,7 @@ class HoldPointFault(Fault):
     claims = (TASKS,)
     may_miss = True
     needs_workload = True
-    needs = (HOLDS, REPORTS)
+    needs: ClassVar[tuple[Capability[object], ...]] = (HOLDS, REPORTS)
 
     @property
     @abstractmethod
@@ -55,7 +56,11 @@ class HoldPointFault(Fault):
             raise EnvironmentFailure(f"node {on.node} was held at {self.hold_point}, but {reason}")
 
     async def heal(self, on: Injection) -> None:
-        await release(on, self.hold_point)
+        try:
+            await on.cluster.capability(HOLDS).release(on.node, self.hold_point)
+        except EnvironmentFailure:
+            if not has_exited(on):
+                raise
 
     def within_s(self, on: Injection) -> float:
         return 5.0
@@ -68,15 +73,6 @@ def has_exited(on: Injection) -> bool:
     """
     on.feed.poll()
     return on.has_ended() or on.node not in on.cluster.running
-
-
-async def release(on: Injection, point: str) -> None:
-    """Releases the hold point. Raises EnvironmentFailure if the node is running but does not respond."""
-    try:
-        await on.cluster.capability(HOLDS).release(on.node, point)
-    except EnvironmentFailure:
-        if not has_exited(on):
-            raise
 
 
 def is_point_event(event: Event, kind: str, point: str, node: int) -> bool:

@@ -25,9 +25,7 @@ from pytest_kcontroller.wire.messages import ApiVersionsRequest
 CONTROL = "control"
 PROBE_US = 300_000
 WAKEUPS_PER_PROBE = 4
-"""How often other processes (the proxy and the server) must be scheduled for one response. Each may be starved as we
-are.
-"""
+"""How often other processes (the proxy and the server) must be scheduled for one response. Each may be starved as we are."""
 MAX_PROBE_US = 5 * PROBE_US
 RETRY_US = 50_000
 Pair = tuple[str, str]

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Evidence, Injection
+from kcontroller_chaos.injection import PROCESS, PROGRAM_READY_TIMEOUT_S, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
@@ -27,10 +27,20 @@ POLL_US = 10_000
 class ProcessDownFault(Fault):
     """A fault that keeps the node's process down until it is healed."""
 
+    ends_session = ends_process = True
+    claims = (PROCESS, SESSION, TASKS)
+
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
         if on.has_ended() and on.node in on.cluster.running:
             raise EnvironmentFailure(f"node {on.node} had exited, but is running again")
+
+    async def heal(self, on: Injection) -> None:
+        if on.node not in on.cluster.running:
+            await restart_node(on)
+
+    def within_s(self, on: Injection) -> float:
+        return 2 * on.cluster.session_timeout_ms / 1000 + 3
 
 
 async def wait_killed(on: Injection) -> Evidence:

@@ -10,7 +10,7 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.injection import EVERYTHING, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, ZooKeepers
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -42,9 +42,9 @@ class ServerFault(Fault):
     async def select_servers(self, on: Injection) -> Sequence[int]:
         """Returns the servers to affect. Raises EnvironmentFailure if none has the required role."""
 
-    @abstractmethod
     async def inject_server(self, servers: ZooKeepers, server: int) -> None:
-        """Applies the fault to one server."""
+        """Applies the fault to one server. The default is SIGKILL."""
+        await servers.kill_zookeeper(server)
 
     async def observe(self, on: Injection) -> Evidence:
         while not on.kept or (evidence := await self.probe(on)) is None:
@@ -55,12 +55,31 @@ class ServerFault(Fault):
     async def probe(self, on: Injection) -> Evidence | None:
         """Returns the evidence, or None if the effect is not visible yet."""
 
+    async def verify_active(self, on: Injection) -> None:
+        for server in on.kept:
+            if (state := servers_of(on).zookeeper_state(server)) is not None:
+                raise EnvironmentFailure(f"ZooKeeper server {server} had exited, but is running again (state {state})")
+
     async def heal(self, on: Injection) -> None:
         if on.kept:
             await servers_of(on).recover_zookeeper(on.kept)
 
     def within_s(self, on: Injection) -> float:
         return ELECTION_S
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RoleFault(ServerFault):
+    """A fault on one server with a given role, or on all servers."""
+
+    server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
+
+    async def select_servers(self, on: Injection) -> Sequence[int]:
+        servers = await servers_with_role(on, self.server)
+        return servers if self.server == ALL else servers[:1]
+
+    def within_s(self, on: Injection) -> float:
+        return 5.0
 
 
 def servers_of(on: Injection) -> ZooKeepers:
@@ -80,11 +99,11 @@ async def servers_with_role(on: Injection, role: str) -> list[int]:
     deadline_us = on.clock.now_us() + round(scaled(ELECTION_S) * 1e6)
     while True:
         reported = await modes(on)
-        found = (
+        servers = (
             list(reported) if role == ALL or len(reported) == 1 else [n for n, mode in reported.items() if mode == role]
         )
-        if found:
-            return found
+        if servers:
+            return servers
         if on.clock.now_us() > deadline_us:
             raise EnvironmentFailure(f"no ZooKeeper server reports the role {role}: {format_modes(reported)}")
         await on.clock.sleep_us(POLL_US)
@@ -92,13 +111,6 @@ async def servers_with_role(on: Injection, role: str) -> list[int]:
 
 def format_modes(reported: dict[int, str | None]) -> str:
     return ", ".join(f"{server}: {mode or 'not serving'}" for server, mode in reported.items())
-
-
-def verify_down(on: Injection) -> None:
-    """Raises EnvironmentFailure if one of the killed servers is running again."""
-    for server in on.kept:
-        if (state := servers_of(on).zookeeper_state(server)) is not None:
-            raise EnvironmentFailure(f"ZooKeeper server {server} had exited, but is running again (state {state})")
 
 
 def all_exited(on: Injection) -> bool:

@@ -39,8 +39,8 @@ at_s = 2
             )
         try:
             await on.cluster.admin.submit(Delete(CONTROLLER))
-        except ZkError as failed:
-            raise EnvironmentFailure(f"/controller could not be deleted: {failed}") from None
+        except ZkError as error:
+            raise EnvironmentFailure(f"/controller could not be deleted: {error}") from None
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until another session deletes /controller, and checks that the controller's session is still alive."""

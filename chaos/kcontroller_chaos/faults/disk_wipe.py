@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, restart_node, wait_killed
-from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
+from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS
 from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -22,9 +22,7 @@ target = "random"
 at_s = 2
 duration_s = 1.5
 """
-    ends_session = ends_process = True
     exit_statuses = (SIGKILLED,)
-    claims = (PROCESS, SESSION, TASKS)
     needs = (DISKS,)
 
     async def inject(self, on: Injection) -> None:
@@ -39,10 +37,3 @@ duration_s = 1.5
         if files := on.cluster.capability(DISKS).files(on.node):
             raise EnvironmentFailure(f"the disk of node {on.node} is not empty: it has {', '.join(files)}")
         return {"files": 0, **await wait_killed(on)}
-
-    async def heal(self, on: Injection) -> None:
-        if on.node not in on.cluster.running:
-            await restart_node(on)
-
-    def within_s(self, on: Injection) -> float:
-        return 2 * on.cluster.session_timeout_ms / 1000 + 3

@@ -12,7 +12,7 @@ from kcontroller_chaos.faults._processes import (
     wait_clean_exit,
     wait_session_end,
 )
-from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.injection import Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -29,10 +29,8 @@ target = "leader-of:orders-0"
 at_s = 2
 duration_s = 1.5
 """
-    ends_session = ends_process = True
     keeps_session = True
     exit_statuses = (0, SIGKILLED)  # `heal` kills a node that has not stopped
-    claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
         """Sends the signal without waiting: a node paused at a crash point cannot exit until it resumes."""

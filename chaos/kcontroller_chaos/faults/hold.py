@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.faults._hold_points import is_point_event, point_evidence, release
-from kcontroller_chaos.injection import TASKS, Evidence, Injection
+from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.faults._hold_points import HoldPointFault, is_point_event
+from kcontroller_chaos.injection import Injection
 from pytest_kcontroller.cluster.capabilities import HOLDS
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import HoldReached, HoldReleased
@@ -16,7 +16,7 @@ from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, POINTS
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Hold(Fault):
+class Hold(HoldPointFault):
     """Blocks the node's next task that reaches a hold point. Pings, watches and the rest of the node keep running."""
 
     kind = "hold"
@@ -34,21 +34,13 @@ action = "create_topic"
 topic = "late"
 at_s = 2
 """
-    claims = (TASKS,)
-    may_miss = True
-    needs_workload = True
     needs = (HOLDS,)
 
     point: str = parameter(BEFORE_STATE_WRITE, "the hold point", choices=POINTS)
 
-    async def inject(self, on: Injection) -> None:
-        await on.cluster.capability(HOLDS).hold(on.node, self.point)
-
-    async def observe(self, on: Injection) -> Evidence:
-        """Waits for the node's event that a task has reached the hold point."""
-        return point_evidence(
-            await on.feed.wait(lambda e: is_point_event(e, HoldReached.kind, self.point, on.node), since=on.since)
-        )
+    @property
+    def hold_point(self) -> str:
+        return self.point
 
     async def verify_active(self, on: Injection) -> None:
         on.feed.poll()
@@ -58,12 +50,6 @@ at_s = 2
         )
         if released and reached <= released:
             raise EnvironmentFailure(f"the task of node {on.node} that was held at {self.point} has resumed")
-
-    async def heal(self, on: Injection) -> None:
-        await release(on, self.point)
-
-    def within_s(self, on: Injection) -> float:
-        return 5.0
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, restart_node, wait_killed
-from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
+from kcontroller_chaos.injection import Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,19 +23,10 @@ target = "leader-of:orders-0"
 at_s = 2
 duration_s = 1.5
 """
-    ends_session = ends_process = True
     exit_statuses = (SIGKILLED,)
-    claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
         await on.cluster.kill(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         return await wait_killed(on)
-
-    async def heal(self, on: Injection) -> None:
-        if on.node not in on.cluster.running:
-            await restart_node(on)
-
-    def within_s(self, on: Injection) -> float:
-        return 2 * on.cluster.session_timeout_ms / 1000 + 3

@@ -61,9 +61,7 @@ class LimitDataZooKeeper(LimitData, OnZooKeeper):
     """Below 5 bytes, the connection would close before the probe has sent its four-letter word."""
 
     async def probe(self, link: LinkProbe) -> Evidence | None:
-        """Checks that a long response is cut off at the limit, and that a long, incomplete request closes the
-        connection.
-        """
+        """Checks that a long response is cut off at the limit, and that a long, incomplete request closes the connection."""
         evidence: dict[str, int] = {}
         if "downstream" in link.streams:
             result = await link.send(LONG_WORD, limit_us=round(scaled(PROBE_TIMEOUT_S) * 1e6))

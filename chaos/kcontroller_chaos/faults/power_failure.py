@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
-from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import DISKS, SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
@@ -24,8 +24,6 @@ target = "random"
 at_s = 2
 duration_s = 1.5
 """
-    ends_session = ends_process = True
-    claims = (PROCESS, SESSION, TASKS)
     needs = (DISKS, SIMULATOR_FAULTS)
     torn: ClassVar[bool]
 
@@ -55,9 +53,6 @@ duration_s = 1.5
                 raise
             on.cluster.capability(DISKS).wipe(on.node)
             await on.cluster.restart(on.node)
-
-    def within_s(self, on: Injection) -> float:
-        return 2 * on.cluster.session_timeout_ms / 1000 + 3
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -15,9 +15,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import SLICER, Stream, Toxic
 
 PROBE_PAUSE_US = 300_000
-"""Probes are sized so that their pauses add up to at least this in each direction. Scaled, as a busy host is slow
-anyway.
-"""
+"""Probes are sized so that their pauses add up to at least this in each direction. Scaled, as a busy host is slow anyway."""
 MIN_PAUSE_US = 100_000
 """A shorter total pause proves nothing."""
 REQUEST_BYTES, RESPONSE_BYTES = 50, 100

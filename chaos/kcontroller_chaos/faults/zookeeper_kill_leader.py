@@ -5,16 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._zookeeper import (
-    LEADER,
-    ServerFault,
-    all_exited,
-    modes,
-    servers_with_role,
-    verify_down,
-)
+from kcontroller_chaos.faults._zookeeper import LEADER, ServerFault, all_exited, modes, servers_with_role
 from kcontroller_chaos.injection import Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import ZooKeepers
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,13 +28,7 @@ duration_s = 3
     async def select_servers(self, on: Injection) -> Sequence[int]:
         return (await servers_with_role(on, LEADER))[:1]
 
-    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
-        await servers.kill_zookeeper(server)
-
     async def probe(self, on: Injection) -> Evidence | None:
         """Checks that the process has exited and that another server reports being the leader."""
         others = [server for server, mode in (await modes(on)).items() if mode == LEADER and server not in on.kept]
         return {"leader": others[0]} if others and all_exited(on) else None
-
-    async def verify_active(self, on: Injection) -> None:
-        verify_down(on)

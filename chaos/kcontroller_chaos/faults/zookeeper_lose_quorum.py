@@ -13,10 +13,8 @@ from kcontroller_chaos.faults._zookeeper import (
     format_modes,
     modes,
     servers_with_role,
-    verify_down,
 )
 from kcontroller_chaos.injection import Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import ZooKeepers
 from pytest_kcontroller.errors import EnvironmentFailure
 
 
@@ -41,14 +39,11 @@ duration_s = 2
         others = [server for server in servers if server not in followers]
         return [*followers, *others][: len(servers) // 2 + 1]
 
-    async def inject_server(self, servers: ZooKeepers, server: int) -> None:
-        await servers.kill_zookeeper(server)
-
     async def probe(self, on: Injection) -> Evidence | None:
         """Checks that the processes have exited and that no remaining server serves clients."""
         return {"serving": 0} if all_exited(on) and not any((await modes(on)).values()) else None
 
     async def verify_active(self, on: Injection) -> None:
-        verify_down(on)
+        await ServerFault.verify_active(self, on)
         if any((reported := await modes(on)).values()):
             raise EnvironmentFailure(f"ZooKeeper had lost its quorum, but is serving again ({format_modes(reported)})")

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.faults._zookeeper import ALL, FOLLOWER, LEADER, ServerFault, modes, servers_of, servers_with_role
+from kcontroller_chaos.faults._zookeeper import RoleFault, modes, servers_of
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZooKeepers
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -15,7 +13,7 @@ STOPPED = "T"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class PauseServer(ServerFault):
+class PauseServer(RoleFault):
     """Pauses one or all ZooKeeper servers with SIGSTOP, like a long GC pause. Connections stay open. Healing sends
     SIGCONT.
     """
@@ -28,12 +26,6 @@ server = "leader"
 at_s = 2
 duration_s = 4
 """
-
-    server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
-
-    async def select_servers(self, on: Injection) -> Sequence[int]:
-        servers = await servers_with_role(on, self.server)
-        return servers if self.server == ALL else servers[:1]
 
     async def inject_server(self, servers: ZooKeepers, server: int) -> None:
         await servers.pause_zookeeper(server)
@@ -51,6 +43,3 @@ duration_s = 4
             if (state := servers_of(on).zookeeper_state(server)) != STOPPED:
                 status = "has exited" if state is None else f"is running again (state {state})"
                 raise EnvironmentFailure(f"ZooKeeper server {server} was paused, but {status}")
-
-    def within_s(self, on: Injection) -> float:
-        return 5.0

@@ -16,22 +16,14 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
-from kcontroller_chaos.injection import (
-    EVERYTHING,
-    NO_NODE,
-    PROCESS,
-    SESSION,
-    Injection,
-)
+from kcontroller_chaos.injection import EVERYTHING, NO_NODE, PROCESS, SESSION, Injection
 from kcontroller_chaos.runner.claims import Claims
 from kcontroller_chaos.runner.order import POLL_US, Order
 from kcontroller_chaos.runner.targets import TARGET_S, explain_missing_target, resolve, target_session
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.history import (
-    ZkState,
-)
+from pytest_kcontroller.model.history import ZkState
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 

@@ -17,11 +17,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import (
-    PROGRAM_READY_TIMEOUT_S,
-    Injection,
-    asked_event,
-)
+from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.order import Order

@@ -157,9 +157,7 @@ class Order:
         return None
 
     def is_during(self, fault: str, other: str) -> bool:
-        """Returns whether `fault` is planned while `other` is active, unless `other` ends with a predecessor of
-        `fault`.
-        """
+        """Returns whether `fault` is planned while `other` is active, unless `other` ends with a predecessor of `fault`."""
         ends_with = (self._actions[other].until or "").partition(":")[2]
         return other in self._during.get(fault, ()) and ends_with not in self._follows.get(fault, ())
 

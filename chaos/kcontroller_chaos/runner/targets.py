@@ -55,9 +55,7 @@ async def owner_of(cluster: Cluster, path: str) -> int | None:
 
 
 async def target_session(cluster: Cluster, target: str, node: int) -> NodeSession | None:
-    """Returns the session to target: the node's newest or, with `owner-of`, the owning one (a program may have
-    several).
-    """
+    """Returns the session to target: the node's newest or, with `owner-of`, the owning one (a program may have several)."""
     name, _, path = target.partition(":")
     newest = cluster.session(node)
     if name != "owner-of" or len(cluster.sessions(node)) < 2:

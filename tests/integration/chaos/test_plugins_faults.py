@@ -48,7 +48,7 @@ kind = "odd"
 at_s = 1
 target = "TARGET"
 """
-IGNORES_CANCEL = """
+HANG = """
         import asyncio
         while True:
             try:
@@ -74,9 +74,9 @@ IGNORES_CANCEL = """
         ("kct_json", {"observe": "return {'a': object()}"}, "observed", "is not JSON serializable"),
         ("kct_nan", {"observe": "return {'a': float('nan')}"}, "observed", "are not JSON compliant"),
         ("kct_observe", {"observe": "return 1 / 0"}, "observed", "observe() raised ZeroDivisionError"),
-        ("kct_deaf", {"observe": IGNORES_CANCEL}, "observed", "within 2 s; observe() kept running for 5 s after it was cancelled"),
-        ("kct_deaf_all", {"observe": IGNORES_CANCEL, "target": "others"}, "observed", "observe() kept running for 2.5 s after it was"),
-        ("kct_deaf_heal", {"heal": IGNORES_CANCEL}, "healed", "healing took longer than 20 s; heal() kept running for 5 s after"),
+        ("kct_deaf", {"observe": HANG}, "observed", "within 2 s; observe() kept running for 5 s after it was cancelled"),
+        ("kct_deaf_all", {"observe": HANG, "target": "others"}, "observed", "observe() kept running for 2.5 s after it was"),
+        ("kct_deaf_heal", {"heal": HANG}, "healed", "healing took longer than 20 s; heal() kept running for 5 s after"),
         ("kct_heal", {"heal": "return {}['gone']"}, "healed", "heal() raised KeyError: 'gone'"),
     ],
 )  # fmt: skip

@@ -123,7 +123,7 @@ FAULT = '[[faults]]\nid = "{}"\nkind = "kill"\n{}\n'
     [
         (
             FAULT.format("a", 'when = "observed:b"') + FAULT.format("b", 'when = "healed:a"'),
-            "x.toml:7: `faults.when`: faults wait for each other: 'a' for 'b', 'b' for 'a'\n  -> give one `at_s`",
+            "x.toml:7: `faults.when`: faults wait for each other: 'a' for 'b', 'b' for 'a'\n  -> start one of them",
         ),
         (
             FAULT.format("c", 'when = "healed:a"')
@@ -162,7 +162,8 @@ def test_overlong_campaign_name_is_rejected(tmp_path: Path) -> None:
     [
         (
             '[cluster]\nkafka_compat = ["x"]\n',
-            "x.toml:5: `cluster.kafka_compat`: 'x' is not a Kafka 3.9 behaviour that kafka_compat can enable\n  -> available: ",
+            "x.toml:5: `cluster.kafka_compat`: 'x' is not a Kafka 3.9 behaviour that kafka_compat can enable"
+            "\n  -> available: ",
         ),
         (
             '[cluster]\nkafka_compat = ["KAFKA-1188"]\n',

@@ -93,15 +93,17 @@ def test_loads_a_program(tmp_path: Path) -> None:
         (SYSTEM + '[[topics]]\nname = "t"\n', "campaign.toml:7: `topics.name`: topics need built-in nodes"),
         (
             SYSTEM + '[[workload]]\nkind = "admin"\naction = "create_topic"\nat_s = 1\ntopic = "t"\n',
-            "campaign.toml:8: `workload.action`: the action create_topic needs brokers",
+            "campaign.toml:8: `workload.action`: the action create_topic needs a feature that this program lacks: brokers",
         ),
         (
             SYSTEM + FAULT.replace("owner-of:/my/leader", "controller"),
-            "`faults.target`: the target 'controller' needs built-in nodes\n  -> use one of owner-of:/a/znode, random, node:N",
+            "`faults.target`: the target 'controller' needs built-in nodes"
+            "\n  -> use one of owner-of:/a/znode, random, node:N",
         ),
         (
             SYSTEM + FAULT.replace('target = "owner-of:/my/leader"\n', ""),
-            "campaign.toml:6: `faults.target`: the key `target` is missing\n  -> use one of owner-of:/a/znode, random, node:N",
+            "campaign.toml:6: `faults.target`: the key `target` is missing"
+            "\n  -> use one of owner-of:/a/znode, random, node:N",
         ),
         (
             SYSTEM + FAULT.replace("owner-of:/my", "owner_of:/my"),
@@ -122,12 +124,12 @@ def test_loads_a_program(tmp_path: Path) -> None:
         ),
         (
             SYSTEM + FAULT.replace("pause", "hold"),
-            "`faults.kind`: the fault hold needs hold points",
+            "`faults.kind`: the fault hold needs a feature that this program lacks: hold points",
         ),
         (
             SYSTEM + FAULT.replace("pause", "partition"),
-            "partition:control needs links between nodes (nodes reach each other over "
-            "proxies), which a [system] program does not provide\n  -> name {peers} in its command or env; or use `mode = ",
+            "partition:control needs a feature that this program lacks: links between nodes (nodes reach each other over "
+            "proxies)\n  -> name {peers} in its command or env; or use `mode = ",
         ),
         (SYSTEM.replace("{zk}", "{peer:3}"), "`system.command`: {peer:3} is no node: there are 3\n  -> ids are 0 to 2"),
         (SYSTEM.replace("{zk}", "{python3}"), "nothing is filled in for {python3}\n  -> did you mean `python`?"),
@@ -140,11 +142,12 @@ def test_loads_a_program(tmp_path: Path) -> None:
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause", "depose"]\n',
-            "`generator.faults`: the fault depose needs brokers",
+            "`generator.faults`: the fault depose needs a feature that this program lacks: brokers",
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\n',
-            '`generator.targets`: the key `targets` is missing\n  -> use targets = ["owner-of:/a/znode", "random"], or one of',
+            "`generator.targets`: the key `targets` is missing"
+            '\n  -> use targets = ["owner-of:/a/znode", "random"], or one of',
         ),
         (
             SYSTEM + '[generator]\nfaults = ["pause"]\ntargets = ["others"]\n',
