@@ -295,7 +295,7 @@ def _ready(text: str) -> Ready:
     if (kind in ("znode", "log")) is not bool(argument) or (colon and not argument):
         raise InvalidProgramError("ready", f"{text!r} is not a valid readiness check", f"write {example!r}")
     if kind == "znode" and not argument.startswith("/"):
-        raise InvalidProgramError("ready", f"{argument!r} is not a znode path", f"write {example!r}")
+        raise InvalidProgramError("ready", f"{argument!r} is not a valid znode path", f"write {example!r}")
     if kind == "znode" and {*"{}"} & {*_PLACEHOLDER.sub("", argument)}:
         raise InvalidProgramError(
             "ready", f"{argument!r} has an unmatched brace", "write {id}, or {{id}} for literal braces"
