@@ -247,7 +247,7 @@ def _rerun_section(item: pytest.Item, kept: object) -> tuple[str, str]:
     settings = read_settings(item.config)
     file, _, names = item.nodeid.partition("::")
     relative = os.path.relpath(item.config.rootpath / file, item.config.invocation_params.dir)
-    variables = backend(settings.backend).chosen
+    variables = backend(settings.backend).version_environment
     command = shell_command(["pytest", f"{relative}::{names}", *rerun_options(item.config)], (), variables)
     return "to rerun", f"{command}\nhistories and logs: {NOT_KEPT if settings.keep == 'never' else kept}"
 

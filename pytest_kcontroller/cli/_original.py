@@ -119,12 +119,12 @@ def _warn_of_damaged_history(directory: RunDirectory) -> None:
 
 def _choose_as_then(backend: backends.Backend, versions: Any, file: Path) -> None:
     """What the environment chooses is what it chose for the run, from now on. Raises UsageError: it says otherwise."""
-    for name, variable in backend.chosen_by.items():
+    for name, variable in backend.version_variables.items():
         where = f"{file}: `versions.{name}`"
         then = versions.get(name) if isinstance(versions, dict) else None
         if not isinstance(then, str):
             raise UsageError("is missing", where=where)
-        if name in backend.unchosen and re.fullmatch(backend.unchosen[name], then):
+        if name in backend.default_version_patterns and re.fullmatch(backend.default_version_patterns[name], then):
             continue
         if (now := os.environ.get(variable) or then) != then:
             hint = f"unset {variable}, or play the campaign file with it: kcontroller campaign run FILE"

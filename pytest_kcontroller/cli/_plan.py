@@ -70,7 +70,7 @@ def run(args: argparse.Namespace) -> int:
     print(
         f"\nThe seed moves each time of the file by up to {JITTER_US / 1e6:g} s. Targets are looked up when they are hit."
     )
-    options = Options(plugins=tuple(args.plugin), backend=backends.first_able(campaign).name)
+    options = Options(plugins=tuple(args.plugin), backend=backends.first_supporting(campaign).name)
     print(f"To play it: {run_line(str(args.file), [schedule.seed], options, backend=backends.DEFAULT)}")
     return 0
 

@@ -241,7 +241,7 @@ def seeds_text(seeds: Sequence[int]) -> str:
 def run_line(file: str, seeds: Sequence[int], options: Options, *, backend: str) -> str:
     """What plays these seeds of a campaign file, as it is typed."""
     command = ["kcontroller", "campaign", "run", file, "--seeds", seeds_text(seeds)]
-    variables = backends.backend(options.backend).chosen
+    variables = backends.backend(options.backend).version_environment
     return shell_command([*command, *arguments(options, backend=backend)], options.plugins, variables)
 
 

@@ -199,7 +199,7 @@ def _write(plan: Shrink, left: Schedule, over: Callable[[int], str]) -> None:
     try:
         write(planned.seed)
         program = planned.campaign.program
-        place = "" if program is None else str(program.described["directory"])
+        place = "" if program is None else str(program.description["directory"])
         campaign = load_campaign(output, planned.campaign.catalogue, directory=place)
         seed = violating_seed(Player(campaign, plan.options), plan.wanted, seeds())
     except UsageError as cannot:  # what only a generator can do
@@ -238,7 +238,7 @@ def _tell_written(plan: Shrink, seed: int) -> None:
     print(f"    to play it: {plan.again}")
     if not arguments(given, backend=options.backend):
         test = ["pytest", str(plan.output), f"--kc-backend={options.backend}"]
-        print(f"    as a test: {shell_command(test, (), backends.backend(options.backend).chosen)}")
+        print(f"    as a test: {shell_command(test, (), backends.backend(options.backend).version_environment)}")
 
 
 def document_of(plan: Shrink, status: int) -> Document:

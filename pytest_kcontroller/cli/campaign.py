@@ -126,7 +126,7 @@ def _playing(args: argparse.Namespace) -> Playing:
         assignment=args.assignment,
         plugins=tuple(args.plugin),
         zookeeper_image=image_of(
-            backend(args.backend).zookeeper_place(args.zookeeper), args.zookeeper_image, option="--zookeeper-image"
+            backend(args.backend).zookeeper_kind(args.zookeeper), args.zookeeper_image, option="--zookeeper-image"
         ),
         backend=args.backend,
     )

@@ -38,7 +38,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.backends import DEFAULT, first_able, simulated
+    from kcontroller_chaos.backends import DEFAULT, first_supporting, simulated
     from kcontroller_chaos.campaign.file import load_campaign
     from kcontroller_chaos.catalogue import load_catalogue
     from kcontroller_chaos.runner.run import Options, check
@@ -61,7 +61,7 @@ def run(args: argparse.Namespace) -> int:
     try:
         check(campaign, options)
     except NotOnThisBackend as wrong:  # another backend cannot be chosen here
-        able = replace(options, backend=first_able(campaign).name)
+        able = replace(options, backend=first_supporting(campaign).name)
         line = run_line(str(args.file), campaign.seeds[:1], able, backend=DEFAULT)
         hint = f"a hunt is in simulated time: play it with {line}"
         raise NotOnThisBackend(wrong.what, where=wrong.where, hint=hint) from None

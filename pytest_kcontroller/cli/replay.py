@@ -80,7 +80,7 @@ def run(args: argparse.Namespace) -> int:
             )
     else:
         planned, original, place = _of_file(args.what, args.seed, args.plugin), None, ""
-        backend = args.backend or backends.first_able(planned.campaign).name
+        backend = args.backend or backends.first_supporting(planned.campaign).name
         options = _options(args.out, backend=backend, plugins=tuple(args.plugin))
     check(planned.campaign, options, place)
     playing = Playing(planned=[planned] * args.times, options=options, verbose=args.verbose)

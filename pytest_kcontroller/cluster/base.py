@@ -12,7 +12,7 @@ from typing import Any, NoReturn, Protocol, TypeVar
 
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
 from pytest_kcontroller.cluster.admin.topics import (
-    added_to,
+    added_partitions_request,
     check_added,
     check_topic,
     extend_topic,
@@ -268,7 +268,7 @@ class BaseCluster(Cluster):
         bad_answer, brokers = None, await self._registered_brokers()
         topic, version = await self.write("a topic was read", partial(read_topic, name=name))
         if assignment is None:
-            assignment, bad_answer = self._assign(name, added_to(topic, brokers, partitions))
+            assignment, bad_answer = self._assign(name, added_partitions_request(topic, brokers, partitions))
         check_added(topic, assignment, self.nodes)
         added = partial(extend_topic, topic=topic, version=version, assignment=assignment)
         await self.write(f"partitions were added to the topic {name!r}", added)

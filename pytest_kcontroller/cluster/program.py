@@ -29,7 +29,7 @@ PLACEHOLDERS: Mapping[str, str] = {
 """The placeholders that are substituted in `command`, `env` and `ready`."""
 BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
 """Cluster settings that do not apply to a user's program."""
-NO_PEERS = "use {peers} in its command or env"
+PEERS_HINT = "use {peers} in its command or env"
 """The hint for a fault that needs links between the program's nodes."""
 READY: Mapping[str, str] = {
     "session": "the node has a ZooKeeper session",
@@ -99,7 +99,7 @@ class Program:
         return signal.Signals[self.stop_signal]
 
     @property
-    def described(self) -> dict[str, object]:
+    def description(self) -> dict[str, object]:
         """The description for run.json. It omits environment values, which may be secrets."""
         return {
             "command": list(self.command),

@@ -46,7 +46,7 @@ def session_to_close(
     return found
 
 
-def check_known(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -> None:
+def check_node(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -> None:
     """Raises UsageError for an unknown node. Rejects True and 1.0, although they equal 1."""
     if type(node) is not int or node not in nodes:
         raise unknown_node(node, nodes, also)

@@ -16,7 +16,7 @@ from pages import ROOT, blocks, section, sections
 
 import kcontroller_chaos
 import pytest_kcontroller
-from kcontroller_chaos.backends import BACKENDS, NAMES, with_all
+from kcontroller_chaos.backends import BACKENDS, NAMES, with_capabilities
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
@@ -82,7 +82,7 @@ def test_the_faults_page_lists_the_backends_of_every_fault() -> None:
     for kind in CATALOGUE.kinds.values():
         for fault in kind.classes:
             documented = listed.get(f"{kind.name}:{fault.mode}") or listed.get(kind.name) or list(NAMES)
-            assert documented == [backend.name for backend in with_all(fault.needs)], (kind.name, fault.mode)
+            assert documented == [backend.name for backend in with_capabilities(fault.needs)], (kind.name, fault.mode)
 
 
 def test_the_backends_page_compares_what_the_backends_declare() -> None:

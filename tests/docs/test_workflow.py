@@ -14,7 +14,7 @@ import pytest
 import yaml
 from pages import ROOT
 
-from kcontroller_chaos.backends import able
+from kcontroller_chaos.backends import supporting
 from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import __version__
 from pytest_kcontroller.infra.timing import scaled
@@ -82,7 +82,7 @@ def test_every_shipped_campaign_is_listed_for_a_backend_that_can_run_it():
     listed = {file: name for name in ("process", "sim") for file in ENV[f"{name.upper()}_CAMPAIGNS"].split()}
     assert {ROOT / file for file in listed} == set(ROOT.glob("chaos/campaigns/*.toml"))
     for file, name in listed.items():
-        assert name in [backend.name for backend in able(load_campaign(ROOT / file))]
+        assert name in [backend.name for backend in supporting(load_campaign(ROOT / file))]
 
 
 @pytest.mark.parametrize("job", JOBS)

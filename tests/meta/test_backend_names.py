@@ -106,5 +106,5 @@ def test_the_rule_leaves_the_rest_alone(source: str) -> None:
 @pytest.mark.parametrize("backend", backends.BACKENDS, ids=lambda backend: backend.name)
 def test_each_backend_module_has_the_required_functions(backend: backends.Backend) -> None:
     module = backend.load()
-    wanted = ["check", "versions", "start_of", "play"] + ([] if backend.simulated else ["new_run"])
+    wanted = ["check", "versions", "start_of", "execute"] + ([] if backend.simulated else ["new_run"])
     assert [name for name in wanted if not callable(getattr(module, name, None))] == []

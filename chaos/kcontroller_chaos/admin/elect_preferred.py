@@ -10,7 +10,7 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.admin.elections import ask_for_preferred, meant
+from pytest_kcontroller.cluster.admin.elections import request_preferred_election, select_partitions
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.model.history import HistoryEvent
@@ -25,8 +25,10 @@ class ElectPreferred(AdminAction):
     topic: str = parameter("", "topic name; empty means all topics")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        partitions = meant(await cluster.tree(), self.topic)
-        await cluster.write("a preferred election was requested", partial(ask_for_preferred, partitions=partitions))
+        partitions = select_partitions(await cluster.tree(), self.topic)
+        await cluster.write(
+            "a preferred election was requested", partial(request_preferred_election, partitions=partitions)
+        )
         return ()
 
     def pending_reason(self, tree: Tree) -> str | None:

@@ -9,7 +9,7 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.admin.elections import ask_for_unclean, meant
+from pytest_kcontroller.cluster.admin.elections import request_unclean_election, select_partitions
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.history import HistoryEvent
 
@@ -23,7 +23,7 @@ class ElectUnclean(AdminAction):
     topic: str = parameter("", "topic name; empty means all topics")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        await ask_for_unclean(cluster, meant(await cluster.tree(), self.topic))
+        await request_unclean_election(cluster, select_partitions(await cluster.tree(), self.topic))
         return ()
 
     @classmethod

@@ -11,12 +11,12 @@ from typing import Self
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.reassignments import (
-    check_answer,
-    origins,
+    check_reassignment_response,
+    original_replicas,
     partitions_of,
+    replica_list_error,
     request_of,
     request_reassignment,
-    why_no_replicas,
 )
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree
@@ -54,11 +54,11 @@ class Reassign(_PartitionAction):
     replicas: tuple[int, ...] = parameter(help="node ids of the new replicas, preferred leader first")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        if (why := why_no_replicas(self.replicas, cluster.nodes)) is not None:
+        if (why := replica_list_error(self.replicas, cluster.nodes)) is not None:
             raise UsageError(f"replicas of {self.topic!r}: {why}", hint="list distinct node ids")
         targets = dict.fromkeys(partitions_of(await cluster.tree(), self.topic, self._number), self.replicas)
         if self.by_request:
-            check_answer(await cluster.send_to_controller(request_of(targets)))
+            check_reassignment_response(await cluster.send_to_controller(request_of(targets)))
         else:
             what = f"a reassignment of {self.topic!r} was requested"
             await cluster.write(what, partial(request_reassignment, targets=targets))
@@ -69,7 +69,7 @@ class Reassign(_PartitionAction):
         return next((why for tp in tps if (why := tree.not_reassigned(tp, self.replicas)) is not None), None)
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
-        if (why := why_no_replicas(self.replicas, range(nodes))) is None:
+        if (why := replica_list_error(self.replicas, range(nodes))) is None:
             return None
         return "replicas", why, f"list distinct node ids from 0 to {nodes - 1}"
 
@@ -102,9 +102,9 @@ class CancelReassignment(_PartitionAction):
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
         tree = await cluster.tree()
-        targets = origins(tree, partitions_of(tree, self.topic, self._number))
+        targets = original_replicas(tree, partitions_of(tree, self.topic, self._number))
         if self.by_request:
-            check_answer(await cluster.send_to_controller(request_of(dict.fromkeys(targets))))
+            check_reassignment_response(await cluster.send_to_controller(request_of(dict.fromkeys(targets))))
         else:
             what = f"a reassignment of {self.topic!r} was cancelled"
             await cluster.write(what, partial(request_reassignment, targets=targets))

@@ -52,9 +52,9 @@ class Backend:
     """True if its nodes are containers, which run the same code as processes but start more slowly."""
     requirement: str | None = None
     """The `--kc-require` name of its additional prerequisite."""
-    chosen_by: Mapping[str, str] = field(default_factory=dict)
+    version_variables: Mapping[str, str] = field(default_factory=dict)
     """Maps a version key in run.json to the environment variable that selects that version."""
-    unchosen: Mapping[str, str] = field(default_factory=dict)
+    default_version_patterns: Mapping[str, str] = field(default_factory=dict)
     """Maps a version key to a pattern for its default values, which depend on the Python version."""
 
     @property
@@ -62,9 +62,9 @@ class Backend:
         return tuple(capability for capability in OPTIONAL if capability not in self.capabilities)
 
     @property
-    def chosen(self) -> dict[str, str]:
+    def version_environment(self) -> dict[str, str]:
         """The version variables that are set now. A command that reproduces the run must set them too."""
-        return {name: value for name in self.chosen_by.values() if (value := os.environ.get(name))}
+        return {name: value for name in self.version_variables.values() if (value := os.environ.get(name))}
 
     def load(self) -> BackendModule:
         """Raises UsageError if this operating system cannot run the backend."""
@@ -72,7 +72,7 @@ class Backend:
             require_linux(f"the {self.name} backend", instead=f"use the {simulated().name} backend")
         return cast("BackendModule", importlib.import_module(self.module))
 
-    def zookeeper_place(self, wanted: str) -> str:
+    def zookeeper_kind(self, wanted: str) -> str:
         """Returns where ZooKeeper runs: the backend's only option if it has just one, and otherwise `wanted`."""
         return self.zookeepers[0] if len(self.zookeepers) == 1 else wanted
 
@@ -124,7 +124,7 @@ BACKENDS = (
         needs=("java", "kafka", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
         capabilities=support.KAFKA_LOCAL,
         requirement="kafka",
-        chosen_by={"kafka": RELEASE_VARIABLE},
+        version_variables={"kafka": RELEASE_VARIABLE},
     ),
     Backend(
         name="docker",
@@ -136,14 +136,14 @@ BACKENDS = (
         programs=True,
         containers=True,
         requirement="docker",
-        chosen_by={"node base": BASE_VARIABLE},
-        unchosen={"node base": r"python:\d+\.\d+-slim"},
+        version_variables={"node base": BASE_VARIABLE},
+        default_version_patterns={"node base": r"python:\d+\.\d+-slim"},
     ),
 )
 NAMES = tuple(backend.name for backend in BACKENDS)
 DEFAULT = BACKENDS[0].name
 REAL = tuple(backend.name for backend in BACKENDS if not backend.simulated)
-FOR_REAL = "@pytest.mark.kcontroller(backends=[{}])".format(", ".join(f'"{name}"' for name in REAL))
+REAL_BACKENDS_MARKER = "@pytest.mark.kcontroller(backends=[{}])".format(", ".join(f'"{name}"' for name in REAL))
 """The marker for a test that needs real sockets."""
 HELP = "; ".join(f"{backend.name}: {backend.help}" for backend in BACKENDS)
 
@@ -156,23 +156,25 @@ def backend(name: str) -> Backend:
     raise UsageError(f"there is no backend {name!r}", hint=f"one of {', '.join(NAMES)}")
 
 
-def with_all(needed: Iterable[Capability[object]]) -> tuple[Backend, ...]:
+def with_capabilities(needed: Iterable[Capability[object]]) -> tuple[Backend, ...]:
     """Returns the backends that have all the capabilities, in registry order."""
     wanted = tuple(needed)
     return tuple(each for each in BACKENDS if not any(capability in each.lacks for capability in wanted))
 
 
-def able(campaign: Campaign) -> tuple[Backend, ...]:
+def supporting(campaign: Campaign) -> tuple[Backend, ...]:
     """Returns the backends that can run the campaign, in registry order."""
     program = campaign.program
     return tuple(
-        each for each in with_all(campaign.needs) if program is None or each.runs_programs(in_image=bool(program.image))
+        each
+        for each in with_capabilities(campaign.needs)
+        if program is None or each.runs_programs(in_image=bool(program.image))
     )
 
 
-def first_able(campaign: Campaign) -> Backend:
+def first_supporting(campaign: Campaign) -> Backend:
     """Falls back to the default backend, whose check then reports what is missing."""
-    return next(iter(able(campaign)), BACKENDS[0])
+    return next(iter(supporting(campaign)), BACKENDS[0])
 
 
 def simulated() -> Backend:

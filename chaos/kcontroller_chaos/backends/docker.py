@@ -13,7 +13,7 @@ from pytest_kcontroller.infra.proxy.server_choice import ServerChoice
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.source import check_zookeeper
 
-__all__ = ("check", "new_run", "play", "start_of", "versions")
+__all__ = ("check", "execute", "new_run", "start_of", "versions")
 
 
 class DockerRun(ProcessRun):
@@ -32,4 +32,4 @@ def versions(zookeeper_image: str | None) -> dict[str, str]:
     return {**java.versions(zookeeper_image or DEFAULT_IMAGE), **proxies, "node base": base()}
 
 
-new_run, play = DockerRun.new, DockerRun.play
+new_run, execute = DockerRun.new, DockerRun.execute

@@ -8,7 +8,7 @@ from pytest_kcontroller.cluster.nodes.kafka import KafkaNodes, selected_release
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.infra.kafka.jars import check_jars_available
 
-__all__ = ("check", "new_run", "play", "start_of", "versions")
+__all__ = ("check", "execute", "new_run", "start_of", "versions")
 
 
 class KafkaRun(ProcessRun):
@@ -25,4 +25,4 @@ def versions(zookeeper_image: str | None) -> dict[str, str]:
     return {**process.versions(zookeeper_image), "kafka": selected_release()}
 
 
-new_run, play = KafkaRun.new, KafkaRun.play
+new_run, execute = KafkaRun.new, KafkaRun.execute

@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, Self
 
-from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, too_long
+from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, run_timeout_error
 from kcontroller_chaos.feed import Feed, Tail
 from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
@@ -32,7 +32,7 @@ from pytest_kcontroller.runtime.plugin_guard import loop_watchdog
 from pytest_kcontroller.runtime.real import RealClock, Recorder, RunStart
 from pytest_kcontroller.runtime.timeouts import within
 
-__all__ = ("check", "new_run", "play", "start_of", "versions")
+__all__ = ("check", "execute", "new_run", "start_of", "versions")
 
 
 def check(zookeeper_image: str | None) -> None:
@@ -45,7 +45,7 @@ def versions(zookeeper_image: str | None) -> dict[str, str]:
 
 
 SESSION_POLL_S = 0.05
-HELD_UP_S = 20.0
+BLOCKED_LOOP_S = 20.0
 """A fault that blocks the event loop for this long is interrupted, and counts as not applied, observed or healed."""
 
 
@@ -78,7 +78,7 @@ class ProcessRun(RealRun):
         return cls(settings, directory, RunStart.now(), pool=pool)
 
     @classmethod
-    async def play(
+    async def execute(
         cls,
         settings: ClusterSettings,
         directory: RunDirectory,
@@ -89,7 +89,7 @@ class ProcessRun(RealRun):
 
         async def limited(opened: Run) -> None:
             run.cluster.fail_on_external_pause()  # otherwise every wait of the run would time out in turn
-            await run.cluster.unless_failed(_to_its_end(limit_s, work(opened)))
+            await run.cluster.unless_failed(_run_with_limit(limit_s, work(opened)))
 
         try:
             await perform(run, limited)
@@ -186,15 +186,15 @@ def start_of(now: RunStart) -> RunStart:
     return now
 
 
-new_run, play = ProcessRun.new, ProcessRun.play
+new_run, execute = ProcessRun.new, ProcessRun.execute
 
 
-async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
+async def _run_with_limit(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
     """Runs `work`. After `limit_s`, cancels it and raises EnvironmentFailure with the unfinished actions."""
     task = asyncio.ensure_future(work)
     status, limit = "", within(limit_s)
     try:
-        with loop_watchdog(scaled(HELD_UP_S)):
+        with loop_watchdog(scaled(BLOCKED_LOOP_S)):
             async with limit:
                 await asyncio.shield(task)
     except TimeoutError:
@@ -207,4 +207,4 @@ async def _to_its_end(limit_s: float, work: Coroutine[Any, Any, None]) -> None:
         await wait_done(task)
         _ = task.cancelled() or task.exception()  # report the timeout, not an error from the cancellation
     if status:
-        raise too_long(limit_s, status)
+        raise run_timeout_error(limit_s, status)

@@ -1,6 +1,6 @@
 """`Run` is a cluster together with the history that it records. Every backend implements it.
 
-Campaigns, hunts and replays execute a run through `BackendModule.play`. Fixtures drive a `Run` themselves.
+Campaigns, hunts and replays execute a run through `BackendModule.execute`. Fixtures drive a `Run` themselves.
 """
 
 from __future__ import annotations
@@ -125,7 +125,7 @@ class BackendModule(Protocol):
         """Returns an unopened run for a fixture. Real backends only: a simulated run needs a world (`sim.SimRun`)."""
         ...
 
-    async def play(
+    async def execute(
         self,
         settings: ClusterSettings,
         directory: RunDirectory,
@@ -139,7 +139,7 @@ class BackendModule(Protocol):
         ...
 
 
-def too_long(limit_s: float, status: str) -> EnvironmentFailure:
+def run_timeout_error(limit_s: float, status: str) -> EnvironmentFailure:
     """`status` describes what the run was doing at the timeout."""
     hint = "the limit is the campaign's duration_s plus overtime_s"
     return EnvironmentFailure(f"the run did not end within {limit_s:g} s: {status}", hint=hint)

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.backends.run import ENGINE, Run, perform, too_long
+from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.read import History, build_history
@@ -115,7 +115,7 @@ class SimRun(Run):
 
 
 @dataclass(frozen=True, slots=True)
-class Work:
+class RunStats:
     """The simulated duration of a run and the number of callbacks that it executed."""
 
     end_us: int
@@ -123,7 +123,7 @@ class Work:
 
 
 class Simulation:
-    """A run in its own world. `go` executes it in any thread, and `history` is available afterwards, even after an
+    """A run in its own world. `execute` executes it in any thread, and `history` is available afterwards, even after an
     error.
 
     Error messages refer the user to `directory`.
@@ -136,22 +136,22 @@ class Simulation:
         work: Callable[[Run], Coroutine[Any, Any, None]],
         *,
         mutant: Mutant | None,
-        kafkas: Sequence[Mutant] = (),
+        compat_mutants: Sequence[Mutant] = (),
         plugins: Plugins | None = None,
     ) -> None:
         self.scheduler = Scheduler()
         self._settings, self._directory, self._work = settings, directory, work
-        self._mutant, self._kafkas, self._plugins = mutant, kafkas, plugins
+        self._mutant, self._compat_mutants, self._plugins = mutant, compat_mutants, plugins
         self._run: SimRun | None = None
 
-    def go(self) -> Work:
+    def execute(self) -> RunStats:
         """Raises EnvironmentFailure as a real cluster does."""
-        with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._kafkas):
+        with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants):
             world = World(scheduler, self._settings.seed)
             loop = scheduler.process(ENGINE)
             self._run = SimRun(world, loop, self._settings, self._directory, self._plugins)
             scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
-            return Work(scheduler.now_us, scheduler.ran)
+            return RunStats(scheduler.now_us, scheduler.ran)
 
     def history(self, timeout: EnvironmentFailure | None = None) -> list[Event]:
         """`timeout` is the error to record if the run was aborted."""
@@ -163,20 +163,20 @@ class Simulation:
             self._run.record(RunFailed(error=str(timeout)))
         return self._run.events
 
-    def abort_on_timeout(self, running: ThreadedCall[Work], limit_s: float) -> EnvironmentFailure:
-        """Aborts `running`, the thread that executes `go`, and returns an error that shows where it was."""
+    def abort_on_timeout(self, running: ThreadedCall[RunStats], limit_s: float) -> EnvironmentFailure:
+        """Aborts `running`, the thread that executes `execute`, and returns an error that shows where it was."""
         location = f"it was at {running.location}, {self.scheduler.now_us / 1e6:g} s after its start"
         self.abort(running)
-        return too_long(limit_s, location)
+        return run_timeout_error(limit_s, location)
 
-    def abort(self, running: ThreadedCall[Work]) -> None:
+    def abort(self, running: ThreadedCall[RunStats]) -> None:
         if not running.stop(self.scheduler.interrupt):
             _log.error("%s does not return; abandoning its thread", running.location)
 
 
-def simulate_within(limit_s: float, simulation: Simulation) -> tuple[Work | None, list[Event]]:
+def simulate_within(limit_s: float, simulation: Simulation) -> tuple[RunStats | None, list[Event]]:
     """Runs the simulation for at most `limit_s` of real time. Returns its statistics (None on failure) and its history."""
-    running = ThreadedCall(simulation.go)
+    running = ThreadedCall(simulation.execute)
     running.start()
     if not running.wait(limit_s):
         return None, simulation.history(simulation.abort_on_timeout(running, limit_s))
@@ -191,7 +191,7 @@ def mutant_of(settings: ClusterSettings) -> Mutant | None:
     return load_plugins((*settings.plugins, MUTANTS)).mutant(settings.mutant)
 
 
-def kafkas_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
+def compat_mutants_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
     """Loads the mutants that implement `kafka_compat`."""
     return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(settings.kafka_compat)
 
@@ -224,7 +224,7 @@ def start_of(now: RunStart) -> RunStart:
     return START
 
 
-async def play(
+async def execute(
     settings: ClusterSettings,
     directory: RunDirectory,
     work: Callable[[Run], Coroutine[Any, Any, None]],
@@ -233,7 +233,9 @@ async def play(
     """Runs in a thread, because the simulator has its own event loops. The history is written even after a
     cancellation.
     """
-    simulation = Simulation(settings, directory.path, work, mutant=mutant_of(settings), kafkas=kafkas_of(settings))
+    simulation = Simulation(
+        settings, directory.path, work, mutant=mutant_of(settings), compat_mutants=compat_mutants_of(settings)
+    )
     timeout: EnvironmentFailure | None = None
     try:
         timeout = await _run_threaded(simulation, limit_s)
@@ -246,7 +248,7 @@ async def play(
 async def _run_threaded(simulation: Simulation, limit_s: float) -> EnvironmentFailure | None:
     """Returns an error if the simulation timed out. A cancellation aborts it, even if plugin code is blocking it."""
     ended = asyncio.Event()
-    running = ThreadedCall(simulation.go, on_done=threadsafe_setter(ended))
+    running = ThreadedCall(simulation.execute, on_done=threadsafe_setter(ended))
     running.start()
     try:
         async with within(limit_s):

@@ -12,7 +12,7 @@ from kcontroller_chaos.campaign.targets import PROGRAM_TARGETS, is_program_targe
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
-from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, NO_PEERS, Program
+from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, PEERS_HINT, Program
 
 Capabilities = tuple[Capability[object], ...]
 
@@ -73,7 +73,7 @@ def _check_fault(where: tuple[str, int, str], fault: type[Fault], catalogue: Cat
         name = f"{fault.kind}:{fault.mode}" if fault.mode else fault.kind
         modes = [other.mode for other in catalogue.kinds[fault.kind].classes if _missing(other.needs, has) is None]
         hint = "use " + " or ".join((*(f'`mode = "{mode}"`' for mode in modes), "another kind"))
-        hint = f"{NO_PEERS}; or {hint}" if missing is PEERS else hint
+        hint = f"{PEERS_HINT}; or {hint}" if missing is PEERS else hint
         raise InvalidEntryError(*where, _unsupported(f"the fault {name}", missing), hint)
 
 

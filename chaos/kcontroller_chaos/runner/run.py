@@ -185,7 +185,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
 
     patience_s = scale_timeout(JUDGE_S)
     try:
-        await backend.play(settings, directory, work, scale_timeout(campaign.duration_s + campaign.overtime_s))
+        await backend.execute(settings, directory, work, scale_timeout(campaign.duration_s + campaign.overtime_s))
     except asyncio.CancelledError:
         await run_in_thread(judged, grace_s=patience_s)  # unknown, unless a violation was proven before
         raise
@@ -210,7 +210,7 @@ def _new_directory(
         selectors=dict(settings.selectors),
         assignment=settings.assignment,
         kafka_compat=list(settings.kafka_compat),
-        system=None if settings.program is None else settings.program.described,
+        system=None if settings.program is None else settings.program.description,
         mutant=options.mutant,
         noop_fault=options.noop_fault,
         plugins=list(options.plugins),

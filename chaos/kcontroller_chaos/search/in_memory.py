@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.backends.run import Run
-from kcontroller_chaos.backends.sim import Simulation, Work, kafkas_of, mutant_of, simulate_within
+from kcontroller_chaos.backends.sim import RunStats, Simulation, compat_mutants_of, mutant_of, simulate_within
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
@@ -56,7 +56,7 @@ class Hunter:
         self._campaign, self._options = campaign, options
         self._settings = check(campaign, options)
         self._plugins = load_plugins(options.plugins)
-        self._mutant, self._kafkas = mutant_of(self._settings), kafkas_of(self._settings)
+        self._mutant, self._kafkas = mutant_of(self._settings), compat_mutants_of(self._settings)
         self._facts = {
             "thresholds": asdict(campaign.thresholds),
             "expected": [asdict(one) for one in campaign.expected],
@@ -73,12 +73,12 @@ class Hunter:
 
         settings = replace(self._settings, seed=seed)
         simulation = Simulation(
-            settings, NOWHERE, played, mutant=self._mutant, kafkas=self._kafkas, plugins=self._plugins
+            settings, NOWHERE, played, mutant=self._mutant, compat_mutants=self._kafkas, plugins=self._plugins
         )
         limit_s = scale_timeout(self._campaign.duration_s + self._campaign.overtime_s)
         work, events = simulate_within(limit_s, simulation)
         if work is None:  # its run.failed is judged
-            work = Work(end_us=max((event["t_us"] for event in events), default=0), callbacks=0)
+            work = RunStats(end_us=max((event["t_us"] for event in events), default=0), callbacks=0)
         # Checkers read lines: what a line makes of a value (a tuple is a list, a key is text) must be so here too.
         read = json.loads(json.dumps(events))
         run = self._facts | {"started": utc_timestamp(RunStart.now().wall_ns), "schedule": schedule.facts}

@@ -20,7 +20,7 @@ from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, enc
 from pytest_kcontroller.zookeeper.session import Create, NodeExistsError, ZkSession
 
 
-def meant(tree: Tree, topic: str) -> list[TopicPartition]:
+def select_partitions(tree: Tree, topic: str) -> list[TopicPartition]:
     """Returns the partitions of `topic`, or of all topics if it is "". Raises UsageError if there are none."""
     partitions = [tp for tp in sorted(tree.partitions) if topic in ("", tp.topic)]
     if not partitions:
@@ -28,7 +28,7 @@ def meant(tree: Tree, topic: str) -> list[TopicPartition]:
     return partitions
 
 
-async def ask_for_preferred(session: ZkSession, *, partitions: Sequence[TopicPartition]) -> None:
+async def request_preferred_election(session: ZkSession, *, partitions: Sequence[TopicPartition]) -> None:
     """Raises UsageError if an earlier request is still pending."""
     try:
         await session.submit(Create(PREFERRED_ELECTION, encode_partitions(partitions)))
@@ -38,7 +38,7 @@ async def ask_for_preferred(session: ZkSession, *, partitions: Sequence[TopicPar
         ) from None
 
 
-async def ask_for_unclean(cluster: Cluster, partitions: Sequence[TopicPartition]) -> None:
+async def request_unclean_election(cluster: Cluster, partitions: Sequence[TopicPartition]) -> None:
     """Sends the request to the controller. Partitions with a live leader keep it.
 
     Raises UsageError if there is no controller or a partition cannot get a leader, and EnvironmentFailure without a

@@ -48,7 +48,7 @@ def partitions_of(tree: Tree, topic: str, partition: int | None) -> list[TopicPa
     return [wanted]
 
 
-def why_no_replicas(replicas: Sequence[int], nodes: Sequence[int]) -> str | None:
+def replica_list_error(replicas: Sequence[int], nodes: Sequence[int]) -> str | None:
     """Returns why `replicas` is not a valid replica list, or None if it is valid."""
     if not replicas:
         return "a partition needs at least one replica"
@@ -58,7 +58,7 @@ def why_no_replicas(replicas: Sequence[int], nodes: Sequence[int]) -> str | None
     return f"there is no node {unknown_ids[0]}" if unknown_ids else None
 
 
-def origins(tree: Tree, tps: Sequence[TopicPartition]) -> dict[TopicPartition, tuple[int, ...]]:
+def original_replicas(tree: Tree, tps: Sequence[TopicPartition]) -> dict[TopicPartition, tuple[int, ...]]:
     """Returns the original replicas of the partitions that are being reassigned. Reassigning to those cancels the move.
 
     Raises UsageError if none of the partitions is being reassigned.
@@ -99,7 +99,7 @@ def request_of(targets: Mapping[TopicPartition, tuple[int, ...] | None]) -> Alte
     )
 
 
-def check_answer(response: AlterPartitionReassignmentsResponse) -> None:
+def check_reassignment_response(response: AlterPartitionReassignmentsResponse) -> None:
     """Raises UsageError if the controller accepted none of the reassignments."""
     results = [(topic.name, partition) for topic in response.responses for partition in topic.partitions]
     if any(partition.error_code == ErrorCode.NONE for _, partition in results):

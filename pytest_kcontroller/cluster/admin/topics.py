@@ -27,7 +27,7 @@ from pytest_kcontroller.zookeeper.session import (
 )
 from pytest_kcontroller.zookeeper.znodes import TOPICS, decode_topic, delete_topic_path, encode_topic, topic_path
 
-MOST_PARTITIONS = 10_000
+MAX_PARTITIONS = 10_000
 """Per topic, as in campaign files."""
 
 
@@ -42,7 +42,7 @@ def check_topic(
     if (problem := topic_name_error(name)) is not None:
         raise UsageError(problem, hint=RULE)
     for key, number, maximum in (
-        ("partitions", partitions, MOST_PARTITIONS),
+        ("partitions", partitions, MAX_PARTITIONS),
         ("replication_factor", replication_factor, len(nodes)),
     ):
         if type(number) is not int or not 1 <= number <= maximum:
@@ -110,7 +110,9 @@ async def read_topic(session: ZkSession, name: str) -> tuple[TopicState, int]:
     return decode_topic(name, node.data), node.stat.version
 
 
-def added_to(topic: TopicState, brokers: tuple[AssignableBroker, ...], partitions: int) -> AssignmentRequest:
+def added_partitions_request(
+    topic: TopicState, brokers: tuple[AssignableBroker, ...], partitions: int
+) -> AssignmentRequest:
     """Returns a request that places new partitions as if they had been created with the first ones.
 
     Raises UsageError if the topic has no partition 0. Source: kafka.zk.AdminZkClient.createNewPartitionsAssignment.

@@ -103,7 +103,7 @@ def test_unsupported_fault_is_rejected_before_the_run(
 ) -> None:
     lacking = next(capability for capability in fault.needs if capability in SIMULATED.lacks)
     assert run_fault(fault, tmp_path) == 2
-    assert f"the backend {SIMULATED.name} has no {lacking.name}" in capsys.readouterr().err
+    assert f"backend {SIMULATED.name!r} does not support {lacking.name}" in capsys.readouterr().err
     assert not (tmp_path / "runs").exists()
 
 

@@ -160,7 +160,7 @@ def test_hanging_fault_on_real_nodes_is_aborted_and_healed(tmp_path: Path, monke
     (tmp_path / "kct_hangs.py").write_text(PLUGIN.format(inject="pass", observe="while True: pass", heal="pass"))
     (tmp_path / "odd.toml").write_text(CAMPAIGN.replace("TARGET", "random") + "[cluster]\nsession_timeout_ms = 30000\n")
     monkeypatch.syspath_prepend(str(tmp_path))
-    monkeypatch.setattr("kcontroller_chaos.backends.process.HELD_UP_S", 3.0)
+    monkeypatch.setattr("kcontroller_chaos.backends.process.BLOCKED_LOOP_S", 3.0)
     run = ["campaign", "run", str(tmp_path / "odd.toml"), "--seeds", "1", "--out", str(tmp_path / "runs")]
     assert main([*run, "--plugin", "kct_hangs"]) == 6
     (path,) = tmp_path.glob("runs/odd/*/verdicts.json")

@@ -304,7 +304,7 @@ def test_one_seed_is_one_history_in_every_process(tmp_path: Path) -> None:
 def test_containers_do_not_exist_in_simulated_time(tmp_path: Path) -> None:
     done = play(tmp_path, CAMPAIGNS / "smoke.toml", "--zookeeper", "container")
     assert done.returncode == 2
-    assert "simulated time has no containers" in done.stderr
+    assert "the simulator cannot run ZooKeeper in a container" in done.stderr
 
 
 @pytest.mark.slow

@@ -86,7 +86,7 @@ def test_admin_write_times_out_while_zookeeper_is_down(kcluster: KCluster, monke
     monkeypatch.setattr("pytest_kcontroller.cluster.base.ZOOKEEPER_S", 1.0)
     with kcluster.chaos.fault("zookeeper_restart"):
         reported = (
-            r"ZooKeeper has not answered for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
+            r"ZooKeeper has not responded for \S+ s while the topic 'orders' was marked for deletion: was it stopped"
         )
         with pytest.raises(EnvironmentFailure, match=reported):
             kcluster.delete_topic("orders")
@@ -240,4 +240,4 @@ def test_noop_fault_is_reported_as_not_observed(tmp_path: Path, capsys: pytest.C
     assert main(["campaign", "run", str(file), "--noop-fault", "zookeeper_restart", "--out", out]) == 6
     assert "not observed: fault-0 (zookeeper_restart)" in capsys.readouterr().out
     assert main(["campaign", "run", str(file), "--backend", "sim", "--out", out]) == 2
-    assert "the backend sim has no ZooKeeper servers" in capsys.readouterr().err
+    assert "backend 'sim' does not support ZooKeeper servers" in capsys.readouterr().err

@@ -170,7 +170,7 @@ def test_the_end_of_zookeeper_is_status_6(tmp_path: Path) -> None:
     with up(tmp_path, "--nodes", "1", "--keep", str(tmp_path / "kept")) as cluster:
         cluster.until(r"^  node 0")
         zookeeper_of(cluster).kill()
-        cluster.until("kcontroller: .*zookeeper.log: ZooKeeper (has ended|does not answer)")
+        cluster.until("kcontroller: .*zookeeper.log: ZooKeeper (has exited|does not answer)")
         assert cluster.process.wait() == 6
     assert [path.name for path in tmp_path.iterdir()] == ["kept"]
 

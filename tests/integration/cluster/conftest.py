@@ -50,12 +50,12 @@ class OnBackend:
         cluster_settings = ClusterSettings(
             nodes=2, session_timeout_ms=wanted_ms, zookeeper_image=self.zookeeper_image, **settings
         )
-        asyncio.run(module.play(cluster_settings, directory, work, scaled(RUN_S)))
+        asyncio.run(module.execute(cluster_settings, directory, work, scaled(RUN_S)))
 
 
 def on_those_with(needed: Iterable[Capability[object]]) -> pytest.MarkDecorator:
     """Parametrizes a test over the backends that have these capabilities."""
-    supported = backends.with_all(needed)
+    supported = backends.with_capabilities(needed)
     return pytest.mark.parametrize("on_backend", supported, indirect=True, ids=lambda backend: backend.name)
 
 

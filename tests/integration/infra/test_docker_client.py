@@ -99,5 +99,5 @@ def test_a_failed_pull_reports_the_engines_reason(use_context, mock_url, tmp_pat
     with engine() as client, (tmp_path / "status").open("wb") as status:
         with pytest.raises(EnvironmentFailure, match=f"cannot be pulled: {DISK_FULL}"):
             get_image(client, ContainerSpec(name="n", image="zookeeper:3.9"), status.fileno())
-        with pytest.raises(EnvironmentFailure, match=f"cannot be built: {DISK_FULL}"):
+        with pytest.raises(EnvironmentFailure, match=f"cannot build the node image: {DISK_FULL}"):
             image_name(client, [])

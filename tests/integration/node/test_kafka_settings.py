@@ -114,7 +114,7 @@ async def seconds_until_start_fails(cluster: SimCluster, world: World) -> float:
     first, _ = await two_followers(cluster)
     await cluster.kill(first)
     await cluster.cut(str(first), "zookeeper", "zk")
-    with pytest.raises(StartError, match="it ended with status") as raised:
+    with pytest.raises(StartError, match="it exited with status") as raised:
         await cluster.restart(first)
     return raised.value.seconds
 

@@ -59,12 +59,12 @@ def test_missing_capability_error_names_the_backends_that_have_it() -> None:
 
 def test_selects_the_first_backend_that_can_run_the_campaign(tmp_path: Path) -> None:
     kill = '[[faults]]\nkind = "kill"\n'
-    assert backends.first_able(campaign(tmp_path, f"{kill}at_s = 1\n")).name == backends.DEFAULT
-    assert CRASH_POINTS not in backends.first_able(campaign(tmp_path, f'{kill}when = "write:2"\n')).lacks
+    assert backends.first_supporting(campaign(tmp_path, f"{kill}at_s = 1\n")).name == backends.DEFAULT
+    assert CRASH_POINTS not in backends.first_supporting(campaign(tmp_path, f'{kill}when = "write:2"\n')).lacks
     assert backends.simulated().simulated
     program = '[system]\ncommand = "{python} -c pass {zk}"\n'
-    assert all(each.programs and not each.containers for each in backends.able(campaign(tmp_path, program)))
-    assert backends.first_able(campaign(tmp_path, f'{program}image = "serve:1"\n')).containers
+    assert all(each.programs and not each.containers for each in backends.supporting(campaign(tmp_path, program)))
+    assert backends.first_supporting(campaign(tmp_path, f'{program}image = "serve:1"\n')).containers
 
 
 @pytest.mark.parametrize(

@@ -206,7 +206,7 @@ def test_invalid_crash_point_is_rejected(tmp_path: Path, lines: str, message: st
 @pytest.mark.parametrize("when", ["write:2", "written:1", "request:7"])
 def test_crash_points_need_the_simulator(tmp_path: Path, when: str) -> None:
     campaign = loaded(tmp_path, f'{HEAD}[[faults]]\nkind = "kill"\nwhen = "{when}"\n')
-    with pytest.raises(NotOnThisBackend, match="the backend process has no crash points"):
+    with pytest.raises(NotOnThisBackend, match="backend 'process' does not support crash points"):
         check(campaign, Options(backend="process"))
     check(campaign, Options(backend="sim"))
 

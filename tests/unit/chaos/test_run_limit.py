@@ -6,7 +6,7 @@ import asyncio
 
 import pytest
 
-from kcontroller_chaos.backends.process import _to_its_end
+from kcontroller_chaos.backends.process import _run_with_limit
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.runtime.nursery import Nursery
 
@@ -25,8 +25,8 @@ async def forever(ended: list[str]) -> None:
 
 def test_what_is_still_played_is_named_and_ended() -> None:
     ended: list[str] = []
-    with pytest.raises(EnvironmentFailure, match=r"did not end within 1 s: it still plays action pause-1\n"):
-        asyncio.run(_to_its_end(1, work(ended)))
+    with pytest.raises(EnvironmentFailure, match=r"did not end within 1 s: still running: action pause-1\n"):
+        asyncio.run(_run_with_limit(1, work(ended)))
     assert ended == ["it has cleaned up"]
 
 
@@ -35,4 +35,4 @@ def test_a_failure_in_time_is_what_it_is() -> None:
         raise TimeoutError("its own")
 
     with pytest.raises(TimeoutError, match="its own"):
-        asyncio.run(_to_its_end(60, fail()))
+        asyncio.run(_run_with_limit(60, fail()))

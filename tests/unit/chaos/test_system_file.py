@@ -37,28 +37,34 @@ def test_loads_a_program(tmp_path: Path) -> None:
     [
         ("[system]\n", "campaign.toml:4: `system.command`: the key `command` is missing"),
         ('[system]\ncommand = ""\n', "campaign.toml:5: `system.command`: the command is empty"),
-        ('[system]\ncommand = "it\'s"\n', '`system.command`: "it\'s" cannot be read: No closing quotation'),
-        ('[system]\ncommand = "no-such-program"\n', "there is no program 'no-such-program' on the path"),
+        ('[system]\ncommand = "it\'s"\n', '`system.command`: cannot parse "it\'s": No closing quotation'),
+        ('[system]\ncommand = "no-such-program"\n', "there is no program 'no-such-program' on PATH"),
         ('[system]\ncommand = "./no-such-program"\n', "there is no program './no-such-program' in "),
-        ('[system]\ncommand = "$HOME/x {zk}"\n', "so $HOME is nothing but these letters: write the path, or sh -c"),
-        ('[system]\ncommand = "~/x {zk}"\n', "so ~ is nothing but these letters"),
+        ('[system]\ncommand = "$HOME/x {zk}"\n', "so $HOME is not expanded: write the path, or use sh -c"),
+        ('[system]\ncommand = "~/x {zk}"\n', "so ~ is not expanded"),
         (
             "[system]\ncommand = \"sh -c 'exec java -jar $JAR'\"\n",
-            "campaign.toml:5: `system.command`: neither the command nor env has {zk}: the program does not know",
+            "campaign.toml:5: `system.command`: neither the command nor env contains {zk}, so the program cannot find ZooKeeper",
         ),
         (SYSTEM + 'ready = "znode:/my/{id"\n', "`system.ready`: {id has no closing brace"),
-        (SYSTEM + 'ready = "znode:/my/id}"\n', "`system.ready`: '/my/id}' has a brace alone"),
+        (SYSTEM + 'ready = "znode:/my/id}"\n', "`system.ready`: '/my/id}' has an unmatched brace"),
         (
             SYSTEM.replace("{zk}", "{zookeeper}"),
-            "campaign.toml:5: `system.command`: nothing is filled in for {zookeeper}\n  -> ",
+            "campaign.toml:5: `system.command`: unknown placeholder {zookeeper}\n  -> ",
         ),
-        (SYSTEM + 'ready = "zonde:/x"\n', "`system.ready`: 'zonde:/x' is no readiness\n  -> did you mean `znode`?"),
-        (SYSTEM + 'ready = "znode"\n', "`system.ready`: 'znode' is no readiness\n  -> write 'znode:/a/path'"),
+        (
+            SYSTEM + 'ready = "zonde:/x"\n',
+            "`system.ready`: 'zonde:/x' is not a valid readiness check\n  -> did you mean `znode`?",
+        ),
+        (
+            SYSTEM + 'ready = "znode"\n',
+            "`system.ready`: 'znode' is not a valid readiness check\n  -> write 'znode:/a/path'",
+        ),
         (SYSTEM + 'ready = "znode:x"\n', "`system.ready`: 'x' is not a valid znode path"),
-        (SYSTEM + 'ready = "port:80"\n', "`system.ready`: 'port:80' is no readiness\n  -> write 'port'"),
+        (SYSTEM + 'ready = "port:80"\n', "`system.ready`: 'port:80' is not a valid readiness check\n  -> write 'port'"),
         (
             SYSTEM + 'ready = "port"\n',
-            "`system.ready`: neither the command nor env has {port} or {peers}: the program does not know where to listen",
+            "`system.ready`: neither the command nor env contains {port} or {peers}, so the program does not know",
         ),
         (SYSTEM.replace("{id}", "{id"), "`system.command`: {id has no closing brace\n  -> write {id}"),
         (SYSTEM.replace("{id}", "n-{id.{zk}"), "{id has no closing brace"),
@@ -66,7 +72,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
         *(
             (
                 SYSTEM.replace("--id", f"{word} --id"),
-                f"`system.command`: no shell runs, so the program would get {word!r} as an argument\n  -> write sh -c",
+                f"`system.command`: the command runs without a shell, so {word!r} would be passed as an argument\n  -> wrap",
             )
             for word in ("|", "||", "&&", ";", "&", ">", ">>out.log", "2>&1", "2>/dev/null", "<in")
         ),
@@ -74,20 +80,20 @@ def test_loads_a_program(tmp_path: Path) -> None:
         (SYSTEM + 'directory = "/no/such"\n', "`system.directory`: there is no directory /no/such"),
         (
             SYSTEM + 'env = { "A=B" = "1" }\n',
-            "campaign.toml:6: `system.env`: 'A=B' is no name of a variable\n  -> a name is a text that",
+            "campaign.toml:6: `system.env`: 'A=B' is not a valid variable name\n  -> use a non-empty string",
         ),
-        (SYSTEM + '[system.env]\n"" = "1"\n', "campaign.toml:6: `system.env`: '' is no name of a variable"),
-        (SYSTEM + 'env = { "A\\u0000" = "1" }\n', "`system.env`: 'A\\x00' is no name of a variable"),
+        (SYSTEM + '[system.env]\n"" = "1"\n', "campaign.toml:6: `system.env`: '' is not a valid variable name"),
+        (SYSTEM + 'env = { "A\\u0000" = "1" }\n', "`system.env`: 'A\\x00' is not a valid variable name"),
         (
             SYSTEM + 'env = { A = "\\u0000" }\n',
-            "`system.env`: the value of A has a NUL in it, which no process can be given",
+            "`system.env`: the value of A contains a NUL character, which cannot be passed to a process",
         ),
         (
             SYSTEM + "env = { A = 1 }\n",
-            '`system.env`: the value of A is of type int, and must be a text\n  -> write it in quotes: A = "..."',
+            '`system.env`: the value of A must be a string, not int\n  -> write it in quotes: A = "..."',
         ),
-        ('[system]\ncommand = "true \\u0000 {zk}"\n', "`system.command`: '\\x00' has a NUL in it"),
-        (SYSTEM + 'directory = "\\u0000"\n', "`system.directory`: '\\x00' has a NUL in it"),
+        ('[system]\ncommand = "true \\u0000 {zk}"\n', "`system.command`: '\\x00' contains a NUL character"),
+        (SYSTEM + 'directory = "\\u0000"\n', "`system.directory`: '\\x00' contains a NUL character"),
         (SYSTEM + "[cluster]\nlog_dirs = 2\n", "campaign.toml:7: `cluster.log_dirs`: this key needs built-in nodes"),
         (SYSTEM + "[cluster]\nconfig = {}\n", "campaign.toml:7: `cluster.config`: this key needs built-in nodes"),
         (SYSTEM + '[[topics]]\nname = "t"\n', "campaign.toml:7: `topics.name`: topics need built-in nodes"),
@@ -128,12 +134,15 @@ def test_loads_a_program(tmp_path: Path) -> None:
         ),
         (
             SYSTEM + FAULT.replace("pause", "partition"),
-            "partition:control needs a feature that this program lacks: links between nodes (nodes reach each other over "
-            "proxies)\n  -> name {peers} in its command or env; or use `mode = ",
+            "partition:control needs a feature that this program lacks: links between nodes (a proxy between each pair of "
+            "nodes)\n  -> use {peers} in its command or env; or use `mode = ",
         ),
-        (SYSTEM.replace("{zk}", "{peer:3}"), "`system.command`: {peer:3} is no node: there are 3\n  -> ids are 0 to 2"),
-        (SYSTEM.replace("{zk}", "{python3}"), "nothing is filled in for {python3}\n  -> did you mean `python`?"),
-        (SYSTEM.replace("{zk}", "{peer}"), "nothing is filled in for {peer}\n  -> did you mean `peers`?"),
+        (
+            SYSTEM.replace("{zk}", "{peer:3}"),
+            "`system.command`: {peer:3} names an unknown node: the cluster has 3\n  -> node ids are 0 to 2",
+        ),
+        (SYSTEM.replace("{zk}", "{python3}"), "unknown placeholder {python3}\n  -> did you mean `python`?"),
+        (SYSTEM.replace("{zk}", "{peer}"), "unknown placeholder {peer}\n  -> did you mean `peers`?"),
         (SYSTEM + FAULT.replace("pause", "partition"), 'or use `mode = "zookeeper"` or another kind'),
         (SYSTEM + FAULT.replace("pause", "clock_jump"), "\n  -> use another kind"),
         (
@@ -206,7 +215,7 @@ def test_missing_jar_is_rejected_on_load(tmp_path: Path) -> None:
     java.write_text("#!/bin/sh\n")
     java.chmod(0o755)
     command = f"[system]\ncommand = '{java} -Xmx1g -jar {tmp_path}/service.jar {{zk}}'\n"
-    with pytest.raises(UsageError, match=r"there is no file '.*/service.jar' in /.*\n  -> it is read from"):
+    with pytest.raises(UsageError, match=r"there is no file '.*/service.jar' in /.*\n  -> a relative path starts at"):
         loaded(tmp_path, command)
     (tmp_path / "service.jar").touch()
     assert loaded(tmp_path, command).program is not None
@@ -219,9 +228,7 @@ def test_generator_accepts_owner_targets(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", ["sim", "kafka"])
 def test_backend_without_programs_suggests_another(name: str) -> None:
-    with pytest.raises(
-        NotOnThisBackend, match=r"has no nodes that are programs of yours\n  -> use the backend process"
-    ):
+    with pytest.raises(NotOnThisBackend, match=r"cannot run your own program as its nodes\n  -> use backend process"):
         backend(name).check_runs_programs()
 
 
@@ -231,11 +238,11 @@ def test_image_requires_docker_and_docker_requires_an_image(tmp_path: Path) -> N
     assert program is not None and (program.image, program.command) == ("mine:1", ())
     backend("docker").check_runs_programs(in_image=True)
     with pytest.raises(
-        NotOnThisBackend, match=r"process runs no program that is in an image\n  -> use the backend docker"
+        NotOnThisBackend, match=r"'process' cannot run a program with a container image\n  -> use backend docker"
     ):
         backend("process").check_runs_programs(in_image=True)
     with pytest.raises(
-        NotOnThisBackend, match=r"docker runs no program that is in no image\n  -> use the backend process"
+        NotOnThisBackend, match=r"'docker' cannot run a program without a container image\n  -> use backend process"
     ):
         backend("docker").check_runs_programs()
 

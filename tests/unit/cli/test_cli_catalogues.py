@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from kcontroller_chaos.backends import first_able, simulated
+from kcontroller_chaos.backends import first_supporting, simulated
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import FAULT_KEYS
@@ -104,7 +104,7 @@ def test_an_unknown_name_gets_the_nearest(command: str, capsys: pytest.CaptureFi
 def test_the_example_of_a_fault_is_part_of_a_valid_campaign(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, entry in entries(capsys, "faults").items():
         campaign = campaign_of(entry, tmp_path)
-        first_able(campaign).check_has(campaign.needs)
+        first_supporting(campaign).check_has(campaign.needs)
         assert [spec.fault.kind for spec in campaign.faults] == [name]
 
 

@@ -55,8 +55,8 @@ def test_what_an_example_says_of_a_campaign_file_can_be_played(name: str) -> Non
         for file in (file for file in getattr(arguments, "files", files) if file.suffix):
             campaign = load_campaign(ROOT / file)
             simulated = backends.simulated().name if name == "hunt" else None
-            chosen = simulated or getattr(arguments, "backend", None) or backends.first_able(campaign).name
-            assert chosen in [one.name for one in backends.able(campaign)], example
+            chosen = simulated or getattr(arguments, "backend", None) or backends.first_supporting(campaign).name
+            assert chosen in [one.name for one in backends.supporting(campaign)], example
             load_plugins(builtin=[MUTANTS]).mutant(getattr(arguments, "mutant", None))
 
 

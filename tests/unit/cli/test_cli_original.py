@@ -121,7 +121,10 @@ def test_what_the_run_says_of_its_options_is_not_called_an_option(
         ({"noop_fault": "kill"}, "run/run.json: `noop_fault`: "),
         ({"selectors": {"offline": "oflfine"}}, "run/run.json: selectors.offline: unknown leader selector"),
         ({"assignment": "stripped"}, "run/run.json: `assignment`: unknown assignment strategy 'stripped'"),
-        ({"zookeeper_image": "zookeeper:3.9"}, "run/run.json: `zookeeper_image`: simulated time has no containers\n"),
+        (
+            {"zookeeper_image": "zookeeper:3.9"},
+            "run/run.json: `zookeeper_image`: the simulator cannot run ZooKeeper in a container\n",
+        ),
         ({"backend": "real"}, "run/run.json: `backend`: there is no backend 'real'\n"),
         ({"seed": -1}, "run/run.json: `seed` is -1, which no run writes\n"),
         ({"mutant": []}, "run/run.json: `mutant` is [], which no run writes\n"),
