@@ -1,4 +1,4 @@
-"""What is kept from one run to the next: only what can be made again, and is found by what it was made from."""
+"""The cache directory. It holds only files that can be rebuilt, named after their inputs."""
 
 from __future__ import annotations
 
@@ -9,31 +9,31 @@ from contextlib import suppress
 from pathlib import Path
 
 CACHE_VARIABLE = "KCONTROLLER_CACHE"
-"""Names another directory; empty: nothing is kept."""
+"""Overrides the cache directory. An empty value disables caching."""
 
 
 def cache_directory() -> Path | None:
-    """Where it is kept: KCONTROLLER_CACHE, else `pytest-kcontroller` in the person's own cache (XDG_CACHE_HOME, ~/.cache).
+    """Returns $KCONTROLLER_CACHE, or `pytest-kcontroller` in the user's cache (XDG_CACHE_HOME, ~/.cache).
 
-    None: nowhere. It need not exist yet.
+    Returns None if caching is disabled or there is no home directory. The directory may not exist yet.
     """
-    if (named := os.environ.get(CACHE_VARIABLE)) is not None:
-        return Path(named).absolute() if named else None
+    if (override := os.environ.get(CACHE_VARIABLE)) is not None:
+        return Path(override).absolute() if override else None
     try:
         base = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache")
-    except RuntimeError:  # nobody's home is known
+    except RuntimeError:  # no home directory
         return None
     return base.absolute() / "pytest-kcontroller"
 
 
-def keep_file(made: Path, kept: Path) -> None:
-    """Copies `made` to `kept`, whole or not at all, whoever does the same meanwhile. Raises OSError."""
-    kept.parent.mkdir(parents=True, exist_ok=True)
-    number, name = tempfile.mkstemp(prefix=f".{kept.name}-", dir=kept.parent)
-    os.close(number)
+def copy_atomically(source: Path, target: Path) -> None:
+    """Copies a file atomically, so concurrent writers are safe. Raises OSError."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    fd, name = tempfile.mkstemp(prefix=f".{target.name}-", dir=target.parent)
+    os.close(fd)
     try:
-        shutil.copyfile(made, name)
-        Path(name).replace(kept)
+        shutil.copyfile(source, name)
+        Path(name).replace(target)
     finally:
         with suppress(FileNotFoundError):
             Path(name).unlink()

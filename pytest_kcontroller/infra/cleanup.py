@@ -1,4 +1,4 @@
-"""The end of what consists of many parts: each is ended, whatever happens at another, and everything that failed is told."""
+"""Stops several components, continuing after failures and reporting all of them."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 
-End = Callable[[], Awaitable[object]]
+Stop = Callable[[], Awaitable[object]]
 
 
-async def stop_all(*stages: Sequence[End]) -> None:
-    """One stage after the other; what is in one ends at once.
+async def stop_all(*stages: Sequence[Stop]) -> None:
+    """Runs the stages in order, and the callables within a stage concurrently.
 
-    Raises what one of them raised; of several failures of ours, an EnvironmentFailure with all their sentences; before
-    both, what is a bug or a cancellation.
+    A bug or cancellation is raised in preference to a KControllerError. Several KControllerErrors are combined into one
+    EnvironmentFailure.
     """
     failures: list[BaseException] = []
     for stage in stages:
-        for answer in await asyncio.gather(*(end() for end in stage), return_exceptions=True):
-            if isinstance(answer, BaseException):
-                failures.append(answer)
+        for result in await asyncio.gather(*(stop() for stop in stage), return_exceptions=True):
+            if isinstance(result, BaseException):
+                failures.append(result)
     if bugs := [each for each in failures if not isinstance(each, KControllerError)]:
         raise bugs[0]
     if len(failures) > 1:

@@ -1,8 +1,8 @@
-"""How large a cluster can be, whoever asks for it: a campaign file, a marker or a command line."""
+"""Limits on a cluster's settings, the same for campaign files, markers and the command line."""
 
 from __future__ import annotations
 
 MAX_NODES = 200
-"""Each has an address of its own on loopback: 127.plane.source.target."""
+"""Each link needs its own loopback address, 127.plane.source.target."""
 MAX_SESSION_MS = 60_000
-"""What our ZooKeepers are set up to grant at most; of a longer one nobody would be told."""
+"""The longest session timeout that the harness's ZooKeeper servers grant. They would silently shorten a longer one."""

@@ -1,4 +1,4 @@
-"""Time limits that can be stretched on a slow machine, and how slow it is."""
+"""Scales timeouts for slow machines, and measures CPU starvation."""
 
 from __future__ import annotations
 
@@ -10,25 +10,25 @@ from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, starved_s
 
 __all__ = ["VARIABLE", "cpu_wait_s", "scale_timeout", "scaled", "unscaled"]
 
-_stretched = True
+_scaling = True
 
 
 def scaled(seconds: float) -> float:
-    """`seconds` times $KC_TIMEOUT_SCALE (default 1). For limits only, never for what is measured. Raises UsageError."""
-    return scale_timeout(seconds) if _stretched else seconds
+    """Returns `seconds` times $KC_TIMEOUT_SCALE (default 1). Use it for timeouts, not measurements. Raises UsageError."""
+    return scale_timeout(seconds) if _scaling else seconds
 
 
 def cpu_wait_s() -> float:
-    """How long this thread was ready to run and had no core, since it began. It stands still where time is simulated."""
-    return starved_s(CURRENT_THREAD) if _stretched else 0.0
+    """Returns the total time that this thread has waited for a CPU, or 0 in simulated time."""
+    return starved_s(CURRENT_THREAD) if _scaling else 0.0
 
 
 @contextmanager
 def unscaled() -> Iterator[None]:
-    """No limit is stretched in the block: in virtual time a slow machine is not slow, and a seed gives one history."""
-    global _stretched
-    before, _stretched = _stretched, False
+    """Disables timeout scaling in the block, so that in virtual time a seed gives the same history on every machine."""
+    global _scaling
+    before, _scaling = _scaling, False
     try:
         yield
     finally:
-        _stretched = before
+        _scaling = before

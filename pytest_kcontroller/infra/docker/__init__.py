@@ -1,1 +1,1 @@
-"""Containers: labelled, on loopback, gone with their owner."""
+"""Docker containers and networks that are labelled with their owner's session and removed when the owner dies."""

@@ -1,4 +1,4 @@
-"""Containers that end with their owner, and the engine that they run in."""
+"""Connects to the Docker engine and starts containers that are removed when their owner dies."""
 
 from __future__ import annotations
 
@@ -15,34 +15,43 @@ from dataclasses import asdict, dataclass, field
 from pathlib import Path
 from typing import Any, Self
 
-from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError
+from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, host, start_guard, state_of
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.runtime.timeouts import within
 
 SESSION_LABEL = "kcontroller.session"
-"""On every container that we make: the owner's session id."""
+"""The label with the owner's session id, on every container, network and volume."""
 CLUSTER_LABEL = "kcontroller.cluster"
-"""On what belongs to a cluster whose nodes are containers: the name of its network."""
+"""The label with the network name, on everything that belongs to a cluster of containers."""
 HOST_LABEL = "kcontroller.host"
-"""Where that session id means something: other machines and other process namespaces may share an engine."""
+"""The label with the scope of the session id. Several machines or pid namespaces may share one engine."""
 SPEC_VARIABLE = "KCONTROLLER_CONTAINER"
-"""What container_process is to run, as JSON. No argument: all users of a machine can read those, and `environment` may have
-secrets."""
+"""Passes the ContainerSpec to container_supervisor as JSON. An argument would expose secrets in it to all users."""
 DISK_MB = 8
-"""Of a volume that is a disk: what a node of ours writes is far from it, and to fill it is a matter of milliseconds."""
+"""The size of a disk volume. A built-in node writes far less, and filling it takes milliseconds."""
+START_TIMEOUT_S = 600.0
+"""Long enough to pull an image."""
 STOP_S = 5
 DEFAULT_URL = "unix:///var/run/docker.sock"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ContainerSpec:
-    """What to run. `port` is the container's (0: none), published on the loopback port `published`, or on a free one;
-    `more_ports` are published too. With `host_network` the container has the network of this machine, and itself listens
-    there; with `network` it is in that one, as `ip`. `volumes`: path here -> path there; `disks`: name of a volume -> path
-    there, a file system of DISK_MB in memory, which is made if it is not there, is empty again when no container runs that
-    has it, and goes with the last of these; `cleanup`: directories to remove if the owner dies; `command`: in place of the
-    image's own; `user`: UID:GID, which `volumes` belong to already; `init`: its first process is the engine's, which passes
-    signals on; `image_option`: what a person says to have another image, if anything."""
+    """Describes a container to run.
+
+    - `image_option`: the option with which a user chooses another image, for error hints.
+    - `port` (0: none) is published on the loopback port `published`, or on a free one. So are `more_ports`.
+    - `host_network` shares this machine's network. Otherwise the container may join `network` with the address `ip`.
+    - `user`: UID:GID, which must already own `volumes`.
+    - `init`: run the engine's init process, which forwards signals.
+    - `volumes`: bind mounts, from host path to container path.
+    - `disks`: in-memory file systems of DISK_MB, from volume name to container path. A disk is created on demand, is
+      emptied when no running container uses it, and is removed with its last container.
+    - `cleanup`: directories to remove if the owner dies.
+    - `command` replaces the image's command.
+    """
 
     name: str
     image: str
@@ -64,7 +73,7 @@ class ContainerSpec:
 
     @property
     def shell_command(self) -> str:
-        """The same in a shell, but for a network of ours: that is gone when somebody reads this."""
+        """The equivalent `docker run` command, for error messages. It omits `network`, which is removed by then."""
         words = ["docker", "run", "--rm"]
         if self.host_network:
             words += ["--network", "host"]
@@ -78,7 +87,7 @@ class ContainerSpec:
 
 @contextlib.contextmanager
 def engine() -> Iterator[Any]:
-    """A `docker.DockerClient` whose engine has answered. Raises MissingExtraError, EnvironmentFailure."""
+    """Yields a connected `docker.DockerClient`. Raises MissingExtraError or EnvironmentFailure."""
     try:
         import docker
     except ImportError as missing:
@@ -90,16 +99,15 @@ def engine() -> Iterator[Any]:
     try:
         url = engine_url()
         url = str(parse_host(url))
-        if url.startswith("http+unix://"):  # docker leaves its socket open where nobody listens
+        if url.startswith("http+unix://"):  # the SDK leaks its socket if nothing listens
             with socket.socket(socket.AF_UNIX) as probe:
                 probe.connect(url.removeprefix("http+unix://"))
         client = docker.from_env(timeout=60)
     except (DockerException, OSError) as unreachable:
         raise EnvironmentFailure(
-            f"no Docker engine answers: {unreachable}",
+            f"cannot connect to the Docker engine: {unreachable}",
             where=url,
-            hint="start it (dockerd), let this user use it, or take what needs no container: the embedded ZooKeeper, and "
-            "nodes that are processes",
+            hint="start dockerd and give this user access to it, or use the embedded ZooKeeper and the process backend",
         ) from None
     with contextlib.closing(client):
         yield client
@@ -123,51 +131,62 @@ def pull(client: Any, image: str) -> Any:
     return client.images.get(image)
 
 
+@contextlib.contextmanager
+def ignore_missing() -> Iterator[None]:
+    """Ignores the engine's errors 404 (no such object) and 409 (not running, in use, or being removed)."""
+    from docker.errors import APIError
+
+    try:
+        yield
+    except APIError as error:
+        if error.status_code not in (404, 409):
+            raise
+
+
 def labels(cluster: str = "") -> dict[str, str]:
-    """Of what this process makes for its owner in the engine."""
-    ours = {SESSION_LABEL: os.environ[VARIABLE], HOST_LABEL: host()}
-    return ours | ({CLUSTER_LABEL: cluster} if cluster else {})
+    """Returns the labels for a Docker object that a supervisor creates for its owner."""
+    owner = {SESSION_LABEL: os.environ[VARIABLE], HOST_LABEL: host()}
+    return owner | ({CLUSTER_LABEL: cluster} if cluster else {})
 
 
 class Container:
-    """One running container, from its owner's side; container_process is the other. Made by `start`, ended by `stop`."""
+    """The owner's handle on a container that container_supervisor runs. Create it with `start` and remove it with
+    `stop`.
+    """
 
     def __init__(self, name: str, process: asyncio.subprocess.Process, owner_pipe: int) -> None:
         self.name = name
         self.address = Address("127.0.0.1", 0)
         self.published: dict[int, int] = {}
-        """Its further ports -> where they are on this machine's loopback."""
+        """Maps each of the spec's `more_ports` to its port on this machine's loopback."""
         self.pid: int | None = None
-        """Of its first process, as the engine sees it, once it runs."""
+        """The pid of the container's first process as the engine sees it, once it runs."""
         self.pid_is_local = False
-        """Whether `pid` means the same process here. It does not if the engine is in a virtual machine, or if we are in a
-        container ourselves."""
-        self.phase = "its process starts"
+        """Whether `pid` is valid on this machine. It is not if the engine is in a virtual machine or pytest is in a
+        container.
+        """
+        self.phase = "starting the container's supervisor"
         self.error: tuple[str, str] | None = None
-        """What went wrong, and what to do."""
+        """The error message and hint, if the supervisor reported a failure."""
         self.returncode: int | None = None
-        """The container's own status, once it has ended."""
+        """The container's exit status, once it has exited."""
         self._process, self._owner_pipe = process, owner_pipe
         self._ended: asyncio.Task[None] | None = None
         self._changed = asyncio.Event()
 
     @classmethod
     async def start(cls, spec: ContainerSpec, *, log: Path, output: Path | None = None) -> Self:
-        """The container's output is appended to `log`, what it prints on stdout to `output`, if there is one. Returns at
-        once: see `wait_running`."""
+        """Starts the supervisor and returns at once; see `wait_running`. Output goes to `log`, or stdout to `output`."""
         process, write, reader = await start_guard(
             f"the container {spec.name}",
-            lambda read, status: [
-                *(sys.executable, "-m", f"{__package__}.container_supervisor"),
-                *(str(read), str(status)),
-            ],
+            lambda read, status: [sys.executable, "-m", f"{__package__}.container_supervisor", str(read), str(status)],
             log=log,
             output=output,
             env={SPEC_VARIABLE: json.dumps(asdict(spec))},
         )
-        contained = cls(spec.name, process, write)
-        contained._ended = asyncio.create_task(contained._listen(reader), name=f"container {spec.name}")
-        return contained
+        container = cls(spec.name, process, write)
+        container._ended = asyncio.create_task(container._listen(reader), name=f"container {spec.name}")
+        return container
 
     async def _listen(self, reader: asyncio.StreamReader) -> None:
         while line := await reader.readline():
@@ -182,62 +201,69 @@ class Container:
             self._changed.set()
         await self._process.wait()
         if self.returncode is None and self.error is None:
-            self.error = f"the process that looks after {self.name} ended", ""
+            self.error = f"the supervisor of {self.name} exited", ""
         self._changed.set()
 
-    async def wait_running(self) -> None:
-        """Until it runs, or has ended, or `error` says why it cannot. Pulling its image can take minutes."""
-        await self._until(lambda: self.pid is not None)
+    async def wait_running(self, name: str, *, log: Path, command: str) -> None:
+        """Waits until the container runs or has exited. Raises StartError with these arguments if it cannot start."""
+        loop = asyncio.get_running_loop()
+        start_s = loop.time()
+        try:
+            async with within(scaled(START_TIMEOUT_S)):
+                await self._until(lambda: self.pid is not None)
+            failure = self.error
+        except TimeoutError:
+            failure = f"timed out while {self.phase}", ""
+        if failure is not None:
+            phase, hint = failure
+            raise StartError(name, phase=phase, seconds=loop.time() - start_s, log=log, command=command, hint=hint)
 
     async def wait_ended(self) -> int | None:
-        """The container's status, None if it never ran."""
+        """Waits for the container to exit. Returns its status, or None if it never ran."""
         await self._until(lambda: False)
         return self.returncode
 
-    async def _until(self, enough: Callable[[], bool]) -> None:
-        while self.returncode is None and self.error is None and not enough():
+    async def _until(self, condition: Callable[[], bool]) -> None:
+        while self.returncode is None and self.error is None and not condition():
             self._changed.clear()
             await self._changed.wait()
 
     def state(self) -> str | None:
-        """The state of its first process, as `state_of` returns it. Asks the engine, and blocks, unless `pid_is_local`."""
+        """Returns the state of the first process, as `state_of` does. Blocks on the engine unless `pid_is_local`."""
         if self.pid is None:
             return None
         return state_of(self.pid) if self.pid_is_local else _state_in_engine(self.name, self.pid)
 
     async def signal(self, number: signal.Signals) -> None:
-        """To its process; does nothing once it has ended. Raises EnvironmentFailure: the engine refuses."""
+        """Sends a signal to the container, unless it has exited. Raises EnvironmentFailure if the engine rejects it."""
         await asyncio.get_running_loop().run_in_executor(None, _signal, self.name, number)
 
     async def stop(self) -> None:
-        """Ends and removes the container. Idempotent; goes on to the end when cancelled.
-
-        Raises EnvironmentFailure if the engine did not do it.
-        """
-        before = self.error
+        """Stops and removes the container, even if cancelled. Idempotent. Raises EnvironmentFailure if removal fails."""
+        earlier_error = self.error
         if self._owner_pipe >= 0:
-            with contextlib.suppress(BrokenPipeError):  # it has just ended by itself
+            with contextlib.suppress(BrokenPipeError):  # the supervisor has just exited
                 os.write(self._owner_pipe, b"t")
             os.close(self._owner_pipe)
             self._owner_pipe = -1
         assert self._ended is not None
         await asyncio.shield(self._ended)
-        if self.error is not None and before is None:
+        if self.error is not None and earlier_error is None:
             raise EnvironmentFailure(
-                f"the container {self.name} may be left: {self.error[0]}", hint="kcontroller gc removes it"
+                f"the container {self.name} may not have been removed: {self.error[0]}",
+                hint="run `kcontroller gc` to remove it",
             )
 
 
 def _state_in_engine(name: str, pid: int) -> str | None:
     from docker.errors import APIError
 
-    with engine() as client:
-        try:
+    processes: Any = ()
+    try:
+        with engine() as client, ignore_missing():
             processes = client.api.top(name, ps_args="ax -o pid,stat")["Processes"] or ()
-        except APIError as refused:
-            if refused.status_code in (404, 409):  # it is gone, or does not run
-                return None
-            raise EnvironmentFailure(f"the engine cannot list processes: {refused.explanation}", where=name) from None
+    except APIError as error:
+        raise EnvironmentFailure(f"the Docker engine cannot list processes: {error.explanation}", where=name) from None
     return next(("T" if state.startswith("T") else "S" for found, state in processes if int(found) == pid), None)
 
 
@@ -245,9 +271,9 @@ def _signal(name: str, number: signal.Signals) -> None:
     from docker.errors import APIError
 
     try:
-        with engine() as client:
+        with engine() as client, ignore_missing():
             client.containers.get(name).kill(number.name)
-    except APIError as refused:
-        if refused.status_code not in (404, 409):  # it is gone, or does not run
-            what = f"the container cannot be sent {number.name}: {refused.explanation}"
-            raise EnvironmentFailure(what, where=name) from None
+    except APIError as error:
+        raise EnvironmentFailure(
+            f"cannot send {number.name} to the container: {error.explanation}", where=name
+        ) from None

@@ -1,4 +1,4 @@
-"""What dead owners left in the engine: each kind of thing is found by its label, and removed."""
+"""Finds and removes the containers, networks and volumes that dead owners left in the Docker engine."""
 
 from __future__ import annotations
 
@@ -10,12 +10,14 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL, engine
 from pytest_kcontroller.infra.supervision.processes import SESSION, host, owner_lives
 
-OURS = {"label": SESSION_LABEL}
+LABEL_FILTER = {"label": SESSION_LABEL}
 
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A thing of ours; `owner_lives` False: nobody looks after it any more. Of another machine we cannot tell: True."""
+    """A Docker object with a session label. `owner_lives` is False for an orphan, and always True for another
+    machine's.
+    """
 
     id: str
     name: str
@@ -24,46 +26,48 @@ class Leftover:
 
 
 def leftover_containers() -> list[Leftover]:
-    """Every container whose label has our form, running or not, by name. Raises as `engine` does."""
+    """Returns all containers with a session label, running or not, sorted by name. Raises what `engine` raises."""
     with engine() as client:
-        # the engine's own list, in one answer: docker's objects ask again for each, which may be gone by then
-        return _ours((one["Names"][0].lstrip("/"), one) for one in client.api.containers(all=True, filters=OURS))
+        # The low-level API needs one request. The high-level one inspects each container, which may be removed by then.
+        return _leftovers(
+            (item["Names"][0].lstrip("/"), item) for item in client.api.containers(all=True, filters=LABEL_FILTER)
+        )
 
 
 def leftover_networks() -> list[Leftover]:
-    """Every network whose label has our form, by name. Raises as `engine` does."""
+    """Returns all networks with a session label, sorted by name. Raises what `engine` raises."""
     with engine() as client:
-        return _ours((one["Name"], one) for one in client.api.networks(filters=OURS))
+        return _leftovers((item["Name"], item) for item in client.api.networks(filters=LABEL_FILTER))
 
 
 def leftover_volumes() -> list[Leftover]:
-    """Every volume whose label has our form, by name. Raises as `engine` does."""
+    """Returns all volumes with a session label, sorted by name. Raises what `engine` raises."""
     with engine() as client:
-        found = client.api.volumes(filters=OURS)["Volumes"] or []
-        return _ours((one["Name"], {"Id": one["Name"], **one}) for one in found)
+        found = client.api.volumes(filters=LABEL_FILTER)["Volumes"] or []
+        return _leftovers((item["Name"], {"Id": item["Name"], **item}) for item in found)
 
 
-def _ours(labelled: Iterable[tuple[str, Mapping[str, Any]]]) -> list[Leftover]:
+def _leftovers(labelled: Iterable[tuple[str, Mapping[str, Any]]]) -> list[Leftover]:
     found = []
-    for name, one in labelled:
-        session, made_on = one["Labels"][SESSION_LABEL], one["Labels"].get(HOST_LABEL)
+    for name, item in labelled:
+        session, owner_host = item["Labels"][SESSION_LABEL], item["Labels"].get(HOST_LABEL)
         if SESSION.fullmatch(session):
-            found.append(Leftover(one["Id"], name, session, made_on != host() or owner_lives(session)))
+            found.append(Leftover(item["Id"], name, session, owner_host != host() or owner_lives(session)))
     return sorted(found, key=lambda leftover: leftover.name)
 
 
 def remove_container(name: str) -> None:
-    """Ends it if it runs; its anonymous volumes go too. One that is gone already is no error. Raises EnvironmentFailure."""
+    """Kills and removes a container and its anonymous volumes, if it exists. Raises EnvironmentFailure."""
     _remove("container", name, lambda client: client.containers.get(name).remove(force=True, v=True))
 
 
 def remove_network(name: str) -> None:
-    """One that is gone already is no error. Raises EnvironmentFailure: somebody is in it."""
+    """Removes a network, if it exists. Raises EnvironmentFailure if it is in use."""
     _remove("network", name, lambda client: client.networks.get(name).remove())
 
 
 def remove_volume(name: str) -> None:
-    """One that is gone already is no error. Raises EnvironmentFailure: a container has it."""
+    """Removes a volume, if it exists. Raises EnvironmentFailure if it is in use."""
     _remove("volume", name, lambda client: client.api.remove_volume(name))
 
 
@@ -75,5 +79,5 @@ def _remove(kind: str, name: str, remove: Callable[[Any], None]) -> None:
             remove(client)
     except NotFound:
         return
-    except APIError as refused:
-        raise EnvironmentFailure(f"the {kind} cannot be removed: {refused.explanation}", where=name) from None
+    except APIError as error:
+        raise EnvironmentFailure(f"the {kind} cannot be removed: {error.explanation}", where=name) from None

@@ -1,88 +1,71 @@
-"""A container where a process is expected: what is asked of children/processes.Supervised."""
+"""Adapts a container to the interface of a supervised process (`Supervised`)."""
 
 from __future__ import annotations
 
-import asyncio
 import signal
 from pathlib import Path
 from typing import Self
 
-from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
-from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.timeouts import within
 
-START_S = 600.0
-"""Its image may have to be pulled."""
-KILLED_BY = 128
-"""A status above it is a signal's number, as shells say it."""
+SIGNAL_BASE = 128
+"""An exit status above this is a signal number plus 128, as in a shell."""
 
 
 class SupervisedContainer:
-    """Made by `start`. `pid` is its first process, as this machine sees it; None: it never ran."""
+    """A container used like a process. `pid` is that of its first process, or None if it never ran."""
 
-    def __init__(self, contained: Container) -> None:
-        self._contained = contained
+    def __init__(self, container: Container) -> None:
+        self.container = container
 
     @classmethod
     async def start(
-        cls, what: str, spec: ContainerSpec, *, log: Path, output: Path | None = None, shell_command: str | None = None
+        cls, name: str, spec: ContainerSpec, *, log: Path, output: Path | None = None, shell_command: str | None = None
     ) -> Self:
-        """Returns when it runs, or has ended already. `shell_command`: what is said of how a person starts it, instead of the
-        spec's. Raises StartError: the engine refuses."""
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        contained = await Container.start(spec, log=log, output=output)
-        try:
-            try:
-                async with within(scaled(START_S)):
-                    await contained.wait_running()
-            except TimeoutError:
-                phase, hint = f"too long: {contained.phase}", ""
-            else:
-                if contained.error is None:
-                    return cls(contained)
-                phase, hint = contained.error
-            seconds = loop.time() - began
-            shell_command = spec.shell_command if shell_command is None else shell_command
-            raise StartError(what, phase=phase, seconds=seconds, log=log, command=shell_command, hint=hint)
-        except BaseException:
-            await contained.stop()
-            raise
+        """Starts a container and waits until it runs or has exited. Raises StartError if the engine fails.
 
-    @property
-    def container(self) -> Container:
-        return self._contained
+        `shell_command` replaces the spec's command in that error.
+        """
+        container = await Container.start(spec, log=log, output=output)
+        try:
+            await container.wait_running(
+                name, log=log, command=spec.shell_command if shell_command is None else shell_command
+            )
+        except BaseException:
+            await container.stop()
+            raise
+        return cls(container)
 
     @property
     def name(self) -> str:
-        return self._contained.name
+        return self.container.name
 
     @property
     def pid(self) -> int | None:
-        return self._contained.pid
+        return self.container.pid
 
     @property
     def returncode(self) -> int | None:
-        """None while it runs; negative: the signal that ended it."""
-        if (status := self._contained.returncode) is None:
-            return None if self._contained.error is None else 1
-        return status if status <= KILLED_BY else KILLED_BY - status
+        """The exit status, or None while the container runs. A negative status is the signal that killed it."""
+        if (status := self.container.returncode) is None:
+            return None if self.container.error is None else 1
+        return status if status <= SIGNAL_BASE else SIGNAL_BASE - status
 
     async def wait(self) -> int:
-        """Its status, once it has ended; the container may still be there."""
-        await self._contained.wait_ended()
+        """Waits for the container to exit and returns its status. It may not be removed yet."""
+        await self.container.wait_ended()
         return self.returncode or 0
 
     async def stop(self, grace_s: float = 0) -> int:
-        """Ends it, if it has not ended, and returns when the container is gone: the engine has a grace of its own.
-        Idempotent."""
-        await self._contained.stop()
+        """Stops and removes the container. Idempotent. `grace_s` is ignored, because the engine has its own grace
+        period.
+        """
+        await self.container.stop()
         return self.returncode or 0
 
     async def kill(self) -> int:
-        """SIGKILL; as `stop`."""
+        """Sends SIGKILL and removes the container."""
         if self.returncode is None:
-            await self._contained.signal(signal.SIGKILL)
-            await self._contained.wait_ended()
+            await self.container.signal(signal.SIGKILL)
+            await self.container.wait_ended()
         return await self.stop()

@@ -1,10 +1,11 @@
-"""Apache Kafka's own releases, in ZooKeeper mode: to compare with, and to be brokers beside ours.
+"""Runs Apache Kafka releases in ZooKeeper mode, for comparison and as brokers next to the built-in nodes.
 
-releases  what a release needs besides its own jars, as a table
-jars      where the jars of a release are: a directory that somebody names, or a cache that Maven fills
-broker    one broker, as a supervised process
-tools     the release's own command-line tools
+releases    the extra jars that each release needs
+jars        finds a release's jars in a configured directory, or fetches them with Maven
+broker      one broker as a supervised process
+tools       a release's command-line tools
+smoke_test  checks that a release runs on this machine
 """
 
 RELEASE_VARIABLE = "KCONTROLLER_KAFKA_RELEASE"
-"""Which release the nodes of a cluster are."""
+"""Selects the Kafka release that a cluster's nodes run."""

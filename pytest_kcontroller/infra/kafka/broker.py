@@ -1,4 +1,4 @@
-"""One broker of Apache Kafka in ZooKeeper mode: a supervised process on loopback, ready when it is registered."""
+"""Runs one Apache Kafka broker in ZooKeeper mode, as a supervised process on loopback."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from pytest_kcontroller.zookeeper.session import Exists, GetData, Node, SessionE
 from pytest_kcontroller.zookeeper.znodes import broker_path, decode_broker
 
 START_S = 60.0
-"""One alone is registered 2 to 3 s after its start; a busy machine takes longer."""
+"""A single broker registers after 2 to 3 s, or later on a busy machine."""
 STOP_S = 15.0
-ANSWER_S = 5.0
-"""For one question to ZooKeeper, which may be paused."""
+REQUEST_TIMEOUT_S = 5.0
+"""The timeout of one request to ZooKeeper, which may be paused."""
 POLL_S = 0.05
 SESSION_MS = 10_000
 
 JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Djava.awt.headless=true", "-Duser.timezone=UTC")
-"""For tests: it starts fast, and is one thread's work less."""
+"""JVM options for a fast start and fewer threads."""
 HEAP = "512m"
 
 _LOG4J = """\
@@ -45,7 +45,7 @@ log4j.logger.kafka.log=WARN
 """
 
 STARTED = b"started (kafka.server.KafkaServer)"
-"""With the logger's name behind it all releases say it so."""
+"""The log line of a started broker. Including the logger's name, it is the same in all releases."""
 
 DEFAULTS: Mapping[str, str] = {
     "offsets.topic.replication.factor": "1",
@@ -55,13 +55,16 @@ DEFAULTS: Mapping[str, str] = {
     "controlled.shutdown.retry.backoff.ms": "100",
     "zookeeper.connection.timeout.ms": "30000",
 }
-"""What one broker of a test needs other than in production; `config` wins over it."""
+"""Broker settings for tests that differ from Kafka's defaults. `BrokerSettings.config` overrides them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BrokerSettings:
-    """`classpath` and `java` of a release, `zookeeper` HOST:PORT[/chroot], `directory` the broker's own; `config` by
-    Kafka's names. It has `log_dirs` log directories. `heap` as -Xmx takes it, `jvm` what else the JVM is told."""
+    """How to run one broker.
+
+    `zookeeper` is HOST:PORT[/chroot], `directory` holds this broker's files, and `config` uses Kafka's setting names.
+    `log_dirs` is the number of log directories, `heap` the value of -Xmx, and `jvm` further JVM options.
+    """
 
     id: int
     version: str
@@ -76,8 +79,10 @@ class BrokerSettings:
 
     @property
     def properties(self) -> str:
-        """The broker's file. It listens on a free port, which is in its registration. Raises EnvironmentFailure: its
-        directory is no text."""
+        """The content of server.properties. The broker listens on a free port, which it publishes in its registration.
+
+        Raises EnvironmentFailure if the directory name is not valid Unicode.
+        """
         values = {
             "broker.id": str(self.id),
             "listeners": "PLAINTEXT://127.0.0.1:0",
@@ -90,15 +95,17 @@ class BrokerSettings:
         return "".join(f"{key}={in_properties(value)}\n" for key, value in values.items())
 
     def write(self) -> None:
-        """What `command` reads, into its directory."""
+        """Writes the broker's configuration files to its directory."""
         self.directory.mkdir(parents=True, exist_ok=True)
         (self.directory / "log4j.properties").write_text(_LOG4J, encoding="utf-8")
         (self.directory / "server.properties").write_text(self.properties, encoding="utf-8")
 
     @staticmethod
     def has_started(log: Path, mark: int) -> bool:
-        """Whether a broker has said so, behind the first `mark` bytes of its log. It registers before, and cannot be stopped
-        in between."""
+        """Returns whether the log reports a completed start after byte `mark`.
+
+        A broker registers in ZooKeeper earlier, and cannot be stopped between the two.
+        """
         with log.open("rb") as file:
             file.seek(mark)
             return STARTED in file.read()
@@ -109,11 +116,11 @@ class BrokerSettings:
 
     @property
     def command(self) -> list[str]:
-        """Of a broker that may be killed."""
+        """The command line for a broker that may be killed, and so writes no class-data archive."""
         return self.command_with(self.classes.mapping)
 
     def command_with(self, options: Sequence[str]) -> list[str]:
-        """`options`: what else the JVM is told."""
+        """Returns the command line with additional JVM options."""
         return [
             *(str(self.java), *self.jvm, f"-Xmx{self.heap}", *options),
             f"-Dlog4j.configuration={(self.directory / 'log4j.properties').as_uri()}",
@@ -122,12 +129,12 @@ class BrokerSettings:
 
 
 def property_text(value: object) -> str:
-    """As a properties file has it."""
+    """Formats a value for a properties file."""
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
 class KafkaBroker:
-    """One broker, running or not; made by `start`. `registered` is its registration, of the last start."""
+    """One broker process, which can be restarted. `registered` is the ZooKeeper registration from its last start."""
 
     def __init__(self, settings: BrokerSettings, log: Path) -> None:
         self.settings, self.log = settings, log
@@ -152,22 +159,22 @@ class KafkaBroker:
         return self._process.pid if self._process is not None and self.running else None
 
     async def start(self) -> None:
-        """Returns when it is registered in ZooKeeper, and has started. A registration that a killed predecessor has left is
-        waited for first: a broker that finds one gives up.
+        """Starts the broker and waits until it has registered and finished starting.
 
-        Raises UsageError: it runs; EnvironmentFailure: there is no ZooKeeper; StartError: with the last lines of its log.
+        First waits for the registration of a killed predecessor to expire, because a broker exits if it finds one.
+        Raises UsageError if already running, EnvironmentFailure if ZooKeeper is unreachable, or StartError.
         """
         if self.running:
-            raise UsageError(f"{self.name} runs already", hint="stop it first")
+            raise UsageError(f"{self.name} is already running", hint="stop it first")
         self.settings.write()
         zookeeper = await self._session()
         try:
             path = broker_path(self.id)
-            patience = Deadline(scaled(START_S), None)
-            while isinstance(await _seen(zookeeper.submit(Exists(path))), Stat):
-                if not patience.remaining_s:
-                    what = f"{self.name} cannot start: another broker of that id is registered"
-                    raise EnvironmentFailure(what, where=path, hint="give it another id, or stop the other one")
+            deadline = Deadline(scaled(START_S), None)
+            while isinstance(await _response_or_none(zookeeper.submit(Exists(path))), Stat):
+                if not deadline.remaining_s:
+                    message = f"{self.name} cannot start: another broker with this id is registered"
+                    raise EnvironmentFailure(message, where=path, hint="give it another id, or stop the other one")
                 await asyncio.sleep(POLL_S)
             mark = self.log.stat().st_size if self.log.exists() else 0
             self._process = await Supervised.start(
@@ -178,65 +185,64 @@ class KafkaBroker:
                 env=UTF_8,
                 cleanup=[self.settings.directory],
             )
-            patience = Deadline(scaled(START_S), self._process.pid)
+            deadline = Deadline(scaled(START_S), self._process.pid)
             while self.running:
-                node = await _seen(zookeeper.submit(GetData(path)))
+                node = await _response_or_none(zookeeper.submit(GetData(path)))
                 if isinstance(node, Node) and self.settings.has_started(self.log, mark):
                     self.registered = decode_broker(self.id, node.data, node.stat.czxid)
                     return
-                if not patience.remaining_s:
+                if not deadline.remaining_s:
                     await self._process.kill()
-                    raise self._not_started("it did not register", patience)
+                    raise self._start_error("it did not register", deadline)
                 await asyncio.sleep(POLL_S)
-            raise self._not_started(f"it ended with status {self._process.returncode}", patience)
+            raise self._start_error(f"it exited with status {self._process.returncode}", deadline)
         finally:
             await zookeeper.close()
 
     async def _session(self) -> ZkSession:
-        """Raises EnvironmentFailure."""
-        limit_s = scaled(START_S)
+        """Opens a ZooKeeper session. Raises EnvironmentFailure on timeout."""
+        timeout_s = scaled(START_S)
         connector = KazooConnector(self.settings.zookeeper, timeout_ms=SESSION_MS, create_chroot=True)
         try:
-            async with within(limit_s):
-                return await connector.open(_ignore)
+            async with within(timeout_s):
+                return await connector.open(lambda event: None)
         except TimeoutError:
             raise EnvironmentFailure(
-                f"{self.name} cannot start: ZooKeeper has given no session within {limit_s:g} s",
+                f"{self.name} cannot start: ZooKeeper granted no session within {timeout_s:g} s",
                 where=self.settings.zookeeper,
-                hint="does one run there, and is it neither paused nor cut off?",
+                hint="check that ZooKeeper is running and reachable, and not paused",
             ) from None
 
-    def _not_started(self, phase: str, patience: Deadline) -> StartError:
+    def _start_error(self, phase: str, deadline: Deadline) -> StartError:
         command = shlex.join(self.settings.command)
-        return StartError(self.name, phase=phase, seconds=patience.elapsed_s, log=self.log, command=command)
+        return StartError(self.name, phase=phase, seconds=deadline.elapsed_s, log=self.log, command=command)
 
     async def stop(self) -> None:
-        """SIGTERM, with its controlled shutdown; killed if that takes too long. Idempotent."""
+        """Sends SIGTERM for a controlled shutdown, and SIGKILL if that takes too long. Idempotent."""
         if self._process is not None:
             status = await self._process.stop(scaled(STOP_S + self._classes.write_timeout_s))
             if status == TERMINATED:
                 self._classes.keep()
 
     async def kill(self) -> None:
-        """SIGKILL: its session stays until ZooKeeper gives it up. Idempotent."""
+        """Sends SIGKILL. The broker's ZooKeeper session stays until it expires. Idempotent."""
         if self._process is not None:
             await self._process.kill()
 
     def signal(self, number: signal.Signals) -> None:
-        """SIGSTOP and SIGCONT pause and resume it. Raises UsageError: it does not run."""
+        """Sends a signal, such as SIGSTOP or SIGCONT. Raises UsageError if the broker is not running."""
         if self._process is None or not self.running:
-            raise UsageError(f"{self.name} does not run, so it cannot get {number.name}", hint="start it first")
+            raise UsageError(f"{self.name} is not running, so it cannot receive {number.name}", hint="start it first")
         self._process.signal(number)
 
 
-async def _seen(answer: asyncio.Future[object]) -> object:
-    """None: there is no such znode, or the server could not be asked."""
+async def _response_or_none(response: asyncio.Future[object]) -> object:
+    """Returns a ZooKeeper response, or None if the request failed or timed out."""
     try:
-        async with within(scaled(ANSWER_S)):
-            return await answer
+        async with within(scaled(REQUEST_TIMEOUT_S)):
+            return await response
     except (ZkError, TimeoutError):
         return None
 
 
-def _ignore(event: SessionEvent) -> None:
-    """Nobody watches."""
+def _ignore(event: SessionEvent) -> None: ...

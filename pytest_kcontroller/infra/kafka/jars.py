@@ -1,7 +1,7 @@
-"""Where the jars of a release are: in a directory that somebody names, or in a cache that Maven fills.
+"""Finds the jars of a Kafka release in a configured directory, or fetches them into a cache with Maven.
 
-A release is a directory of the cache that appears whole (it is renamed into place), filled by one process at a time, however
-many workers ask for it. Which servers Maven asks, and how, is its own configuration's matter.
+One process at a time fetches a release, and its directory is renamed into place when complete. Maven's own settings
+determine which repositories it uses.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ from pytest_kcontroller.runtime.timeouts import within
 
 CACHE_VARIABLE = "KCONTROLLER_KAFKA_CACHE"
 JARS_VARIABLE = "KCONTROLLER_KAFKA_JARS"
-FETCH_S = 900.0
-"""For some 50 MB, or for another process that is fetching them."""
+FETCH_TIMEOUT_S = 900.0
+"""The timeout for downloading about 50 MB, or for waiting while another process does."""
 POLL_S = 0.2
 STOP_S = 5.0
 LAST_LINES = 8
@@ -36,98 +36,107 @@ GOAL = "dependency:copy-dependencies"
 
 @dataclass(frozen=True, slots=True)
 class KafkaJarPaths:
-    """`jars`: a directory of jars, or one of such directories; then nothing is fetched. `cache`: where Maven puts them."""
+    """Where releases are found. If `jars` (a directory of jars, or of such directories) is set, nothing is fetched into
+    `cache`.
+    """
 
     jars: Path | None
     cache: Path
 
     @classmethod
     def of(cls) -> KafkaJarPaths:
-        """As the environment says; without a word of it what is kept between runs (infra/cache.py)."""
+        """Reads the paths from the environment. The cache defaults to `kafka` in the cache directory (infra/cache.py)."""
         jars = os.environ.get(JARS_VARIABLE)
-        kept = cache_directory() or Path("~/.cache/pytest-kcontroller")
-        cache = os.environ.get(CACHE_VARIABLE) or str(kept / "kafka")
+        base = cache_directory() or Path("~/.cache/pytest-kcontroller")
+        cache = os.environ.get(CACHE_VARIABLE) or str(base / "kafka")
         return cls(Path(jars).expanduser().absolute() if jars else None, Path(cache).expanduser().absolute())
 
     def installed(self) -> list[str]:
-        """The releases that need not be fetched."""
-        found = {jar.stem.partition("-")[2] for jar in _brokers(self.jars or self.cache)}
+        """Returns the versions that are available without fetching."""
+        found = {jar.stem.partition("-")[2] for jar in _broker_jars(self.jars or self.cache)}
         return sorted(found, key=lambda version: [int(part) if part.isdigit() else 0 for part in version.split(".")])
 
     def find(self, version: str) -> Path | None:
-        """The directory of a release that is here; None: it is not. Raises UsageError: there is no such release."""
+        """Returns the directory of an installed release, or None. Raises UsageError for an unsupported version."""
         check_release(version)
-        return next((jar.parent for jar in _brokers(self.jars or self.cache) if jar.stem.endswith(f"-{version}")), None)
+        return next(
+            (jar.parent for jar in _broker_jars(self.jars or self.cache) if jar.stem.endswith(f"-{version}")), None
+        )
 
 
-def _brokers(folder: Path) -> Iterator[Path]:
-    """The jars of brokers in a directory and those below it; half a release's, and sources, are none."""
+def _broker_jars(folder: Path) -> Iterator[Path]:
+    """Yields the broker jars in a directory and its subdirectories, skipping partial downloads and source jars."""
     for jar in sorted([*folder.glob("kafka_*-*.jar"), *folder.glob("[!.]*/kafka_*-*.jar")]):
         if jar.stem.count("-") == 1:
             yield jar
 
 
 def check_jars_available(version: str) -> None:
-    """That `release_jars` has a way to it. Raises UsageError, EnvironmentFailure."""
-    places = KafkaJarPaths.of()
-    if places.find(version) is None and places.jars is not None:
-        raise _not_there(version, places.jars, places)
-    if places.find(version) is None:
+    """Checks that the release is installed or that Maven can fetch it. Raises UsageError or EnvironmentFailure."""
+    paths = KafkaJarPaths.of()
+    if paths.find(version) is None and paths.jars is not None:
+        raise _not_installed(version, paths.jars, paths)
+    if paths.find(version) is None:
         find_maven(version)
 
 
-def _not_there(version: str, jars: Path, places: KafkaJarPaths) -> EnvironmentFailure:
+def _not_installed(version: str, jars: Path, paths: KafkaJarPaths) -> EnvironmentFailure:
     return EnvironmentFailure(
-        f"Kafka {version} is not there; releases that are: {', '.join(places.installed()) or 'none'}",
+        f"Kafka {version} is not in this directory; available releases: {', '.join(paths.installed()) or 'none'}",
         where=str(jars),
-        hint=f"put its jars there, kafka_*-{version}.jar among them, or unset {JARS_VARIABLE}: then Maven gets it",
+        hint=f"add its jars, including kafka_*-{version}.jar, or unset {JARS_VARIABLE} to fetch it with Maven",
     )
 
 
-async def release_jars(version: str, places: KafkaJarPaths) -> Path:
-    """The directory with the jars of a release; fetched if need be. Raises UsageError: there is no such release;
-    EnvironmentFailure: it is not in the directory that was named, Maven is not here, or did not get it."""
-    if (found := places.find(version)) is not None:
+async def release_jars(version: str, paths: KafkaJarPaths) -> Path:
+    """Returns the directory with a release's jars, fetching them if necessary.
+
+    Raises UsageError for an unsupported version. Raises EnvironmentFailure if the release is not in the configured
+    directory, or if Maven is missing or fails.
+    """
+    if (found := paths.find(version)) is not None:
         return found
-    if places.jars is not None:
-        raise _not_there(version, places.jars, places)
+    if paths.jars is not None:
+        raise _not_installed(version, paths.jars, paths)
     maven = find_maven(version)
-    async with _alone(places.cache, version):
-        return places.find(version) or await _fetch(maven, version, places.cache)
+    async with _fetch_lock(paths.cache, version):
+        return paths.find(version) or await _fetch(maven, version, paths.cache)
 
 
 def find_maven(version: str = "") -> str:
-    """Raises EnvironmentFailure."""
+    """Returns the path of `mvn`. Raises EnvironmentFailure if it is not installed."""
     if (maven := shutil.which("mvn")) is None:
-        what = f"Kafka {version}" if version else "a release of Kafka"
+        release = f"Kafka {version}" if version else "a Kafka release"
         raise EnvironmentFailure(
-            f"Maven is not on the path, which would get {what}",
-            hint=f"install Maven, or name a directory with its jars: {JARS_VARIABLE}=DIRECTORY",
+            f"cannot fetch {release}: Maven is not on the path",
+            hint=f"install Maven, or set {JARS_VARIABLE} to a directory with the jars",
         )
     return maven
 
 
 @contextlib.asynccontextmanager
-async def _alone(cache: Path, version: str) -> AsyncIterator[None]:
-    """Nobody else fetches that release meanwhile; a lock of somebody who died is free. Raises EnvironmentFailure."""
+async def _fetch_lock(cache: Path, version: str) -> AsyncIterator[None]:
+    """Holds the lock for fetching a release. The kernel releases it if the holder dies. Raises EnvironmentFailure."""
     try:
         cache.mkdir(parents=True, exist_ok=True)
         lock = (cache / f".{version}.lock").open("a")
-    except OSError as refused:
-        hint = f"name another directory: {CACHE_VARIABLE}=DIRECTORY"
-        raise EnvironmentFailure(f"Kafka's releases cannot be kept: {refused}", where=str(cache), hint=hint) from None
+    except OSError as error:
+        hint = f"set {CACHE_VARIABLE} to another directory"
+        raise EnvironmentFailure(
+            f"cannot write to the cache of Kafka releases: {error}", where=str(cache), hint=hint
+        ) from None
     with lock:
         try:
-            async with within(scaled(FETCH_S)):
-                while not _locked(lock.fileno()):  # noqa: ASYNC110 - a lock of the system tells nobody
+            async with within(scaled(FETCH_TIMEOUT_S)):
+                while not _try_lock(lock.fileno()):  # noqa: ASYNC110 - a file lock has no event to await
                     await asyncio.sleep(POLL_S)
         except TimeoutError:
-            what = f"another process has been fetching Kafka {version} for {scaled(FETCH_S):g} s"
-            raise EnvironmentFailure(what, where=str(cache), hint="end it, and try again") from None
+            message = f"another process has been fetching Kafka {version} for {scaled(FETCH_TIMEOUT_S):g} s"
+            raise EnvironmentFailure(message, where=str(cache), hint="stop that process and try again") from None
         yield
 
 
-def _locked(file: int) -> bool:
+def _try_lock(file: int) -> bool:
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -136,8 +145,8 @@ def _locked(file: int) -> bool:
 
 
 async def _fetch(maven: str, version: str, cache: Path) -> Path:
-    for left in cache.glob(f".{version}.part-*"):  # of somebody who died: nobody else is here
-        shutil.rmtree(left, ignore_errors=True)
+    for stale in cache.glob(f".{version}.part-*"):  # left by a dead process, since this one holds the lock
+        shutil.rmtree(stale, ignore_errors=True)
     part, log = cache / f".{version}.part-{temporary_name()}", cache / f"{version}.log"
     part.mkdir()
     try:
@@ -147,14 +156,14 @@ async def _fetch(maven: str, version: str, cache: Path) -> Path:
         command: list[str | Path] = [maven, "-B", "-q", "-f", part / "pom.xml", GOAL, f"-DoutputDirectory={jars}"]
         process = await Supervised.start("Maven", command, log=log, cwd=part, cleanup=[part])
         try:
-            async with within(scaled(FETCH_S)):
+            async with within(scaled(FETCH_TIMEOUT_S)):
                 status = await process.wait()
         except TimeoutError:
-            raise _not_fetched(version, f"did not end within {scaled(FETCH_S):g} s", log) from None
+            raise _fetch_error(version, f"did not finish within {scaled(FETCH_TIMEOUT_S):g} s", log) from None
         finally:
             await process.stop(STOP_S)
-        if status != 0 or not any(_brokers(jars)):
-            raise _not_fetched(version, f"ended with status {status}", log)
+        if status != 0 or not any(_broker_jars(jars)):
+            raise _fetch_error(version, f"exited with status {status}", log)
         jars.rename(cache / f"kafka-{version}")
         log.unlink()
     finally:
@@ -162,9 +171,9 @@ async def _fetch(maven: str, version: str, cache: Path) -> Path:
     return cache / f"kafka-{version}"
 
 
-def _not_fetched(version: str, how: str, log: Path) -> EnvironmentFailure:
+def _fetch_error(version: str, outcome: str, log: Path) -> EnvironmentFailure:
     lines = [line for line in log.read_text(errors="replace").splitlines() if line.strip()][-LAST_LINES:]
-    said = "".join(f"\n    {line[:300]}" for line in lines) or "\n    (it printed nothing)"
-    hint = f"whom Maven asks is in its own settings; or name a directory with the jars: {JARS_VARIABLE}=DIRECTORY"
-    what = f"Kafka {version} could not be got: Maven {how}; it said:{said}"
-    return EnvironmentFailure(what, where=str(log), hint=hint)
+    output = "".join(f"\n    {line[:300]}" for line in lines) or "\n    (it printed nothing)"
+    hint = f"check Maven's repository settings, or set {JARS_VARIABLE} to a directory with the jars"
+    message = f"cannot fetch Kafka {version}: Maven {outcome}; output:{output}"
+    return EnvironmentFailure(message, where=str(log), hint=hint)

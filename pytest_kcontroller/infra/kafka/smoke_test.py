@@ -1,4 +1,4 @@
-"""Whether a release works here: it is got, and one broker of it becomes the controller on a ZooKeeper of its own."""
+"""Checks that a Kafka release runs on this machine: fetches it and waits for one broker to become the controller."""
 
 from __future__ import annotations
 
@@ -14,18 +14,17 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import EmbeddedZooKeeper
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector
-from pytest_kcontroller.zookeeper.session import SessionEvent
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
 
-CONTROLLER_S = 30.0
+ELECTION_TIMEOUT_S = 30.0
 POLL_S = 0.05
 
 
 async def try_release(version: str) -> tuple[float, Path]:
-    """The seconds from the broker's start until it is the controller, and the directory of the jars.
+    """Returns the seconds from the broker's start until it is the controller, and the directory of the jars.
 
-    Raises UsageError, EnvironmentFailure (a StartError has the last lines of the log).
+    Raises UsageError or EnvironmentFailure. A StartError includes the end of the log.
     """
     java, jars = find_java(), await release_jars(version, KafkaJarPaths.of())
     with session_directory() as directory:
@@ -52,16 +51,12 @@ async def try_release(version: str) -> tuple[float, Path]:
 
 
 async def _until_controller(zookeeper: str) -> None:
-    store = await Store.open(KazooConnector(zookeeper, timeout_ms=10_000), _ignore)
+    store = await Store.open(KazooConnector(zookeeper, timeout_ms=10_000), lambda store, event: None)
     try:
-        async with within(scaled(CONTROLLER_S)):
-            while await store.exists(CONTROLLER) is None:  # noqa: ASYNC110 - from outside it is only seen
+        async with within(scaled(ELECTION_TIMEOUT_S)):
+            while await store.exists(CONTROLLER) is None:  # noqa: ASYNC110 - polls an external process
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
-        raise EnvironmentFailure(f"the broker was not the controller within {CONTROLLER_S:g} s") from None
+        raise EnvironmentFailure(f"the broker did not become the controller within {ELECTION_TIMEOUT_S:g} s") from None
     finally:
         await store.session.close()
-
-
-def _ignore(store: Store, event: SessionEvent) -> None:
-    """Nobody watches."""

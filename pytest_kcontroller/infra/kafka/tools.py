@@ -1,4 +1,4 @@
-"""A release's own command-line tools: `kafka-topics` and others, whose classes have moved from release to release."""
+"""Runs a Kafka release's command-line tools, such as `kafka-topics`, whose class names vary between releases."""
 
 from __future__ import annotations
 
@@ -33,12 +33,12 @@ TOOLS: Mapping[str, tuple[str, ...]] = {
         "kafka.admin.BrokerApiVersionsCommand",
     ),
 }
-"""Name of the script in Kafka's own distribution -> classes, the newest first."""
+"""Maps each script in Kafka's distribution to its main classes, newest first."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Tool:
-    """`name` is a script's, such as `kafka-topics`, or a class; `jars` where those of the release `version` are."""
+    """A tool of the release `version`, whose jars are in `jars`. `name` is a script such as `kafka-topics`, or a class."""
 
     name: str
     version: str
@@ -46,11 +46,13 @@ class Tool:
     jars: Path
 
     async def run(self, arguments: Sequence[str], directory: Path, timeout_s: float = TOOL_S) -> str:
-        """What it printed; `directory` is its own. Raises UsageError: there is no such tool; EnvironmentFailure: it failed,
-        or did not end in time."""
-        quiet, printed = directory / "log4j.properties", directory / "output"
-        quiet.write_text("log4j.rootLogger=OFF\n", encoding="utf-8")
-        jvm = (*JVM, "-Xmx256m", f"-Dlog4j.configuration={quiet.as_uri()}")
+        """Runs the tool in `directory`, which it may write to, and returns its output.
+
+        Raises UsageError if there is no such tool, and EnvironmentFailure if it fails or times out.
+        """
+        log_config, output_file = directory / "log4j.properties", directory / "output"
+        log_config.write_text("log4j.rootLogger=OFF\n", encoding="utf-8")
+        jvm = (*JVM, "-Xmx256m", f"-Dlog4j.configuration={log_config.as_uri()}")
         command: list[str | Path] = [
             self.java,
             *jvm,
@@ -59,31 +61,35 @@ class Tool:
             main_class(self.name, self.jars),
             *arguments,
         ]
-        process = await Supervised.start(self.name, command, log=printed, cwd=directory, env=UTF_8, cleanup=[directory])
+        process = await Supervised.start(
+            self.name, command, log=output_file, cwd=directory, env=UTF_8, cleanup=[directory]
+        )
         try:
             async with within(scaled(timeout_s)):
                 status = await process.wait()
-            how = f"ended with status {status}"
+            outcome = f"exited with status {status}"
         except TimeoutError:
-            status, how = None, f"did not end within {scaled(timeout_s):g} s"
+            status, outcome = None, f"did not finish within {scaled(timeout_s):g} s"
         finally:
             await process.stop(STOP_S)
-        said = printed.read_text(errors="replace")
+        output = output_file.read_text(errors="replace")
         if status != 0:
-            raise EnvironmentFailure(f"{self.name} of Kafka {self.version} {how}; it said:\n{said}")
-        return said
+            raise EnvironmentFailure(f"{self.name} of Kafka {self.version} {outcome}; output:\n{output}")
+        return output
 
 
 def main_class(tool: str, jars: Path) -> str:
-    """Of a tool's script name, or a class itself. Raises UsageError: this release has no such tool."""
+    """Returns the main class of a script; a class name is returned as is. Raises UsageError if the release lacks the
+    tool.
+    """
     if tool not in TOOLS:
         if "." in tool:
             return tool
-        raise UsageError(f"there is no tool {tool!r} of Kafka", hint=f"one of {', '.join(TOOLS)}, or a class's name")
+        raise UsageError(f"unknown Kafka tool {tool!r}", hint=f"use one of {', '.join(TOOLS)}, or a class name")
     for name in TOOLS[tool]:
         if f"{name.replace('.', '/')}.class" in _classes(jars):
             return name
-    raise UsageError(f"the release in {jars} has no {tool}", hint="a release before or after it may have")
+    raise UsageError(f"the release in {jars} has no {tool}", hint="try an older or newer release")
 
 
 @lru_cache(maxsize=16)

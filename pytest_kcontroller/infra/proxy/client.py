@@ -1,4 +1,4 @@
-"""The HTTP API of one toxiproxy server, for us: with a time limit, and errors that are raised."""
+"""A client for the HTTP API of one toxiproxy server."""
 
 from __future__ import annotations
 
@@ -11,55 +11,61 @@ from pytest_kcontroller.infra.proxy.server_choice import without_credentials
 from pytest_kcontroller.infra.timing import scaled
 
 HTTP_TIMEOUT_S = 10.0
-"""A request to the proxy server; the real one answers when a toxic is in effect, and hangs when it cannot be."""
+"""The real server responds only once a toxic is in effect, and hangs if it cannot apply it."""
 
 
-class ToxiproxyRefusal(EnvironmentFailure):
-    """The server answered with an error. `status` is HTTP's; `said` its own words."""
+class ToxiproxyApiError(EnvironmentFailure):
+    """The server responded with an error. `status` is the HTTP status and `message` the server's error text."""
 
     def __init__(self, status: int, body: str, *, where: str) -> None:
-        self.status, self.said = status, body
+        self.status, self.message = status, body
         with contextlib.suppress(ValueError, LookupError, TypeError):
-            self.said = str(json.loads(body)["error"])
+            self.message = str(json.loads(body)["error"])
         super().__init__(f"toxiproxy: {body}", where=where)
 
 
-class NoToxiproxyError(EnvironmentFailure):
-    """Something answered that is no toxiproxy, or one that is too old."""
+class NotToxiproxyError(EnvironmentFailure):
+    """The response did not come from toxiproxy, or came from a version that is too old."""
 
 
 class ToxiproxyClient:
-    """One toxiproxy server's HTTP API. toxiproxy-python keeps the server's address in its classes, so two servers in one
-    process are impossible with it, and its calls have no time limit."""
+    """Sends requests to one toxiproxy server.
+
+    toxiproxy-python is not used: it supports only one server per process, and its calls have no timeout.
+    """
 
     def __init__(self, url: str) -> None:
-        """Raises MissingExtraError."""
+        """Raises MissingExtraError if `requests` is not installed."""
         try:
             import requests
         except ImportError:
             raise MissingExtraError("the proxies between nodes", "toxiproxy") from None
-        self.url, self._broken = url.rstrip("/"), requests.RequestException
+        self.url, self._request_error = url.rstrip("/"), requests.RequestException
         self.display_url = without_credentials(self.url)
-        """What messages and logs say."""
+        """The URL without credentials, for messages and logs."""
         self._http = requests.Session()
-        self._http.trust_env = False  # a proxy of the environment is not for the loopback
+        self._http.trust_env = False  # ignore HTTP_PROXY and similar variables
 
     def call(self, method: str, path: str, body: object | None = None) -> Any:
-        """The decoded answer, None for an empty one. Raises ToxiproxyRefusal; NoToxiproxyError; EnvironmentFailure: there is
-        none."""
+        """Returns the decoded JSON response, or None if it is empty.
+
+        Raises ToxiproxyApiError, NotToxiproxyError, or EnvironmentFailure if there is no response.
+        """
         try:
-            answer = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_TIMEOUT_S))
-        except self._broken as broken:
+            response = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_TIMEOUT_S))
+        except self._request_error as error:
             raise EnvironmentFailure(
-                f"no response from toxiproxy: {broken}", where=f"{method} {self.display_url}{path}"
+                f"no response from toxiproxy: {error}", where=f"{method} {self.display_url}{path}"
             ) from None
-        if answer.status_code >= 400:
-            raise ToxiproxyRefusal(answer.status_code, answer.text.strip(), where=f"{method} {self.display_url}{path}")
+        if response.status_code >= 400:
+            raise ToxiproxyApiError(
+                response.status_code, response.text.strip(), where=f"{method} {self.display_url}{path}"
+            )
         try:
-            return answer.json() if answer.content else None
+            return response.json() if response.content else None
         except ValueError:
-            what = f"this is no toxiproxy of 2.7 or newer; it said {answer.text[:80]!r}"
-            raise NoToxiproxyError(what, where=f"{method} {self.display_url}{path}") from None
+            message = f"the server is not toxiproxy 2.7 or newer; it responded {response.text[:80]!r}"
+            raise NotToxiproxyError(message, where=f"{method} {self.display_url}{path}") from None
 
     def close(self) -> None:
         self._http.close()

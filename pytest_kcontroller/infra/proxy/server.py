@@ -1,7 +1,4 @@
-"""The toxiproxy server that proxies are on: one that runs already, or one of our own, whose end is its owner's.
-
-Which one is said as in proxy_choice.py.
-"""
+"""Connects to an existing toxiproxy server, or starts one that dies with its owner. server_choice.py decides which."""
 
 from __future__ import annotations
 
@@ -21,7 +18,7 @@ from urllib.parse import urlsplit
 from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, StartError
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
-from pytest_kcontroller.infra.proxy.client import NoToxiproxyError, ToxiproxyClient
+from pytest_kcontroller.infra.proxy.client import NotToxiproxyError, ToxiproxyClient
 from pytest_kcontroller.infra.proxy.server_choice import BINARY, OPTION, ServerChoice, configured_server, parse_choice
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.supervision.processes import Supervised, session_id
@@ -31,40 +28,40 @@ from pytest_kcontroller.model.cluster import Address
 
 START_S = 15.0
 POLL_S = 0.02
-VERSION_S = 30.0
-"""Not stretched: `kcontroller doctor` asks also where nothing can be stretched."""
+VERSION_TIMEOUT_S = 30.0
+"""Not scaled, because `kcontroller doctor` must work even if $KC_TIMEOUT_SCALE is invalid."""
 T = TypeVar("T")
 
 
 class ServerProcess(Protocol):
-    """A server of our own: a process, or a container."""
+    """A toxiproxy server that this process started, as a process or a container."""
 
     @property
     def returncode(self) -> int | None: ...
 
     async def wait(self) -> int:
-        """Its status, once it has ended."""
+        """Waits for the server to exit and returns its status."""
         ...
 
     async def stop(self, grace_s: float) -> int:
-        """Idempotent."""
+        """Stops the server. Idempotent."""
         ...
 
 
-def missing_packages(choice: ServerChoice, *besides: str) -> list[str]:
-    """What is not installed of the packages that it needs, and who talks to it, and of these."""
-    needed = ("requests", *(("aiohttp",) if choice.kind == "embedded" else ()), *besides)
+def missing_packages(choice: ServerChoice, *extra: str) -> list[str]:
+    """Returns the missing packages among those that this server and its client need, and `extra`."""
+    needed = ("requests", *(("aiohttp",) if choice.kind == "embedded" else ()), *extra)
     return [package for package in needed if importlib.util.find_spec(package) is None]
 
 
-def check_packages(choice: ServerChoice, feature: str = "the network of a cluster", *besides: str) -> None:
-    """Raises MissingExtraError."""
-    if missing_packages(choice, *besides):
+def check_packages(choice: ServerChoice, feature: str = "the network of a cluster", *extra: str) -> None:
+    """Raises MissingExtraError if a package is missing."""
+    if missing_packages(choice, *extra):
         raise MissingExtraError(feature, "toxiproxy")
 
 
 def versions(choice: ServerChoice) -> dict[str, str]:
-    """Which server it is, for run.json; a version is what the server itself says."""
+    """Describes the server and the version that it reports, for run.json."""
     if choice.kind == "path":
         return {"toxiproxy": f"{BINARY} {version_of(choice.location)} at {choice.location}"}
     if choice.kind == "container":
@@ -72,43 +69,50 @@ def versions(choice: ServerChoice) -> dict[str, str]:
     if choice.kind == "embedded":
         return {"toxiproxy": "embedded"}
     parts = urlsplit(choice.location)
-    place = f"{parts.hostname}:{parts.port}" if parts.port else str(parts.hostname)  # without a password
+    address = f"{parts.hostname}:{parts.port}" if parts.port else str(parts.hostname)  # without credentials
     client = ToxiproxyClient(choice.location)
     try:
-        return {"toxiproxy": f"{client.call('GET', '/version')['version']} at {place}"}
+        return {"toxiproxy": f"{client.call('GET', '/version')['version']} at {address}"}
     except EnvironmentFailure:
-        return {"toxiproxy": f"at {place}"}  # the start says why
+        return {"toxiproxy": f"at {address}"}  # starting the cluster reports the error
     finally:
         client.close()
 
 
 def version_of(binary: str) -> str:
     try:
-        done = subprocess.run([binary, "-version"], capture_output=True, text=True, timeout=VERSION_S, check=False)
+        result = subprocess.run(
+            [binary, "-version"], capture_output=True, text=True, timeout=VERSION_TIMEOUT_S, check=False
+        )
     except (OSError, subprocess.TimeoutExpired):
         return "which does not run"
-    found = re.search(r"\d+\.\d+\.\d+", done.stdout + done.stderr)
+    found = re.search(r"\d+\.\d+\.\d+", result.stdout + result.stderr)
     return found.group() if found else "of unknown version"
 
 
 async def find_server(log: Path, seed: int) -> tuple[ServerProcess | None, str]:
-    """The server that was chosen, and its URL; None: somebody else's. Raises UsageError, StartError, MissingExtraError."""
+    """Returns the configured server and its URL, starting it if necessary. The server is None if it is external.
+
+    Raises UsageError, StartError or MissingExtraError.
+    """
     choice = configured_server()
     check_packages(choice)
     return (None, choice.location) if choice.kind == "url" else await start_server(log, seed, choice)
 
 
 async def start_server(log: Path, seed: int, choice: ServerChoice | None = None) -> tuple[ServerProcess, str]:
-    """A server of our own and its URL. The embedded one draws from `seed`: the real one's `-seed` has no effect. Raises
-    StartError."""
+    """Starts a server and returns it with its URL. Raises StartError.
+
+    Only the embedded server uses `seed`; the real server's `-seed` has no effect.
+    """
     choice = choice or parse_choice("")
-    held = ReservedPort()  # until it listens there: the real one cannot say which port it has got
+    port = ReservedPort()  # the real server cannot report a port that it picks itself
     try:
         if choice.kind == "container":
-            return await _start_container(choice.location, held.number, log)
-        return await _start_process(choice, held.number, log, seed)
+            return await _start_container(choice.location, port.number, log)
+        return await _start_process(choice, port.number, log, seed)
     finally:
-        held.release()
+        port.release()
 
 
 async def _start_process(choice: ServerChoice, port: int, log: Path, seed: int) -> tuple[ServerProcess, str]:
@@ -123,7 +127,7 @@ async def _start_process(choice: ServerChoice, port: int, log: Path, seed: int) 
 
 
 async def _start_container(image: str, port: int, log: Path) -> tuple[ServerProcess, str]:
-    """It listens on this machine's loopback, as its proxies do: a port that is published is not what they could be told."""
+    """Starts the server on the host network, because proxies listen on loopback addresses that cannot be published."""
     spec = ContainerSpec(
         name=f"kcontroller-toxiproxy-{session_id()}-{secrets.token_hex(4)}",
         image=image,
@@ -137,22 +141,27 @@ async def _start_container(image: str, port: int, log: Path) -> tuple[ServerProc
 
 
 async def wait_ready(server: ServerProcess, pid: int | None, api: Address, log: Path, shell_command: str) -> str:
-    """Its URL, once it answers; else it is ended. `api` with port 0: its log says where. Raises StartError."""
-    patience = Deadline(scaled(START_S), pid)
+    """Waits until the server responds and returns its URL. If `api` has port 0, the address is read from the log.
+
+    On failure, stops the server and raises StartError.
+    """
+    deadline = Deadline(scaled(START_S), pid)
     try:
-        while patience.remaining_s:
+        while deadline.remaining_s:
             if server.returncode is not None:
-                phase = f"it ended with status {server.returncode}"
-                raise StartError("toxiproxy", phase=phase, seconds=patience.elapsed_s, log=log, command=shell_command)
+                phase = f"it exited with status {server.returncode}"
+                raise StartError("toxiproxy", phase=phase, seconds=deadline.elapsed_s, log=log, command=shell_command)
             if (url := await _ready(log, api)) is not None:
                 return url
             await asyncio.sleep(POLL_S)
-        raise StartError("toxiproxy", phase="no answer", seconds=patience.elapsed_s, log=log, command=shell_command)
-    except NoToxiproxyError as other:
-        await server.stop(0)
-        how = f"another one: {OPTION}"
         raise StartError(
-            "toxiproxy", phase=other.what, seconds=patience.elapsed_s, log=log, command=shell_command, hint=how
+            "toxiproxy", phase="it did not respond", seconds=deadline.elapsed_s, log=log, command=shell_command
+        )
+    except NotToxiproxyError as error:
+        await server.stop(0)
+        hint = f"choose another server with {OPTION}"
+        raise StartError(
+            "toxiproxy", phase=error.what, seconds=deadline.elapsed_s, log=log, command=shell_command, hint=hint
         ) from None
     except BaseException:
         await server.stop(0)
@@ -160,8 +169,11 @@ async def wait_ready(server: ServerProcess, pid: int | None, api: Address, log: 
 
 
 async def _ready(log: Path, api: Address) -> str | None:
-    """The URL once it answers: the embedded server prints its address, the real one is asked at its port. Raises
-    NoToxiproxyError."""
+    """Returns the server's URL if it is ready. The embedded server logs its address; the real one is polled at its
+    port.
+
+    Raises NotToxiproxyError if something else responds.
+    """
     if not api.port:
         for line in log.read_text(errors="replace").splitlines():
             if line.startswith('{"ready"'):
@@ -170,7 +182,7 @@ async def _ready(log: Path, api: Address) -> str | None:
     url = f"http://{api}"
     try:
         await in_thread(lambda: ToxiproxyClient(url).call("GET", "/version"))
-    except NoToxiproxyError:
+    except NotToxiproxyError:
         raise
     except EnvironmentFailure:
         return None

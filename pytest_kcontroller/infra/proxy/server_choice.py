@@ -1,12 +1,12 @@
-"""Which toxiproxy server proxies are on. Light: options are checked with it.
+"""Parses the choice of toxiproxy server. It has no heavy imports, because option parsing uses it.
 
-KCONTROLLER_TOXIPROXY says it:
+KCONTROLLER_TOXIPROXY takes these values:
 
-    http://HOST:PORT      that one; KCONTROLLER_TOXIPROXY_URL means the same
+    http://HOST:PORT      an existing server; KCONTROLLER_TOXIPROXY_URL is equivalent
     path                  `toxiproxy-server` from the path
-    container[=IMAGE]     one in a container, with the network of this machine
-    embedded              this package's own
-    (nothing)             `toxiproxy-server` if it is on the path, else the embedded one
+    container[=IMAGE]     a container on the host network
+    embedded              this package's implementation
+    (unset)               `toxiproxy-server` if it is on the path, otherwise embedded
 """
 
 from __future__ import annotations
@@ -22,22 +22,22 @@ from pytest_kcontroller.errors import UsageError
 CHOICE_VARIABLE = "KCONTROLLER_TOXIPROXY"
 URL_VARIABLE = "KCONTROLLER_TOXIPROXY_URL"
 OPTION = f"--kc-toxiproxy or ${CHOICE_VARIABLE}"
-"""What a person says."""
+"""How a user chooses the server, for error hints."""
 BINARY = "toxiproxy-server"
 IMAGE = "ghcr.io/shopify/toxiproxy:2.12.0"
-"""Docker Hub has none that is newer than 2.1.4."""
+"""Docker Hub has no image newer than 2.1.4."""
 
 
 @dataclass(frozen=True, slots=True)
 class ServerChoice:
-    """`what`: the URL, the binary, the image, or nothing."""
+    """Which server to use. `location` is the URL, binary or image, and empty for the embedded server."""
 
     kind: Literal["url", "path", "container", "embedded"]
     location: str = ""
 
 
 def parse_choice(text: str) -> ServerChoice:
-    """Raises ValueError: what it must be."""
+    """Parses a value of KCONTROLLER_TOXIPROXY. Raises ValueError with the valid forms."""
     kind, _, image = text.partition("=")
     if kind == "container":
         return ServerChoice("container", image or IMAGE)
@@ -55,17 +55,17 @@ def parse_choice(text: str) -> ServerChoice:
 
 
 def without_credentials(url: str) -> str:
-    """For others to read: without a password."""
+    """Returns a URL without its user name and password."""
     parts = urlsplit(url)
     return parts._replace(netloc=parts.netloc.rpartition("@")[2]).geturl() if parts.netloc else url
 
 
 def configured_server() -> ServerChoice:
-    """Raises UsageError."""
+    """Returns the server that the environment selects. Raises UsageError for an invalid value."""
     for name in (CHOICE_VARIABLE, URL_VARIABLE):
         if text := os.environ.get(name):
             try:
                 return parse_choice(text)
-            except ValueError as bad:
-                raise UsageError(f"{text!r}: {bad}", where=f"${name}") from None
+            except ValueError as error:
+                raise UsageError(f"{text!r}: {error}", where=f"${name}") from None
     return parse_choice("")

@@ -1,4 +1,4 @@
-"""Proxies of ours on a server that others use too: their names say whose they are, so that gc knows when nobody's."""
+"""Names proxies on a shared toxiproxy server after their owner, so that `kcontroller gc` can recognize orphans."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any, Protocol
 from pytest_kcontroller.infra.supervision.processes import host, owner_lives, session_id
 
 NAME = re.compile(r"kcontroller-(\d+-\d+)-([0-9a-f]{8})-\d+(-[0-9a-z]+){3}")
-"""Session, machine, number of the cluster in its session, link."""
+"""A proxy name: session id, machine, cluster number within the session, and link."""
 
 
 class Client(Protocol):
@@ -18,7 +18,7 @@ class Client(Protocol):
 
 
 def prefix(number: int) -> str:
-    """Of the names of all proxies of one cluster of this process."""
+    """Returns the name prefix for the proxies of one cluster of this process."""
     return f"kcontroller-{session_id()}-{_machine()}-{number}-"
 
 
@@ -28,7 +28,7 @@ def _machine() -> str:
 
 @dataclass(frozen=True, slots=True)
 class LeftoverProxy:
-    """A proxy of ours; `owner_lives` False: nobody looks after it. Of another machine we cannot tell: True."""
+    """A proxy created by this package. `owner_lives` is False for an orphan, and always True for another machine's."""
 
     name: str
     session: str
@@ -37,11 +37,11 @@ class LeftoverProxy:
 
 
 def leftover_proxies(client: Client) -> list[LeftoverProxy]:
-    """Every proxy with a name of our form, by name. Raises as the client does."""
+    """Returns the proxies that this package created, sorted by name. Raises what the client raises."""
     found = []
     for name, proxy in sorted(client.call("GET", "/proxies").items()):
-        if (ours := NAME.fullmatch(name)) is not None:
-            session, machine = ours.group(1, 2)
+        if (match := NAME.fullmatch(name)) is not None:
+            session, machine = match.group(1, 2)
             lives = machine != _machine() or owner_lives(session)
             found.append(LeftoverProxy(name, session, lives, len(proxy["toxics"])))
     return found

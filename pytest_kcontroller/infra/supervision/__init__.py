@@ -1,6 +1,9 @@
-"""Child processes: each under a supervisor of its own, so that none outlives its owner, and each marked as ours.
+"""Child processes that never outlive their owner. Each has its own supervisor and is tagged with the owner's session
+id.
 
-processes    starts them, waits until they are ready, ends them
-forked       asks for a program of ours as a fork of fork_server, which has imported what these are made of
-supervisor   the process between owner and child: ends the child's group when the owner is gone
+processes    starts, signals and stops children, and finds leftover ones
+supervisor   the process between owner and child; kills the child's group when the owner dies
+forked       starts this package's Python programs as forks of fork_server, which has already imported them
+directories  temporary directories that are removed when the owner dies
+deadline     a start-up timeout that allows for CPU starvation
 """

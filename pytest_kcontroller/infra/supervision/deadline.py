@@ -1,4 +1,4 @@
-"""How long somebody waits for the start of a process. That a busy machine has no core for it says nothing about it."""
+"""A start-up timeout that does not count the time a process spends waiting for a CPU."""
 
 from __future__ import annotations
 
@@ -9,27 +9,26 @@ from pytest_kcontroller.runtime.starvation import CURRENT_THREAD, MAX_STARVATION
 
 
 class Deadline:
-    """With the process `pid`, from now on; None: with one that is not on this machine's own list.
+    """A timeout for the process `pid`, starting now. `pid` is None if the process is not visible on this machine.
 
-    `limit_s` is of the time in which the process could run; where the kernel does not count that, of all time. What we
-    could not see because we had no core ourselves does not count either.
+    Time in which that process or the calling thread waited for a CPU is not counted, if the kernel reports it.
     """
 
-    def __init__(self, limit_s: float, pid: int | None) -> None:
-        self._limit_s, self._pid = limit_s, pid
+    def __init__(self, timeout_s: float, pid: int | None) -> None:
+        self._timeout_s, self._pid = timeout_s, pid
         self._loop = asyncio.get_running_loop()
-        self._began_s, self._ours_s = self._loop.time(), starved_s(CURRENT_THREAD)
+        self._start_s, self._own_wait_s = self._loop.time(), starved_s(CURRENT_THREAD)
 
     @property
     def elapsed_s(self) -> float:
-        """Since its beginning, all in all."""
-        return self._loop.time() - self._began_s
+        """Wall-clock seconds since the deadline was created."""
+        return self._loop.time() - self._start_s
 
     @property
     def remaining_s(self) -> float:
-        """0: it is over. As long as the limit is not reached, nobody asks the kernel."""
-        if (left_s := self._limit_s - self.elapsed_s) > 0:
-            return left_s
+        """Seconds left, or 0 if expired. /proc is read only once the plain timeout has passed."""
+        if (remaining_s := self._timeout_s - self.elapsed_s) > 0:
+            return remaining_s
         tasks = () if self._pid is None else Path(f"/proc/{self._pid}/task").glob("*")
-        withheld_s = max([starved_s(CURRENT_THREAD) - self._ours_s, *map(starved_s, tasks)])
-        return max(0.0, min(self._limit_s + withheld_s, MAX_STARVATION_FACTOR * self._limit_s) - self.elapsed_s)
+        cpu_wait_s = max([starved_s(CURRENT_THREAD) - self._own_wait_s, *map(starved_s, tasks)])
+        return max(0.0, min(self._timeout_s + cpu_wait_s, MAX_STARVATION_FACTOR * self._timeout_s) - self.elapsed_s)

@@ -1,4 +1,4 @@
-"""Temporary directories that go with their owner, whatever ended it: one process per owner, the guard, knows all of them."""
+"""Temporary directories that are removed however their owner dies. One guard process per owner tracks all of them."""
 
 from __future__ import annotations
 
@@ -23,34 +23,36 @@ _TEMPORARY = re.compile(rf"kcontroller-({SESSION.pattern})-[0-9a-f]{{8}}")
 
 _lock = threading.Lock()
 _guards: list[_Guard] = []
-"""The one in use, if there is one."""
+"""The current guard, if any."""
 
 
 def temporary_name() -> str:
-    """A new name for a temporary directory; it says whose it is, so that `kcontroller gc` knows when nobody's."""
+    """Returns a new directory name. It contains the session id, so that `kcontroller gc` can recognize orphans."""
     return temporary_prefix() + secrets.token_hex(4)
 
 
 def owner_of_temporary(name: str) -> str | None:
-    """The session id in such a name; None: it is no such name."""
+    """Returns the session id in a name from `temporary_name`, or None for any other name."""
     return None if (found := _TEMPORARY.fullmatch(name)) is None else found[1]
 
 
-def new_directory(place: Path) -> Path:
-    """Below `place`; it is removed when this process ends, by SIGKILL too, if it is there then: the guard hears of it before
-    it is made. Raises EnvironmentFailure if it cannot be."""
-    directory = place.absolute() / temporary_name()
+def new_directory(parent: Path) -> Path:
+    """Creates a directory under `parent` that is removed when this process exits, even by SIGKILL.
+
+    The guard is notified before the directory exists. Raises EnvironmentFailure if it cannot be created.
+    """
+    directory = parent.absolute() / temporary_name()
     try:
-        _look_after(directory)
+        _register(directory)
         directory.mkdir(mode=0o700)
-    except OSError as bad:
-        raise EnvironmentFailure(f"no temporary directory could be made: {bad}", where=str(directory)) from None
+    except OSError as error:
+        raise EnvironmentFailure(f"cannot create a temporary directory: {error}", where=str(directory)) from None
     return directory
 
 
 @contextlib.contextmanager
 def session_directory() -> Iterator[Path]:
-    """A new temporary directory that is removed when the block ends. Raises what new_directory raises."""
+    """Yields a new temporary directory and removes it when the block ends. Raises EnvironmentFailure."""
     directory = new_directory(Path(tempfile.gettempdir()))
     try:
         yield directory
@@ -58,21 +60,21 @@ def session_directory() -> Iterator[Path]:
         remove([str(directory)])
 
 
-def _look_after(directory: Path) -> None:
+def _register(directory: Path) -> None:
     with _lock:
-        if _guards and not _guards[0].tell(directory):
+        if _guards and not _guards[0].register(directory):
             _guards.clear()
         if not _guards:
             _guards.append(_Guard())
-            _guards[0].tell(directory)
+            _guards[0].register(directory)
 
 
 class _Guard:
-    """Removes what it was told of once all that its owner had open is closed. Raises OSError."""
+    """A process that removes the registered directories when the owner's pipe closes. The constructor raises OSError."""
 
     def __init__(self) -> None:
         self._owner = os.getpid()
-        read, self._told = os.pipe()
+        read, self._pipe = os.pipe()
         try:
             self._process = subprocess.Popen(
                 [sys.executable, "-I", "-S", SUPERVISOR, str(read), "-1", "--"],
@@ -82,33 +84,33 @@ class _Guard:
                 cwd="/",
                 env={**os.environ, VARIABLE: session_id()},
                 pass_fds=(read,),
-                process_group=0,  # what kills the owner's whole group (Ctrl-C, a CI job's limit) leaves it to its task
+                process_group=0,  # survives a signal to the owner's group (Ctrl-C, a CI timeout)
             )
         except OSError:
-            os.close(self._told)
+            os.close(self._pipe)
             raise
         finally:
             os.close(read)
-        atexit.register(self._end)
+        atexit.register(self._stop)
 
-    def tell(self, directory: Path) -> bool:
-        """False: it has ended, or is that of the process that this one was forked from."""
+    def register(self, directory: Path) -> bool:
+        """Registers a directory. Returns False if the guard has exited, or if this process is a fork of its owner."""
         if os.getpid() != self._owner:
-            self._end()
+            self._stop()
             return False
         try:
-            os.write(self._told, os.fsencode(directory) + b"\0")  # whole or not at all: it is short
-        except OSError:  # it was killed; or somebody has closed all that this process had open
-            self._end()
+            os.write(self._pipe, os.fsencode(directory) + b"\0")  # short enough to be atomic
+        except OSError:  # the guard was killed, or this process's descriptors were closed
+            self._stop()
             return False
         return True
 
-    def _end(self) -> None:
-        atexit.unregister(self._end)
+    def _stop(self) -> None:
+        atexit.unregister(self._stop)
         with contextlib.suppress(OSError):
-            os.close(self._told)
+            os.close(self._pipe)
         if os.getpid() == self._owner:
-            self._process.send_signal(signal.SIGCONT)  # somebody may have stopped it
+            self._process.send_signal(signal.SIGCONT)  # in case it was paused
             self._process.wait()
         else:
-            self._process.returncode = 0  # a fork has no children of its owner's
+            self._process.returncode = 0  # the guard is not a child of this fork

@@ -1,12 +1,12 @@
-"""Forks our own Python programs: `python -m [this module] FD ROOM`, which forked.py starts and talks to.
+"""Forks this package's Python programs on request. forked.py runs it as `python -m [this module] FD PADDING`.
 
-To import what a node is made of takes ten times as long as all the rest of its start. So this process imports it once, and
-each program is a fork of it: the same code, under a supervisor of its own as ever (supervisor.py), with arguments,
-environment, directory, signals and standard streams of a program that was started by `python -m MODULE ...`.
+Importing a node's modules takes ten times as long as the rest of its start-up, so this process imports them once. Each
+fork runs under its own supervisor (supervisor.py), and gets the arguments, environment, directory, signal handlers and
+standard streams that `python -m MODULE ...` would have.
 
-FD is a socket. A request is eight bytes with the length of a JSON object (`command`, `environment`: what differs from ours,
-`cwd`, `cleanup`), which follow, and three descriptors: OWNER_FD, STATUS_FD and the log. Nothing is answered: the supervisor
-tells STATUS_FD. At end of file this process ends; what it has forked does not depend on it.
+FD is a socket. A request is an eight-byte length, a JSON object (`command`, `cwd`, `cleanup`, and `environment` with
+the differences from this process's) and three descriptors: OWNER_FD, STATUS_FD and the log. There is no response; the
+supervisor reports on STATUS_FD. This process exits at end of file, and its forks keep running.
 """
 
 from __future__ import annotations
@@ -28,34 +28,36 @@ from typing import Any
 
 from pytest_kcontroller.infra.supervision.supervisor import supervise
 
-IMPORTED = (
+PRELOADED = (
     "pytest_kcontroller.node.process",
     "pytest_kcontroller.runtime.process_exit",
-    "encodings.idna",  # by the first connection to a host
+    "encodings.idna",  # imported by the first connection to a host
     "pytest_kcontroller.infra.zookeeper.relay",
     "pytest_kcontroller.infra.zookeeper.handshake",
     "pytest_kcontroller.infra.toxiproxy.api",
 )
-"""What the programs are made of. One that cannot be imported here says so in its own log."""
+"""Modules to import before forking. If an import fails here, the program that needs it logs the error."""
 HEADER = 8
 DESCRIPTORS = 3
 
 
 def main(fd: int) -> None:
-    """Returns at end of file. In a program it returns as the program's own main module does, or raises."""
+    """Serves requests until end of file. In a fork, it ends as the program's main module does."""
     with socket.socket(fileno=fd) as requests:
         _prepare()
-        signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # nobody waits for supervisors: the kernel does
+        signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # lets the kernel reap supervisors
         gc.collect()
-        gc.freeze()  # pages that no program writes to stay shared
-        request = _next_forked(requests)
+        gc.freeze()  # keeps unmodified pages shared
+        request = _fork_per_request(requests)
     if request is not None:
         _supervise(*request)
 
 
 def _prepare() -> None:
-    """What each fork would do alike. A plugin of others is imported by each node itself: it may start threads, or hang."""
-    for module in IMPORTED:
+    """Does the start-up work that all forks share. Third-party plugins are left to each node: they may start threads or
+    hang.
+    """
+    for module in PRELOADED:
         with contextlib.suppress(Exception):
             importlib.import_module(module)
     with contextlib.suppress(Exception):
@@ -66,15 +68,18 @@ def _prepare() -> None:
 
 
 def _keep_imported() -> None:
-    """Python takes every module apart at its end, for which a fork has to copy most of the pages that it shares: that costs
-    more than a node's whole start. What is there now is never freed; what a program makes itself is, as ever."""
-    kept = [dict(getattr(module, "__dict__", ())) for module in list(sys.modules.values())]
-    ctypes.pythonapi.Py_IncRef(ctypes.py_object(kept))
+    """Keeps the imported modules from ever being freed.
+
+    Python tears down every module at exit, which makes a fork copy most of its shared pages and costs more than a
+    node's whole start-up. Objects that a program creates itself are still freed.
+    """
+    namespaces = [dict(getattr(module, "__dict__", ())) for module in list(sys.modules.values())]
+    ctypes.pythonapi.Py_IncRef(ctypes.py_object(namespaces))
 
 
-def _next_forked(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:
-    """Forks one after the other: None in this process, once nobody asks any more; its request in each fork."""
-    for request, descriptors in _received(requests):
+def _fork_per_request(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | None:
+    """Forks once per request. Returns the request in each fork, and None in this process at end of file."""
+    for request, descriptors in _read_requests(requests):
         if os.fork() == 0:
             return request, descriptors
         for descriptor in descriptors:
@@ -82,7 +87,7 @@ def _next_forked(requests: socket.socket) -> tuple[dict[str, Any], list[int]] | 
     return None
 
 
-def _received(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[int]]]:
+def _read_requests(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[int]]]:
     while True:
         header, ancillary, _, _ = requests.recvmsg(HEADER, socket.CMSG_SPACE(DESCRIPTORS * array.array("i").itemsize))
         if not header:
@@ -90,22 +95,22 @@ def _received(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[in
         descriptors = array.array("i")
         for _, _, data in ancillary:
             descriptors.frombytes(data)
-        header += _exactly(requests, HEADER - len(header))
-        yield json.loads(_exactly(requests, int.from_bytes(header))), list(descriptors)
+        header += _read_exactly(requests, HEADER - len(header))
+        yield json.loads(_read_exactly(requests, int.from_bytes(header))), list(descriptors)
 
 
-def _exactly(requests: socket.socket, length: int) -> bytes:
+def _read_exactly(requests: socket.socket, length: int) -> bytes:
     parts = []
     while length:
         if not (part := requests.recv(length)):
-            raise EOFError("the owner ended in the middle of a request")
+            raise EOFError("the owner exited in the middle of a request")
         parts.append(part)
         length -= len(part)
     return b"".join(parts)
 
 
 def _supervise(request: dict[str, Any], descriptors: list[int]) -> None:
-    """In a fork: becomes the supervisor, and in a fork of that the program."""
+    """Runs in a fork: becomes the supervisor, which forks again to run the program."""
     owner, status, log = descriptors
     os.setpgid(0, 0)
     for number in (signal.SIGINT, signal.SIGTERM):
@@ -120,16 +125,16 @@ def _supervise(request: dict[str, Any], descriptors: list[int]) -> None:
         else:
             os.environ[name] = value
     command = request["command"]
-    _show(["supervisor.py", *command])
+    _set_process_title(["supervisor.py", *command])
     supervise(owner, status, request["cleanup"], lambda: _run(command))
 
 
 def _run(command: list[str]) -> None:
-    """`python -m MODULE ...` from here on: what Python itself does at its start."""
+    """Sets up and runs the program as `python -m MODULE ...` would."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_IGN)
-    _show(command)
+    _set_process_title(command)
     _, _, module, *arguments = command
     sys.argv[1:] = arguments
     sys.orig_argv[:] = command
@@ -139,10 +144,10 @@ def _run(command: list[str]) -> None:
     sys.exit()
 
 
-def _show(command: list[str]) -> None:
-    """As the command line of this process, for `ps` and whoever else lists processes; where it has room (ROOM)."""
+def _set_process_title(command: list[str]) -> None:
+    """Overwrites this process's command line, as `ps` shows it. The PADDING argument reserves the space."""
     with contextlib.suppress(OSError, IndexError, ValueError):
-        fields = Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()  # from the state (field 3) on
+        fields = Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()  # from field 3 (state) on
         begin, end = int(fields[45]), int(fields[46])  # arg_start and arg_end
         line = b"\0".join(map(os.fsencode, command))[: end - begin - 1]
         ctypes.memmove(begin, line.ljust(end - begin, b"\0"), end - begin)

@@ -1,7 +1,7 @@
-"""Starts our own Python programs as forks of one process that has imported them (fork_server.py): one per owner.
+"""Starts this package's Python programs as forks of a fork server (fork_server.py). Each owner has one.
 
-Only where a fork is what a new process would be: on Linux, with the environment, the umask and the limits that the fork
-server itself has got, but for what only our code and pytest read. With others there is another fork server.
+A fork must be equivalent to a new process. Forking is therefore Linux-only, and the server is replaced when the umask,
+the resource limits or the environment change, except for variables that only this package and pytest read.
 """
 
 from __future__ import annotations
@@ -22,16 +22,16 @@ from pytest_kcontroller.infra.supervision.fork_server import HEADER
 
 MODULE = "pytest_kcontroller.infra.supervision.fork_server"
 VARIABLE = "KCONTROLLER_FORKS"
-"""`0`: each program is started by itself."""
-OURS = ("KC_", "KCONTROLLER_", "PYTEST_")
-"""So begin the names of variables that only our code and pytest read: no other code does, at its start or later."""
-ROOM = " " * 4096
-"""A command line that is long enough for those of the forks."""
-SEND_S = 5.0
+"""Set to `0` to start each program as a new process."""
+OWN_PREFIXES = ("KC_", "KCONTROLLER_", "PYTEST_")
+"""Prefixes of the variables that only this package and pytest read. Changing them needs no new fork server."""
+PADDING = " " * 4096
+"""Makes the server's command line long enough for forks to overwrite it with theirs."""
+SEND_TIMEOUT_S = 5.0
 
 _lock = threading.Lock()
 _servers: list[_ForkServer] = []
-"""The one in use, if there is one."""
+"""The current fork server, if any."""
 
 
 def fork(
@@ -44,16 +44,18 @@ def fork(
     env: Mapping[str, str],
     cleanup: Sequence[Path],
 ) -> bool:
-    """Asks for `command` (sys.executable, -m, MODULE, ...) under a supervisor with these descriptors and this whole
-    environment. False: there cannot be a fork server here. That it was asked says nothing yet: it may end first."""
-    if not _possible(env):
+    """Asks the fork server to run `command` (sys.executable, -m, MODULE, ...) under a supervisor. `env` is complete.
+
+    Returns False if no fork server is available. True means only that the request was sent; the server may still die.
+    """
+    if not _can_fork(env):
         return False
     with _lock, suppress(OSError):
-        for _ in range(2):  # one that has ended, or was stopped, is replaced
+        for _ in range(2):  # a dead or paused server is replaced once
             server = _server(env)
             request = {
                 "command": [*map(str, command)],
-                "environment": server.different(env),
+                "environment": server.env_changes(env),
                 "cwd": str(Path.cwd() if cwd is None else cwd),
                 "cleanup": [*map(str, cleanup)],
             }
@@ -64,27 +66,27 @@ def fork(
     return False
 
 
-def expect(env: Mapping[str, str]) -> None:
-    """Programs of ours will be started soon: what they are made of is imported meanwhile."""
-    if _possible(env):
+def prestart(env: Mapping[str, str]) -> None:
+    """Starts the fork server early, so that its imports overlap with other start-up work."""
+    if _can_fork(env):
         with _lock, suppress(OSError):
             _server(env)
 
 
-def forget() -> None:
-    """The one in use has not done what it was asked for: the next program gets another."""
+def discard_server() -> None:
+    """Discards the current fork server after it failed a request. The next program gets a new one."""
     with _lock:
         for server in _servers:
             server.close()
         _servers.clear()
 
 
-def _possible(env: Mapping[str, str]) -> bool:
+def _can_fork(env: Mapping[str, str]) -> bool:
     return sys.platform == "linux" and env.get(VARIABLE) != "0"
 
 
 def _server(env: Mapping[str, str]) -> _ForkServer:
-    if _servers and not _servers[0].is_for(env):
+    if _servers and not _servers[0].matches(env):
         _servers.pop().close()
     if not _servers:
         _servers.append(_ForkServer(env))
@@ -94,27 +96,27 @@ def _server(env: Mapping[str, str]) -> _ForkServer:
 class _ForkServer:
     def __init__(self, env: Mapping[str, str]) -> None:
         self._owner, self._env, self._inherited = os.getpid(), dict(env), _inherited()
-        self._requests, theirs = socket.socketpair()
-        self._requests.settimeout(SEND_S)
-        with theirs:
+        self._requests, server_end = socket.socketpair()
+        self._requests.settimeout(SEND_TIMEOUT_S)
+        with server_end:
             self._process = subprocess.Popen(
-                [sys.executable, "-m", MODULE, str(theirs.fileno()), ROOM],
+                [sys.executable, "-m", MODULE, str(server_end.fileno()), PADDING],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,  # what cannot be imported is said by the program that needs it
+                stderr=subprocess.DEVNULL,  # the program that needs a module reports its import error
                 cwd="/",
                 env=self._env,
-                pass_fds=(theirs.fileno(),),
+                pass_fds=(server_end.fileno(),),
                 process_group=0,
             )
         atexit.register(self.close)
 
-    def is_for(self, env: Mapping[str, str]) -> bool:
-        same = _started_with(env) == _started_with(self._env) and _inherited() == self._inherited
+    def matches(self, env: Mapping[str, str]) -> bool:
+        same = _third_party_env(env) == _third_party_env(self._env) and _inherited() == self._inherited
         return os.getpid() == self._owner and same
 
-    def different(self, env: Mapping[str, str]) -> dict[str, str | None]:
-        """None: it is not set."""
+    def env_changes(self, env: Mapping[str, str]) -> dict[str, str | None]:
+        """Returns the variables in which `env` differs from the server's environment. None means unset."""
         names = sorted({*env, *self._env})
         return {name: env.get(name) for name in names if env.get(name) != self._env.get(name)}
 
@@ -127,9 +129,9 @@ class _ForkServer:
         return True
 
     def close(self) -> None:
-        """Its forks go on. Idempotent."""
+        """Kills the server; its forks keep running. Idempotent."""
         self._requests.close()
-        if os.getpid() != self._owner:  # a fork of its owner has a copy of this object, and no children
+        if os.getpid() != self._owner:  # in a fork of the owner, the server is not a child
             self._process.returncode = 0
             return
         atexit.unregister(self.close)
@@ -138,13 +140,12 @@ class _ForkServer:
         self._process.wait()
 
 
-def _started_with(env: Mapping[str, str]) -> dict[str, str]:
-    return {name: value for name, value in env.items() if not name.startswith(OURS)}
+def _third_party_env(env: Mapping[str, str]) -> dict[str, str]:
+    return {name: value for name, value in env.items() if not name.startswith(OWN_PREFIXES)}
 
 
 def _inherited() -> object:
-    """What a process that we start has from us besides: the umask, which can only be read there without setting it, and the
-    limits (setrlimit)."""
+    """Returns the umask and resource limits that a child would inherit. Only /proc gives the umask without setting it."""
     status = Path("/proc/self/status").read_text(encoding="ascii", errors="replace")
     umask = next((line for line in status.splitlines() if line.startswith("Umask:")), "")
     return umask, [resource.getrlimit(limit) for limit in _LIMITS]

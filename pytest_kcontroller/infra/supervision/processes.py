@@ -1,4 +1,4 @@
-"""Processes that die with their owner (supervisor.py), and what a dead owner left behind."""
+"""Starts processes that die with their owner (see supervisor.py), and finds those that a dead owner left behind."""
 
 from __future__ import annotations
 
@@ -18,42 +18,44 @@ from typing import Self
 import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.supervision.forked import expect, forget, fork
+from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
 VARIABLE = "KCONTROLLER_SESSION"
-"""In the environment of every process that we start: the owner's session id."""
+"""Holds the owner's session id in the environment of every child."""
 
 SESSION = re.compile(r"[0-9]+-[0-9]+")
 
-FORK_S = 60.0
-"""After so long a fork server is given up, which has yet to import all on a busy machine."""
+FORK_TIMEOUT_S = 60.0
+"""How long to wait for a fork. On a busy machine the fork server may still be importing."""
 
-GIVEN_UP_S = 10.0
-"""So long the end of a loop waits for a process whose start was given up."""
+ABORT_TIMEOUT_S = 10.0
+"""How long a closing event loop waits for a process whose start was cancelled."""
 
 EXITING = 0x4
-"""Linux's flag of a process that is ending (PF_EXITING)."""
+"""Linux's flag for an exiting process (PF_EXITING)."""
 
 SUPERVISOR = Path(__file__).with_name("supervisor.py")
 
 
 def session_id() -> str:
-    """`<pid>-<start time>` of this process: unique on the machine, and tells whether the owner still lives."""
-    return session_of(os.getpid())  # a fork of this process is an owner of its own
+    """Returns `<pid>-<start time>` of this process. The id is unique on the machine and shows whether its owner is
+    alive.
+    """
+    return session_of(os.getpid())  # a fork of this process is a separate owner
 
 
 @cache
 def session_of(pid: int) -> str:
-    """See session_id; of a process that runs."""
+    """Returns the session id of a running process."""
     return f"{pid}-{_start_time(pid)}"
 
 
 def _start_time(pid: int) -> int | None:
-    """When a process began; None: it is gone, or a zombie.
+    """Returns a process's start time, or None if it has exited or is a zombie.
 
-    On Linux in clock ticks since the boot: the time of day that psutil computes from it moves when the clock is set.
+    On Linux the unit is clock ticks since boot, because psutil's wall-clock value changes when the clock is set.
     """
     if sys.platform == "linux":
         fields = _stat(pid)
@@ -65,7 +67,7 @@ def _start_time(pid: int) -> int | None:
 
 
 def _stat(pid: int) -> list[bytes] | None:
-    """What Linux says of a process, from its state (field 3 of proc_pid_stat(5)) on; None: it is gone."""
+    """Returns the fields of proc_pid_stat(5) from field 3 (state) on, or None if the process does not exist."""
     try:
         return Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
     except OSError:
@@ -73,13 +75,13 @@ def _stat(pid: int) -> list[bytes] | None:
 
 
 class Supervised:
-    """One child process. `pid` is the child's own, so that a signal hits it and not its supervisor."""
+    """A child process under a supervisor. `pid` is the child's, so signals reach the child and not the supervisor."""
 
     def __init__(self, name: str, pids: Sequence[int], owner_pipe: int, reap: Callable[[], Awaitable[object]]) -> None:
-        """`reap` returns when its supervisor, the second of `pids`, has ended."""
+        """`pids` are the child's and the supervisor's. `reap` returns when the supervisor has exited."""
         self.name, (self.pid, self._supervisor), self._reap = name, pids, reap
         self._owner_pipe: int | None = owner_pipe
-        self._ended: asyncio.Task[int] | None = None
+        self._exit: asyncio.Task[int] | None = None
 
     @classmethod
     async def start(
@@ -94,13 +96,13 @@ class Supervised:
         cleanup: Sequence[Path] = (),
         forkable: bool = False,
     ) -> Self:
-        """Starts `command` with stdout and stderr appended to `log`, or stdout to `output`; `env` is added to ours.
+        """Starts `command`, appending its output to `log`, or its stdout to `output`. `env` extends this environment.
 
-        `cleanup`: directories to remove if the owner dies. `forkable`: it is `python -m MODULE ...` of this project, of which
-        it may be a fork (forked.py). Raises EnvironmentFailure if no process can be made; a command that cannot be executed
-        ends with status 127 and says so in its log.
+        `cleanup` lists directories to remove if the owner dies. `forkable` marks a `python -m MODULE ...` of this
+        package, which the fork server may start (forked.py). Raises EnvironmentFailure if no process can be created. A
+        command that cannot be executed exits with status 127 and logs the reason.
         """
-        cleanup = [_whole(directory) for directory in cleanup]
+        cleanup = [_temporary_root(directory) for directory in cleanup]
         if forkable:
             child = await cls._fork(name, command, log, cwd, env, cleanup)
             if child is not None:
@@ -117,7 +119,7 @@ class Supervised:
         )
         started = await cls._started(name, write, reader, supervisor.wait)
         if started is None:
-            raise EnvironmentFailure(f"{name} could not be started: its supervisor ended", where=str(log))
+            raise EnvironmentFailure(f"{name} could not be started: its supervisor exited", where=str(log))
         return started
 
     @classmethod
@@ -130,54 +132,60 @@ class Supervised:
         env: Mapping[str, str] | None,
         cleanup: Sequence[Path],
     ) -> Self | None:
-        """None: it could not be forked."""
-        with _pipes(name) as (read, write, told, tell), log.open("ab") as output:
-            asked = fork(
-                command, owner=read, status=tell, log=output.fileno(), cwd=cwd, env=_environment(env), cleanup=cleanup
+        """Starts the child through the fork server. Returns None if that fails."""
+        with _pipes(name) as (read, write, status_read, status_write), log.open("ab") as output:
+            sent = fork(
+                command,
+                owner=read,
+                status=status_write,
+                log=output.fileno(),
+                cwd=cwd,
+                env=_environment(env),
+                cleanup=cleanup,
             )
-        reader = await _reader(told, write)
-        if not asked:
+        reader = await _reader(status_read, write)
+        if not sent:
             os.close(write)
             return None
         try:
-            async with within(scaled(FORK_S)):
+            async with within(scaled(FORK_TIMEOUT_S)):
                 started = await cls._started(name, write, reader, reader.read)
         except TimeoutError:
             started = None
         if started is None:
-            forget()
+            discard_server()
         return started
 
     @classmethod
     async def _started(
         cls, name: str, owner_pipe: int, reader: asyncio.StreamReader, reap: Callable[[], Awaitable[object]]
     ) -> Self | None:
-        """None: its supervisor has ended before it had a child."""
+        """Reads the pids from the supervisor. Returns None if it exited before starting the child."""
         try:
             pids = [*map(int, (await reader.readline()).split())]
         except BaseException:
-            _give_up(owner_pipe, reader, reap)
+            _abort_start(owner_pipe, reader, reap)
             raise
         if not pids:
             os.close(owner_pipe)
             await reap()
             return None
         child = cls(name, pids, owner_pipe, reap)
-        child._ended = asyncio.create_task(child._end(reader), name=f"end of {name}")
+        child._exit = asyncio.create_task(child._wait_exit(reader), name=f"end of {name}")
         return child
 
     @property
     def returncode(self) -> int | None:
-        """None while it runs; negative: the signal that ended it."""
-        return self._ended.result() if self._ended is not None and self._ended.done() else None
+        """The exit status, or None while the child runs. A negative status is the signal that killed it."""
+        return self._exit.result() if self._exit is not None and self._exit.done() else None
 
     async def wait(self) -> int:
-        """Its status, once it has ended."""
-        assert self._ended is not None
-        return await asyncio.shield(self._ended)
+        """Waits for the child to exit and returns its status."""
+        assert self._exit is not None
+        return await asyncio.shield(self._exit)
 
     def signal(self, number: int) -> None:
-        """Does nothing once it has ended."""
+        """Sends a signal to the child, unless it has exited."""
         if self.returncode is None:
             try:
                 os.kill(self.pid, number)
@@ -185,12 +193,12 @@ class Supervised:
                 return
 
     def state(self) -> str | None:
-        """See state_of."""
+        """Returns the child's state, as `state_of` does."""
         return None if self.returncode is not None else state_of(self.pid)
 
     async def stop(self, grace_s: float) -> int:
-        """SIGTERM, and SIGKILL to its whole group if it has not ended within `grace_s`."""
-        self._go_on()
+        """Sends SIGTERM, then SIGKILL to the child's group if it has not exited within `grace_s`. Returns its status."""
+        self._resume()
         self.signal(signal.SIGTERM)
         try:
             async with within(grace_s):
@@ -199,22 +207,24 @@ class Supervised:
             return await self.kill()
 
     async def kill(self) -> int:
-        """SIGKILL to its whole group."""
-        self._go_on()
+        """Sends SIGKILL to the child's process group and returns the child's status."""
+        self._resume()
         if self._owner_pipe is not None and self.returncode is None:
-            with contextlib.suppress(BrokenPipeError):  # its supervisor has just ended: so has it
+            with contextlib.suppress(BrokenPipeError):  # the supervisor and the child have just exited
                 os.write(self._owner_pipe, b"k")
         return await self.wait()
 
-    def _go_on(self) -> None:
-        """Somebody may have stopped it (SIGSTOP), and its supervisor too, whose command line has the child's in it: it could
-        not tell us of the end."""
+    def _resume(self) -> None:
+        """Resumes the child and its supervisor, which could not report the exit while paused.
+
+        A SIGSTOP sent by command line may have paused both, because the supervisor's command line contains the child's.
+        """
         self.signal(signal.SIGCONT)
         if self.returncode is None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._supervisor, signal.SIGCONT)
 
-    async def _end(self, reader: asyncio.StreamReader) -> int:
+    async def _wait_exit(self, reader: asyncio.StreamReader) -> int:
         line = await reader.readline()
         await self._reap()
         if self._owner_pipe is not None:
@@ -224,50 +234,54 @@ class Supervised:
 
 
 def temporary_prefix() -> str:
-    """What the names of this process's temporary directories begin with (directories.py)."""
+    """Returns the name prefix of this process's temporary directories (directories.py)."""
     return f"kcontroller-{session_id()}-"
 
 
-def _whole(directory: Path) -> Path:
-    """The temporary directory that it is in, if it is in one. Their guard may be done before a child is killed, which
-    makes again what it writes into, and all above."""
-    return next((above for above in directory.parents if above.name.startswith(temporary_prefix())), directory)
+def _temporary_root(directory: Path) -> Path:
+    """Returns the session's temporary directory that contains `directory`, or else `directory` itself.
+
+    The directory guard may finish before a child is killed, and the child may then recreate the parents of its files.
+    """
+    return next((parent for parent in directory.parents if parent.name.startswith(temporary_prefix())), directory)
 
 
-_given_up: set[asyncio.Task[None]] = set()
+_aborts: set[asyncio.Task[None]] = set()
 
 
-def _give_up(owner_pipe: int, reader: asyncio.StreamReader, reap: Callable[[], Awaitable[object]] | None) -> None:
-    """Ends what was to start, if it does. An end of file would say that we are gone: `cleanup` is what others still use.
-    `reap`: see Supervised; None: it is no child of ours."""
-    with contextlib.suppress(BrokenPipeError):  # it has ended
+def _abort_start(owner_pipe: int, reader: asyncio.StreamReader, reap: Callable[[], Awaitable[object]] | None) -> None:
+    """Kills a child whose start was cancelled. `reap` is as in Supervised, or None if the supervisor is a fork.
+
+    Just closing the pipe would signal the owner's death and remove `cleanup` directories that are still in use.
+    """
+    with contextlib.suppress(BrokenPipeError):  # the supervisor has exited
         os.write(owner_pipe, b"k")
 
-    async def end() -> None:
+    async def wait_exit() -> None:
         await reader.read()
         if reap is not None:
             await reap()
 
-    async def ended() -> None:
+    async def abort() -> None:
         try:
-            await end()
-        except asyncio.CancelledError:  # the loop ends, and waits for us: a process without it would be nobody's
-            with contextlib.suppress(TimeoutError):  # the loop would show its trace to a person
-                async with within(scaled(GIVEN_UP_S)):
-                    await end()
+            await wait_exit()
+        except asyncio.CancelledError:  # the loop is closing; finish so that no orphan is left
+            with contextlib.suppress(TimeoutError):  # the loop would print a traceback
+                async with within(scaled(ABORT_TIMEOUT_S)):
+                    await wait_exit()
             raise
         finally:
             os.close(owner_pipe)
 
-    task = asyncio.get_running_loop().create_task(ended(), name="the end of a process that was given up")
-    _given_up.add(task)
-    task.add_done_callback(_given_up.discard)
+    task = asyncio.get_running_loop().create_task(abort(), name="abort a process start")
+    _aborts.add(task)
+    task.add_done_callback(_aborts.discard)
 
 
 def state_of(pid: int) -> str | None:
-    """The operating system's letter for a process: T (stopped), else S, whatever it does; None: there is none, or it ends.
+    """Returns "T" for a stopped process, "S" for any other live one, and None if it does not exist or is exiting.
 
-    One that ends has left what held it, such as the control group of its container, before it is a zombie.
+    An exiting process leaves its container's control group before it becomes a zombie.
     """
     if sys.platform == "linux":
         fields = _stat(pid)
@@ -290,88 +304,95 @@ async def start_guard(
     cwd: Path | None = None,
     env: Mapping[str, str] | None = None,
 ) -> tuple[asyncio.subprocess.Process, int, asyncio.StreamReader]:
-    """A process that looks after something for us. `command` gets the read end of a pipe whose write end only we hold, so
-    that it sees our end, and the write end of the pipe that it tells us on.
+    """Starts a guard: a process that cleans up when this one dies.
 
-    Returns it, our end of the first pipe (whoever has it closes it) and a reader of the second.
+    `command` is called with two descriptors for the guard: the read end of the owner pipe, which reaches end of file
+    when this process dies, and the write end of the status pipe. Returns the guard, the owner pipe's write end (the
+    caller closes it) and a reader of the status pipe.
     """
 
     async def start() -> tuple[asyncio.subprocess.Process, int, asyncio.StreamReader]:
-        with _pipes(name) as (read, write, told, tell), log.open("ab") as errors, (output or log).open("ab") as out:
+        with (
+            _pipes(name) as (read, write, status_read, status_write),
+            log.open("ab") as errors,
+            (output or log).open("ab") as out,
+        ):
             process = await asyncio.create_subprocess_exec(
-                *command(read, tell),
+                *command(read, status_write),
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=out,
                 stderr=errors,
                 cwd=cwd,
                 env=_environment(env),
-                pass_fds=(read, tell),
-                process_group=0,  # what kills the owner's whole group (Ctrl-C, a CI job's limit) leaves it to its task
+                pass_fds=(read, status_write),
+                process_group=0,  # survives a signal to the owner's group (Ctrl-C, a CI timeout)
             )
-        return process, write, await _reader(told, write, process.wait)
+        return process, write, await _reader(status_read, write, process.wait)
 
-    # asyncio kills a process whose start is cancelled, and what a guard has made by then would be nobody's.
+    # asyncio kills a process whose start is cancelled, which would orphan whatever the guard has created by then.
     starting = asyncio.create_task(start(), name=f"start of {name}")
     try:
         return await asyncio.shield(starting)
     except asyncio.CancelledError:
-        while not starting.done():  # a few turns of the loop
+        while not starting.done():  # a few loop iterations
             with contextlib.suppress(asyncio.CancelledError, EnvironmentFailure):
                 await asyncio.shield(starting)
         if not starting.cancelled() and starting.exception() is None:
             guard, owner_pipe, reader = starting.result()
-            _give_up(owner_pipe, reader, guard.wait)
+            _abort_start(owner_pipe, reader, guard.wait)
         raise
 
 
 def prestart_fork_server() -> None:
-    """Programs of ours will be started soon (Supervised.start, `forkable`)."""
-    expect(_environment(None))
+    """Starts the fork server ahead of the first `Supervised.start(forkable=True)`."""
+    prestart(_environment(None))
 
 
 @contextlib.contextmanager
 def _pipes(name: str) -> Iterator[tuple[int, int, int, int]]:
-    """Both pipes of a guard that is started in the block. It has its own ends (the first and the last) then; we, ours."""
-    read, write = os.pipe()  # neither is inheritable: no sibling keeps the write end open
-    told, tell = os.pipe()
+    """Yields a guard's owner pipe and status pipe. The guard's ends, the first and the last, are closed after the
+    block.
+    """
+    read, write = os.pipe()  # not inheritable, so no sibling keeps the write end open
+    status_read, status_write = os.pipe()
     try:
-        yield read, write, told, tell
-    except BaseException as bad:
+        yield read, write, status_read, status_write
+    except BaseException as error:
         os.close(write)
-        os.close(told)
-        if isinstance(bad, OSError):
-            raise EnvironmentFailure(f"{name} could not be started: {bad}") from None
+        os.close(status_read)
+        if isinstance(error, OSError):
+            raise EnvironmentFailure(f"{name} could not be started: {error}") from None
         raise
     finally:
         os.close(read)
-        os.close(tell)
+        os.close(status_write)
 
 
 def _environment(env: Mapping[str, str] | None) -> dict[str, str]:
-    """Of what we start: ours, and `env`."""
+    """Returns a child's environment: this process's, plus `env` and the session id."""
     return {**os.environ, **(env or {}), VARIABLE: session_id()}
 
 
 async def _reader(
-    told: int, owner_pipe: int, reap: Callable[[], Awaitable[object]] | None = None
+    status_read: int, owner_pipe: int, reap: Callable[[], Awaitable[object]] | None = None
 ) -> asyncio.StreamReader:
-    """Of the pipe that a guard tells us on. Cancelled, it gives the guard up: see there."""
+    """Returns a reader of a guard's status pipe. If cancelled, it calls `_abort_start`."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader()
-    pipe = loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), os.fdopen(told, "rb"))
+    pipe = loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), os.fdopen(status_read, "rb"))
     connecting = asyncio.ensure_future(pipe)
     try:
         await asyncio.shield(connecting)
     except asyncio.CancelledError:
         await connecting
-        _give_up(owner_pipe, reader, reap)
+        _abort_start(owner_pipe, reader, reap)
         raise
     return reader
 
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A process of a session; `owner_lives` False: nobody looks after it any more."""
+    """A running process with a session id. It is an orphan if `owner_lives` is False."""
 
     pid: int
     session: str
@@ -380,10 +401,7 @@ class Leftover:
 
 
 def leftovers() -> list[Leftover]:
-    """Every process on this machine that we may look at and whose KCONTROLLER_SESSION has our form, by session and pid.
-
-    What another program has written there is none of our business.
-    """
+    """Returns every visible process whose KCONTROLLER_SESSION is a valid session id, sorted by session and pid."""
     found = []
     for process in psutil.process_iter():
         try:
@@ -397,15 +415,15 @@ def leftovers() -> list[Leftover]:
 
 @cache
 def host() -> str:
-    """This machine since its boot, and the namespace that process ids belong to: where a session id means something."""
+    """Returns this machine's boot id and pid namespace, the scope within which a session id is meaningful."""
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
-        return f"{boot}/{os.readlink('/proc/self/ns/pid')}"  # noqa: PTH115 - no path: what the link says
+        return f"{boot}/{os.readlink('/proc/self/ns/pid')}"  # noqa: PTH115 - the link target is not a path
     except OSError:
         return "unknown"
 
 
 def owner_lives(session: str) -> bool:
-    """Whether the process that a session id of this machine names still runs."""
-    pid, _, began = session.partition("-")
-    return SESSION.fullmatch(session) is not None and _start_time(int(pid)) == int(began)
+    """Returns whether the process named by a session id of this machine is still running."""
+    pid, _, start_time = session.partition("-")
+    return SESSION.fullmatch(session) is not None and _start_time(int(pid)) == int(start_time)

@@ -1,20 +1,22 @@
-"""Ends a process when its owner dies. Run as a script (`python -I -S supervisor.py`), imports only the standard library.
+"""Kills a child process when its owner dies. Runs as `python -I -S supervisor.py` and imports only the standard
+library.
 
     supervisor.py OWNER_FD STATUS_FD CLEANUP... -- [COMMAND ...]
 
-OWNER_FD is the read end of a pipe whose write end only the owner holds: end of file means that the owner is gone, whatever
-ended it, SIGKILL too. Then the child's process group gets SIGKILL (stopped processes as well) and the CLEANUP directories
-are removed. STATUS_FD gets two lines: the pids of child and supervisor; at the end the child's status (negative: a signal).
+OWNER_FD is the read end of a pipe whose write end only the owner holds, so end of file means that the owner has died,
+even by SIGKILL. The child's process group then gets SIGKILL (paused processes too) and the CLEANUP directories are
+removed. A byte on OWNER_FD kills the group without removing anything. STATUS_FD gets two lines: the pids of the child
+and the supervisor, and later the child's exit status (negative for a signal).
 
-A byte on OWNER_FD is the owner's order to kill the group; nothing is removed then. Without a COMMAND only directories are
-looked after, until end of file: the owner names them on OWNER_FD, each with a zero byte at its end. STATUS_FD is not used.
+Without a COMMAND, the owner writes zero-terminated directory names to OWNER_FD, and they are removed at end of file.
+STATUS_FD is not used then.
 
-What the child has forked ends with it. Those that have left its group (a daemon calls setsid) become this process's children
-when their parents end (PR_SET_CHILD_SUBREAPER), and are looked for then.
+The child's descendants die with it. Those that left its group (a daemon calls setsid) are adopted by this process when
+their parents exit (PR_SET_CHILD_SUBREAPER), and killed then.
 
-The child leads a process group of its own, so that Ctrl-C in a terminal reaches the owner only: it decides what to end.
-PR_SET_PDEATHSIG ends the child should the supervisor itself be killed (the signal follows the thread that forked, and this
-process has only one).
+The child leads its own process group, so Ctrl-C in a terminal reaches only the owner, which decides what to stop.
+PR_SET_PDEATHSIG kills the child if the supervisor is killed (the signal is tied to the forking thread, and this process
+has only one).
 """
 
 from __future__ import annotations
@@ -26,7 +28,7 @@ import shutil
 import signal
 import sys
 
-TYPE_CHECKING = False  # typing is not imported: this is the whole of a small process
+TYPE_CHECKING = False  # avoids importing typing, to keep this process small
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -43,22 +45,22 @@ def main() -> int:
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     if not command:
-        remove(named(owner))
+        remove(read_directories(owner))
     else:
         supervise(owner, status, cleanup, lambda: execute(command))
     return 0
 
 
-def named(owner: int) -> list[str]:
-    """The directories that the owner names, once it is gone."""
+def read_directories(owner: int) -> list[str]:
+    """Reads directory names from the owner's pipe until end of file."""
     names = b""
     while part := os.read(owner, 65536):
         names += part
     return [os.fsdecode(name) for name in names.split(b"\0")[:-1]]
 
 
-def supervise(owner: int, status: int, cleanup: list[str], become: Callable[[], None]) -> None:
-    """`become` makes the new process what it is to be; it does not return, unless by an exception."""
+def supervise(owner: int, status: int, cleanup: list[str], run_child: Callable[[], None]) -> None:
+    """Forks and supervises the child. `run_child` runs in the child and must not return, though it may raise."""
     wake_read, wake_write = os.pipe()
     os.set_blocking(wake_write, False)
     signal.set_wakeup_fd(wake_write)
@@ -69,18 +71,18 @@ def supervise(owner: int, status: int, cleanup: list[str], become: Callable[[], 
     child = os.fork()
     if child == 0:
         prepare(set_write, keep_closed=(owner, status, wake_read, wake_write, set_read))
-        become()
+        run_child()
     os.close(set_write)
-    os.read(set_read, 1)  # who knows the pid may signal it: only once SIGTERM is not ignored and the group exists
+    os.read(set_read, 1)  # publish the pid only once the group exists and SIGTERM is no longer ignored
     os.close(set_read)
-    tell(status, child, os.getpid())
+    report(status, child, os.getpid())
     code = watch(owner, wake_read, child)
-    if code is None or not tell(status, code):
+    if code is None or not report(status, code):
         remove(cleanup)
 
 
-def tell(status: int, *numbers: int) -> bool:
-    """False: the owner is gone. It can die at any time, also before it has heard of its child."""
+def report(status: int, *numbers: int) -> bool:
+    """Writes a line to STATUS_FD. Returns False if the owner has died, which can happen at any time."""
     try:
         os.write(status, f"{' '.join(map(str, numbers))}\n".encode())
     except BrokenPipeError:
@@ -89,11 +91,13 @@ def tell(status: int, *numbers: int) -> bool:
 
 
 def prepare(is_set: int, keep_closed: tuple[int, ...]) -> None:
-    """In the child: its own group, the signals of a new process, the parent-death signal, a byte on `is_set`."""
+    """Sets up the child's process group, default signal handlers and parent-death signal, then writes a byte to
+    `is_set`.
+    """
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCHLD, signal.SIGPIPE, signal.SIGXFSZ):
-        signal.signal(number, signal.SIG_DFL)  # Python ignores the last two, and what is ignored stays so after exec
+        signal.signal(number, signal.SIG_DFL)  # Python ignores the last two, and exec would preserve that
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
     for fd in keep_closed:
@@ -105,41 +109,43 @@ def prepare(is_set: int, keep_closed: tuple[int, ...]) -> None:
 def execute(command: list[str]) -> None:
     try:
         os.execvp(command[0], command)
-    except OSError as bad:
-        print(f"{command[0]}: {bad.strerror}", file=sys.stderr, flush=True)
+    except OSError as error:
+        print(f"{command[0]}: {error.strerror}", file=sys.stderr, flush=True)
         os._exit(127)
 
 
 def watch(owner: int, wake: int, child: int) -> int | None:
-    """Until the child has ended; then nothing of its group is left. None: the owner is gone."""
+    """Waits for the child to exit and kills the rest of its group. Returns its status, or None if the owner died."""
     while True:
-        told = ready(owner, wake)
-        if wake in told:
+        readable = ready(owner, wake)
+        if wake in readable:
             os.read(wake, 512)
             if (code := reap(child)) is not None:
                 kill_group(child)
                 kill_adopted()
                 return code
-        if owner in told:
-            order = os.read(owner, 1)
+        if owner in readable:
+            request = os.read(owner, 1)
             kill_group(child)
-            if not order:
+            if not request:
                 os.waitpid(child, 0)
                 kill_adopted()
                 return None
 
 
 def ready(*descriptors: int, limit_s: float | None = None) -> list[int]:
-    """Those that can be read, as soon as one can; none: the time is up. `select` refuses numbers from 1024 on, and what we
-    inherit has the number that it has in the owner, however many files that has open."""
-    asked = select.poll()
+    """Waits for descriptors to become readable and returns them, or an empty list after `limit_s`.
+
+    Uses poll because select rejects descriptors from 1024 up, and inherited ones keep the owner's numbers.
+    """
+    poller = select.poll()
     for descriptor in descriptors:
-        asked.register(descriptor, select.POLLIN)
-    return [descriptor for descriptor, _ in asked.poll(None if limit_s is None else limit_s * 1000)]
+        poller.register(descriptor, select.POLLIN)
+    return [descriptor for descriptor, _ in poller.poll(None if limit_s is None else limit_s * 1000)]
 
 
 def reap(child: int) -> int | None:
-    """The status of the child, if it has ended; whoever else has is an orphan of its making."""
+    """Reaps all exited children, including adopted ones. Returns the status of `child` if it was among them."""
     code = None
     while True:
         try:
@@ -153,12 +159,12 @@ def reap(child: int) -> int | None:
 
 
 def kill_adopted() -> None:
-    """Each that ends leaves its own children to us, so we look until there are none."""
+    """Kills adopted processes until none is left. Each death may pass more children to this process."""
     for _ in range(REMOVE_TRIES):
         reap(0)
-        if not (left := children()):
+        if not (remaining := children()):
             return
-        for pid in left:
+        for pid in remaining:
             try:
                 os.kill(pid, signal.SIGKILL)
             except ProcessLookupError:
@@ -167,7 +173,7 @@ def kill_adopted() -> None:
 
 
 def children() -> list[int]:
-    """Of this process, by the fourth field of /proc/PID/stat; where that is not there, nobody was adopted either."""
+    """Returns this process's children, from field 4 of /proc/PID/stat. Outside Linux nothing is adopted."""
     if sys.platform != "linux":
         return []
     with os.scandir("/proc") as entries:
@@ -175,7 +181,7 @@ def children() -> list[int]:
 
 
 def parent_of(pid: str) -> int:
-    """0: it has gone."""
+    """Returns the parent's pid, or 0 if the process no longer exists."""
     try:
         stat = os.open(f"/proc/{pid}/stat", os.O_RDONLY)
     except OSError:
@@ -196,7 +202,7 @@ def kill_group(child: int) -> None:
 
 
 def remove(directories: list[str]) -> None:
-    """Again for a while if need be: other processes of the dead owner, which are being killed too, may still write there."""
+    """Removes directories, with retries: other processes of the dead owner may write there until they are killed."""
     for _ in range(REMOVE_TRIES):
         for directory in directories:
             shutil.rmtree(directory, ignore_errors=True)

@@ -19,9 +19,10 @@ from aiohttp import web
 from pytest_kcontroller.infra.toxiproxy import bodies
 from pytest_kcontroller.infra.toxiproxy.addresses import AddressError
 from pytest_kcontroller.infra.toxiproxy.bodies import BodyError, Struct
-from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, ToxicEntry
+from pytest_kcontroller.infra.toxiproxy.connection import ToxicEntry
 from pytest_kcontroller.infra.toxiproxy.proxy import ListenError, Proxy
 from pytest_kcontroller.infra.toxiproxy.toxics import KINDS, Toxic, ToxicError
+from pytest_kcontroller.model.toxics import STREAMS
 
 VERSION = "2.12.0"
 JSON = "application/json"

@@ -15,13 +15,12 @@ import socket
 import struct
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
-from typing import Literal, cast
+from typing import cast
 
 from pytest_kcontroller.infra.toxiproxy.pipes import Chunk, Pipe
 from pytest_kcontroller.infra.toxiproxy.toxics import ResetPeer, Stub, Toxic
+from pytest_kcontroller.model.toxics import STREAMS, Stream
 
-Stream = Literal["upstream", "downstream"]
-STREAMS: tuple[Stream, ...] = ("upstream", "downstream")
 CHUNK = 32 * 1024
 """The maximum number of bytes passed to a toxic at once, as in the real server."""
 NO_LINGER = struct.pack("ii", 1, 0)

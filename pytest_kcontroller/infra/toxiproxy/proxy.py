@@ -17,8 +17,9 @@ from pytest_kcontroller.infra.toxiproxy.addresses import (
     format_bind_error,
     resolve,
 )
-from pytest_kcontroller.infra.toxiproxy.connection import STREAMS, Connection, Endpoint, ToxicEntry
+from pytest_kcontroller.infra.toxiproxy.connection import Connection, Endpoint, ToxicEntry
 from pytest_kcontroller.infra.toxiproxy.toxics import Toxic
+from pytest_kcontroller.model.toxics import STREAMS
 from pytest_kcontroller.runtime.timeouts import within
 
 DIAL_TIMEOUT_S = 5.0

@@ -1,7 +1,6 @@
-"""ZooKeeper behind proxies, for programs that are not ours: an address of its own for each server, and all that passes it is
-known.
+"""The implementation of `zk_proxy`: a proxy in front of each ZooKeeper server, for programs in any language.
 
-A program's way is: program, proxy (a toxiproxy server, with its faults), relay (`passing.py` reads the sessions there),
-ZooKeeper. What a fault does is looked at from both sides of the proxy (`probe.py`), and by what the server itself says
-(infra/zookeeper/four_letter_words.py).
+Traffic flows from the program through a toxiproxy proxy (which has the faults) and a relay (where traffic.py tracks
+sessions) to ZooKeeper. Faults are verified with probes on both sides of the proxy (verification.py) and with
+ZooKeeper's four-letter words.
 """

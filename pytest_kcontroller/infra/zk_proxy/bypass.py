@@ -1,7 +1,7 @@
-"""Who goes round the proxies: what ZooKeeper sees, compared with what has passed.
+"""Detects programs that bypass the proxies, by comparing ZooKeeper's connections with the relayed ones.
 
-A program goes round them that was given a server's own address, or has learnt it from the ensemble's configuration. Faults
-on the proxies mean nothing to it, and a test that thinks otherwise is wrong.
+A program that was given a server's address, or read it from the ensemble's configuration, is unaffected by faults on
+the proxies. The test would then pass without testing anything.
 """
 
 from __future__ import annotations
@@ -17,107 +17,115 @@ import psutil
 
 from pytest_kcontroller.errors import BypassError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zk_proxy.traffic import Passing
-from pytest_kcontroller.infra.zookeeper.four_letter_words import Connected
+from pytest_kcontroller.infra.zk_proxy.traffic import Traffic
+from pytest_kcontroller.infra.zookeeper.four_letter_words import ClientConnection
 from pytest_kcontroller.infra.zookeeper.view import ServerView, WordNotAllowedError
 from pytest_kcontroller.model.cluster import Address
 
-Connections = Mapping[int, tuple[Address, Connected]]
-"""Session -> the server that it is on, and its connection."""
+Connections = Mapping[int, tuple[Address, ClientConnection]]
+"""The server and the connection of each session, by session id."""
 
-LOOKS, LOOK_S = 20, 0.05
-"""ZooKeeper may see the end of a connection a little later than we do: what stays for so many looks is so."""
-HINT = "give the program zk_proxy.connect_string, and no other address; see docs, 'Traffic that goes round the proxy'"
+MAX_CHECKS, RECHECK_S = 20, 0.05
+"""ZooKeeper may list a connection briefly after it closed, so a suspected bypass is checked this many times."""
+HINT = "give the program only zk_proxy.connect_string; see 'Bypass detection' in docs/zk-proxy.md"
 
 
 @dataclass(frozen=True, slots=True)
-class Watchman:
-    """`below`: the path that is the test's own; `proxies`: where they listen; `bystanders`: sessions that go straight."""
+class BypassDetector:
+    """Checks for bypasses. `proxies` are the listen addresses; `exempt` returns the sessions that may connect directly."""
 
-    passing: Passing
+    traffic: Traffic
     view: ServerView
-    below: str
+    chroot: str
     proxies: Collection[Address]
-    bystanders: Callable[[], Collection[int]]
+    exempt: Callable[[], Collection[int]]
 
-    async def check(self, what: str) -> None:
-        """Raises BypassError. `what`: the fault that is void then. Without `cons` only programs on this machine are seen."""
+    async def check(self, fault: str) -> None:
+        """Raises BypassError, naming `fault`, if there is a bypass. Without `cons`, only local programs are detected."""
         try:
-            found = await self._round() or ([] if self.passing.sessions else await self._instead())
+            found = await self._direct_connections() or (
+                [] if self.traffic.sessions else await self._direct_users_of_chroot()
+            )
         except WordNotAllowedError:
-            found = await self._both_ways()
+            found = await self._processes_using_both()
         if found:
-            raise BypassError(f"{what}, but {'; '.join(found)}", where=",".join(map(str, self.proxies)), hint=HINT)
+            raise BypassError(f"{fault}, but {'; '.join(found)}", where=",".join(map(str, self.proxies)), hint=HINT)
 
-    async def _round(self) -> list[str]:
-        """Sessions of the proxies, or of programs that use them, on connections that did not pass."""
-        connections, moved = await self._moved()
-        for _ in range(LOOKS):
-            if await self._sure(moved):
+    async def _direct_connections(self) -> list[str]:
+        """Describes direct connections of sessions that were opened through the proxies, or of programs that use them."""
+        connections, suspects = await self._suspects()
+        for _ in range(MAX_CHECKS):
+            if await self._is_confirmed(suspects):
                 break
-            await asyncio.sleep(scaled(LOOK_S))
-            connections, moved = await self._moved()
-        strangers = connections.keys() - self.passing.sessions.keys() - set(self.bystanders())
+            await asyncio.sleep(scaled(RECHECK_S))
+            connections, suspects = await self._suspects()
+        unknown = connections.keys() - self.traffic.sessions.keys() - set(self.exempt())
         return [
-            f"session {session:#x}, which came through the proxy, is connected to {member} from {connection.peer}"
-            f"{_process(connection.peer.port)}, which did not"
-            for session, (member, connection) in moved.items()
-        ] + (await self._both_ways() if strangers else [])
+            f"session {session:#x} was opened through the proxy and is now connected directly to {member} "
+            f"from {connection.peer}{_process(connection.peer.port)}"
+            for session, (member, connection) in suspects.items()
+        ] + (await self._processes_using_both() if unknown else [])
 
-    async def _moved(self) -> tuple[Connections, Connections]:
-        """All connections as ZooKeeper has them now, and those that seem not to have passed."""
+    async def _suspects(self) -> tuple[Connections, Connections]:
+        """Returns all of ZooKeeper's connections, and those among them that appear to bypass the proxies."""
         connections = await self.view.connections()
-        seem = {session: at for session, at in connections.items() if self._did_not_pass(session, at[1]) is not False}
-        return connections, seem
+        suspects = {
+            session: entry for session, entry in connections.items() if self._is_direct(session, entry[1]) is not False
+        }
+        return connections, suspects
 
-    async def _sure(self, moved: Connections) -> bool:
-        """Whether another look could acquit nobody: a connection is listed for a moment longer than its session lives, and
-        without `dump` it is not known whether that is so."""
-        if not all(self._did_not_pass(session, connection) for session, (_, connection) in moved.items()):
+    async def _is_confirmed(self, suspects: Connections) -> bool:
+        """Returns whether the suspects are certain, so that checking again is pointless.
+
+        A connection stays listed briefly after its session ends, and only `dump` can rule that out.
+        """
+        if not all(self._is_direct(session, connection) for session, (_, connection) in suspects.items()):
             return False
         try:
-            return not moved or moved.keys() <= (await self.view.dump()).sessions
+            return not suspects or suspects.keys() <= (await self.view.dump()).sessions
         except WordNotAllowedError:
             return False
 
-    def _did_not_pass(self, session: int, connection: Connected) -> bool | None:
-        """Of a session that came through the proxies; None: it seems so, and should be looked at again."""
-        if (passed := self.passing.sessions.get(session)) is None:
+    def _is_direct(self, session: int, connection: ClientConnection) -> bool | None:
+        """Returns whether a session opened through the proxies now has a direct connection, or None if that is
+        uncertain.
+        """
+        if (relayed := self.traffic.sessions.get(session)) is None:
             return False
-        came = self.passing.came_from(connection.peer)
-        if came is None:
-            return False if passed.connected else None
-        return not came
+        is_local = self.traffic.is_local_address(connection.peer)
+        if is_local is None:
+            return False if relayed.connected else None
+        return not is_local
 
-    async def _both_ways(self) -> list[str]:
-        """Programs, not this process, that are connected to the proxies and to ZooKeeper itself."""
-        straight = {end: member for member in self.view.members for end in await _ends(member)}
+    async def _processes_using_both(self) -> list[str]:
+        """Describes other processes that are connected both to a proxy and directly to ZooKeeper."""
+        servers = {address: member for member in self.view.members for address in await _resolve(member)}
         proxies = {(proxy.host, proxy.port) for proxy in self.proxies}
         remotes: dict[int, set[tuple[str, int]]] = {}
         for one in _connections():
             remotes.setdefault(one.pid, set()).add((one.raddr[0], one.raddr[1]))
         return [
-            f"process {pid}, which uses the proxy, is connected to {straight[end]} itself too"
-            for pid, ends in sorted(remotes.items())
-            if pid != os.getpid() and ends & proxies
-            for end in sorted(ends & straight.keys())[:1]
+            f"process {pid}, which uses the proxy, is also connected directly to {servers[address]}"
+            for pid, addresses in sorted(remotes.items())
+            if pid != os.getpid() and addresses & proxies
+            for address in sorted(addresses & servers.keys())[:1]
         ]
 
-    async def _instead(self) -> list[str]:
-        """Nothing has ever passed: sessions that have, or watch, something of the test's."""
+    async def _direct_users_of_chroot(self) -> list[str]:
+        """Describes sessions with ephemerals or watches in the chroot. Used when no session ever passed the proxies."""
         dump, watches, connections = await self.view.dump(), await self._watches(), await self.view.connections()
-        said = []
-        for session in sorted(dump.sessions - set(self.bystanders())):
+        findings = []
+        for session in sorted(dump.sessions - set(self.exempt())):
             paths = [
-                path for path in (*dump.ephemerals.get(session, ()), *watches.get(session, ())) if self._ours(path)
+                path for path in (*dump.ephemerals.get(session, ()), *watches.get(session, ())) if self._in_chroot(path)
             ]
             if paths:
                 connection = connections[session][1] if session in connections else None
-                peer = "" if connection is None else f", from {connection.peer}{_process(connection.peer.port)}"
-                said.append(
-                    f"nothing has ever passed the proxy, and session {session:#x}{peer}, has or watches {paths[0]}"
+                peer = "" if connection is None else f" from {connection.peer}{_process(connection.peer.port)}"
+                findings.append(
+                    f"no session has used the proxy, and session {session:#x}{peer} owns or watches {paths[0]}"
                 )
-        return said
+        return findings
 
     async def _watches(self) -> Mapping[int, tuple[str, ...]]:
         try:
@@ -125,12 +133,12 @@ class Watchman:
         except WordNotAllowedError:
             return {}
 
-    def _ours(self, path: str) -> bool:
-        return path == self.below or path.startswith(self.below + "/")
+    def _in_chroot(self, path: str) -> bool:
+        return path == self.chroot or path.startswith(self.chroot + "/")
 
 
-async def _ends(member: Address) -> list[tuple[str, int]]:
-    """Its addresses as numbers."""
+async def _resolve(member: Address) -> list[tuple[str, int]]:
+    """Returns a server's resolved IP addresses, each with its port."""
     try:
         infos = await asyncio.get_running_loop().getaddrinfo(member.host, member.port, type=socket.SOCK_STREAM)
     except OSError:
@@ -139,7 +147,7 @@ async def _ends(member: Address) -> list[tuple[str, int]]:
 
 
 def _connections() -> list[Any]:
-    """psutil's, of all processes that we may look at."""
+    """Returns the TCP connections of all visible processes."""
     try:
         return [one for one in psutil.net_connections("tcp") if one.laddr and one.raddr and one.pid]
     except psutil.Error:
@@ -147,7 +155,7 @@ def _connections() -> list[Any]:
 
 
 def _process(port: int) -> str:
-    """` (process 123, name)` of whoever has this local port; empty if that is not known."""
+    """Returns ` (process 123, name)` for the owner of a local port, or an empty string if it is unknown."""
     for one in _connections():
         if one.laddr[1] == port:
             try:

@@ -1,4 +1,4 @@
-"""The proxies on a toxiproxy server: one for each ZooKeeper server, and what is done to all of them."""
+"""The toxiproxy proxies of `zk_proxy`, one for each ZooKeeper server."""
 
 from __future__ import annotations
 
@@ -11,43 +11,43 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 
 _numbers = itertools.count(1_000_000)
-"""Of the sets of proxies of this process: no numbers that its clusters have."""
+"""Numbers the sets of proxies in this process, well above the numbers that clusters use."""
 
 
 class Proxies:
-    """Made by `add`, taken away by `close`."""
+    """Applies each change to all of its proxies."""
 
     def __init__(self, client: ToxiproxyClient) -> None:
-        self._on, self._prefix = ProxyOperations(client), prefix(next(_numbers))
+        self._operations, self._prefix = ProxyOperations(client), prefix(next(_numbers))
         self._names: list[str] = []
 
     async def add(self, upstream: Address) -> Address:
-        """Where the proxy listens: a free port of the loopback."""
+        """Creates a proxy on a free loopback port and returns its address."""
         name = f"{self._prefix}client-zookeeper-{len(self._names)}"
-        self._names.append(name)  # it may be made although this is cancelled
-        return await self._on.create(name, listen="127.0.0.1:0", upstream=upstream)
+        self._names.append(name)  # first, because the proxy may be created even if this is cancelled
+        return await self._operations.create(name, listen="127.0.0.1:0", upstream=upstream)
 
     async def set(self, *toxics: Toxic) -> None:
-        """Again: the new attributes count."""
+        """Adds the toxics, or updates their attributes."""
         for name in self._names:
             for toxic in toxics:
-                await self._on.impair(name, toxic)
+                await self._operations.impair(name, toxic)
 
     async def clear(self) -> None:
-        """No toxic is left, and connections are accepted."""
+        """Removes all toxics and enables the proxies."""
         for name in self._names:
-            await self._on.heal(name)
+            await self._operations.heal(name)
 
     async def enable(self) -> None:
         for name in self._names:
-            await self._on.enable(name, True)
+            await self._operations.enable(name, True)
 
     async def disable(self) -> None:
-        """Open connections are closed, and new ones refused."""
+        """Closes open connections and rejects new ones."""
         for name in self._names:
-            await self._on.enable(name, False)
+            await self._operations.enable(name, False)
 
     async def close(self) -> None:
-        """Idempotent."""
-        await self._on.delete_all(self._names)
+        """Deletes the proxies. Idempotent."""
+        await self._operations.delete_all(self._names)
         self._names.clear()

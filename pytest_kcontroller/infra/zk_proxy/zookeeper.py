@@ -1,8 +1,4 @@
-"""A ZooKeeper behind proxies of its own, and the faults on the way to it.
-
-Each method returns when ZooKeeper, or a question through the proxy, shows its effect; else it raises EnvironmentFailure with
-what was seen instead, and BypassError if somebody goes round the proxies.
-"""
+"""A ZooKeeper behind proxies, and the faults of `zk_proxy`."""
 
 from __future__ import annotations
 
@@ -14,256 +10,227 @@ from functools import partial
 from typing import Literal, Self
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError, WaitTimeoutError
+from pytest_kcontroller.infra.link_faults import bandwidth_toxic, min_delay_us
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zk_proxy.bypass import Watchman
-from pytest_kcontroller.infra.zk_proxy.observation import (
-    ANSWER_S,
-    Member,
-    Usual,
-    answer_s,
-    probing,
-    see_cut,
-    see_healed,
-    see_late,
-    see_rate,
-    see_usual,
-    straight_s,
-)
-from pytest_kcontroller.infra.zk_proxy.probe import ask
+from pytest_kcontroller.infra.zk_proxy.bypass import BypassDetector
+from pytest_kcontroller.infra.zk_proxy.probe import send_probe
 from pytest_kcontroller.infra.zk_proxy.proxies import Proxies
-from pytest_kcontroller.infra.zk_proxy.traffic import Passed, Passing
+from pytest_kcontroller.infra.zk_proxy.traffic import RelayedSession, Traffic
+from pytest_kcontroller.infra.zk_proxy.verification import RESPONSE_TIMEOUT_S, LatencyBaseline, Route
 from pytest_kcontroller.infra.zookeeper.access import Access, ZooKeeperTarget
 from pytest_kcontroller.infra.zookeeper.end_session import can_resume, close_session
 from pytest_kcontroller.infra.zookeeper.relay import Relay
 from pytest_kcontroller.infra.zookeeper.server import find_serving
 from pytest_kcontroller.infra.zookeeper.view import ServerView, WordNotAllowedError
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.model.toxics import BANDWIDTH, Direction, Toxic, cut_toxics, slow_toxics, streams_of
+from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics, streams_of
 
-EXPIRE_S = 15.0
-"""Beyond the session's own time-out."""
+EXPIRE_TIMEOUT_S = 15.0
+"""How long to wait for an expiry, in addition to the session timeout."""
 POLL_S = 0.05
-
-Ending = Literal["server", "natural"]
 
 
 class ProxiedZooKeeper:
-    """Made by `start`, ended by `close`."""
+    """The async implementation of ZkProxy, which documents the faults.
+
+    Each fault returns once ZooKeeper or a probe confirms its effect, and otherwise raises EnvironmentFailure. It raises
+    BypassError if a program bypasses the proxies.
+    """
 
     def __init__(
-        self, access: Access, view: ServerView, passing: Passing, proxies: Proxies, watchman: Watchman
+        self, access: Access, view: ServerView, traffic: Traffic, proxies: Proxies, bypass: BypassDetector
     ) -> None:
-        self.view, self.passing, self._access = view, passing, access
-        self._known = replace(access, opened=passing.reach)
-        """What we connect to ZooKeeper with in a program's session is none that goes round the proxies."""
-        self._proxies, self._watchman = proxies, watchman
-        self._scratch = f"{watchman.below or '/kc'}-rate"
-        """A znode beside the test's own, or among them, while a rate is measured."""
+        self.view, self.traffic, self._access = view, traffic, access
+        self._tracked_access = replace(access, on_open=traffic.add_local_address)
+        """For connections that carry a program's session and must not count as a bypass."""
+        self._proxies, self._bypass = proxies, bypass
+        self._scratch = f"{bypass.chroot or '/kc'}-rate"
+        """The temporary znode of a bandwidth measurement, next to the chroot."""
         self._relays: list[Relay] = []
-        self._members: list[Member] = []
-        self._cut_off: set[str] = set()
-        """Streams."""
+        self._routes: list[Route] = []
+        self._cut_streams: set[str] = set()
         self._connections_when_cut: int | None = None
-        """How many there had been when the cut had been seen: what comes then, until the next call, is a program's."""
-        self._tried = False
-        """A program has come while all was cut."""
+        """The connection count after the last cut was verified. Further connections before the next call are a program's."""
+        self._connected_during_cut = False
         self._faulted = False
-        """There was a fault, or is."""
-        self._late_s = 0.0
-        """So much, at least, do answers come late."""
-        self._longest_s: dict[str, float] = {}
-        """How late is what is said, at most, by stream."""
-        self._usual: dict[Member, Usual] = {}
-        """How they were before."""
+        self._min_delay_s = 0.0
+        """The verified round-trip delay."""
+        self._max_delay_by_stream: dict[str, float] = {}
+        self._baselines: dict[Route, LatencyBaseline] = {}
         self._flapping: asyncio.Task[None] | None = None
 
     @classmethod
     async def start(
         cls,
-        place: ZooKeeperTarget,
+        target: ZooKeeperTarget,
         client: ToxiproxyClient,
         *,
-        below: str,
-        bystanders: Callable[[], Collection[int]],
+        chroot: str,
+        exempt: Callable[[], Collection[int]],
         paused: Callable[[], Collection[Address]] = tuple,
     ) -> Self:
-        """`below` and `bystanders` as in Watchman, `paused` as in Members."""
-        passing, proxies, view = Passing(), Proxies(client), ServerView(place.members, place.access, paused)
+        """Starts a relay and a proxy per server. `chroot` and `exempt` are as in BypassDetector, `paused` as in Members."""
+        traffic, proxies, view = Traffic(), Proxies(client), ServerView(target.members, target.access, paused)
         addresses: list[Address] = []
-        made = cls(place.access, view, passing, proxies, Watchman(passing, view, below, addresses, bystanders))
+        self = cls(target.access, view, traffic, proxies, BypassDetector(traffic, view, chroot, addresses, exempt))
         try:
-            for server in place.members:
-                relay = Relay(server, partial(passing.witness, server), access=made._known)
-                made._relays.append(relay)
-                behind = await relay.start()
-                addresses.append(await proxies.add(behind))
-                made._members.append(Member(server, behind, addresses[-1]))
+            for server in target.members:
+                relay = Relay(server, partial(traffic.observer, server), access=self._tracked_access)
+                self._relays.append(relay)
+                relay_address = await relay.start()
+                addresses.append(await proxies.add(relay_address))
+                self._routes.append(Route(server, relay_address, addresses[-1], traffic))
         except BaseException:
-            await made.close()
+            await self.close()
             raise
-        return made
+        return self
 
     @property
     def addresses(self) -> tuple[Address, ...]:
-        """Where the proxies listen, in the order of the servers."""
-        return tuple(member.proxy for member in self._members)
+        """The proxies' listen addresses, in the order of the servers."""
+        return tuple(route.proxy for route in self._routes)
 
     @property
-    def hit_somebody(self) -> bool:
-        """Whether a program has had a session, or has come in vain while nothing passed."""
-        self._look_who_came()
-        return self._tried or bool(self.passing.sessions)
+    def was_used(self) -> bool:
+        """Whether a program had a session through the proxies, or tried to connect during a cut."""
+        self._note_connections_during_cut()
+        return self._connected_during_cut or bool(self.traffic.sessions)
 
-    def _look_who_came(self) -> None:
+    def _note_connections_during_cut(self) -> None:
         before, self._connections_when_cut = self._connections_when_cut, None
-        self._tried = self._tried or (before is not None and self.passing.connections > before)
-
-    async def cut(self, direction: Direction) -> None:
-        """Nothing passes in this direction, and connections stay open: as when packets vanish."""
-        self._check_steady()
-        self._look_who_came()
-        members = await self._answering()
-        usual_s = 0.0 if self._cut_off else max([await self._answer_s(member) for member in members])
-        async with contextlib.AsyncExitStack() as stack:
-            probes = [await stack.enter_async_context(probing(member, self.passing)) for member in members]
-            self._cut_off |= set(streams_of(direction))
-            await self._proxies.set(*cut_toxics(direction))
-            for member, probe in zip(members, probes, strict=True):
-                await see_cut(member, self.passing, probe, self._cut_off, usual_s=usual_s, late_s=self._most_late_s)
-        await self._watchman.check(f"the proxy passes nothing ({direction})")
-        self._connections_when_cut = self.passing.connections
+        self._connected_during_cut |= before is not None and self.traffic.connections > before
 
     @property
-    def _most_late_s(self) -> float:
-        """An answer may be so late."""
-        return sum(self._longest_s.values())
+    def _max_delay_s(self) -> float:
+        """The most that the current toxics add to a round trip."""
+        return sum(self._max_delay_by_stream.values())
 
-    async def _answer_s(self, member: Member) -> float:
-        return await answer_s(member, self.passing, late_s=self._most_late_s)
+    async def _live_routes(self) -> list[Route]:
+        """Returns the routes whose server responds; no others can be verified. Raises EnvironmentFailure if none does."""
+        routes = {route.server: route for route in self._routes}
 
-    async def _answering(self) -> list[Member]:
-        """A server of an ensemble may be down; what passes the proxy before it cannot be seen. Raises EnvironmentFailure."""
-        members = {member.server: member for member in self._members}
-
-        async def answers(server: Address) -> Member | None:
+        async def if_live(server: Address) -> Route | None:
             try:
-                await straight_s(members[server], self.passing)
+                await routes[server].direct_round_trip_s()
             except EnvironmentFailure:
                 return None
-            return members[server]
+            return routes[server]
 
-        if not (there := await self.view.servers.query(answers)):
-            where = ",".join(map(str, members))
-            raise EnvironmentFailure("ZooKeeper does not answer, with the proxy or without", where=where)
-        return list(there.values())
+        if not (live := await self.view.servers.query(if_live)):
+            where = ",".join(map(str, routes))
+            raise EnvironmentFailure("ZooKeeper does not respond, even without the proxy", where=where)
+        return list(live.values())
+
+    async def cut(self, direction: Direction) -> None:
+        self._begin_fault()
+        self._note_connections_during_cut()
+        routes = await self._live_routes()
+        normal_s = 0.0 if self._cut_streams else max([await route.round_trip_s(self._max_delay_s) for route in routes])
+        async with contextlib.AsyncExitStack() as stack:
+            probes = [await stack.enter_async_context(route.connect_probe()) for route in routes]
+            self._cut_streams |= set(streams_of(direction))
+            await self._proxies.set(*cut_toxics(direction))
+            for route, probe in zip(routes, probes, strict=True):
+                await route.verify_cut(probe, self._cut_streams, normal_s=normal_s, delay_s=self._max_delay_s)
+        await self._bypass.check(f"the proxy is cut ({direction})")
+        self._connections_when_cut = self.traffic.connections
 
     async def slow(self, ms: int, jitter_ms: int, direction: Direction) -> None:
-        """Everything in this direction is late by `ms` +- `jitter_ms`."""
-        self._check_passable("slow")
+        self._begin_fault_unless_cut("slow")
         streams = streams_of(direction)
-        least_s = len(streams) * (ms - jitter_ms / 2) / 1000
-        members = await self._answering()
-        if not self._late_s:
-            self._usual = {member: await see_usual(member, self.passing) for member in members}
+        expected_s = min_delay_us(len(streams), ms, jitter_ms) / 1e6
+        routes = await self._live_routes()
+        if not self._min_delay_s:
+            self._baselines = {route: await route.measure_baseline() for route in routes}
         await self._proxies.set(*slow_toxics(ms, jitter_ms, direction))
-        self._late_s = max(self._late_s, least_s)
-        self._longest_s |= dict.fromkeys(streams, (ms + jitter_ms) / 1000)
-        for member in members:
-            usual = self._usual.get(member, Usual())
-            most_s = self._most_late_s
-            await see_late(member, self.passing, usual, least_s=least_s, most_s=most_s, jitter=jitter_ms > 0)
-        await self._watchman.check(f"the proxy is late by {ms} ms ({direction})")
+        self._min_delay_s = max(self._min_delay_s, expected_s)
+        self._max_delay_by_stream |= dict.fromkeys(streams, (ms + jitter_ms) / 1000)
+        for route in routes:
+            baseline = self._baselines.get(route, LatencyBaseline())
+            await route.verify_delay(baseline, expected_s=expected_s, delay_s=self._max_delay_s, jitter=jitter_ms > 0)
+        await self._bypass.check(f"the proxy adds {ms} ms of delay ({direction})")
 
     async def bandwidth(self, kb_per_s: int, direction: Direction) -> None:
-        """No more than this passes in this direction; 1 KB is 1000 bytes."""
-        self._check_passable("bandwidth")
-        await self._proxies.set(*(Toxic(BANDWIDTH, stream, {"rate": kb_per_s}) for stream in streams_of(direction)))
-        for member in await self._answering():
-            await see_rate(
-                member,
-                self.passing,
-                self._scratch,
-                self._access.identity,
-                kb_per_s=kb_per_s,
-                direction=direction,
-                late_s=self._most_late_s,
-            )
-        await self._watchman.check(f"the proxy passes {kb_per_s} KB/s ({direction})")
+        self._begin_fault_unless_cut("bandwidth")
+        await self._proxies.set(*(bandwidth_toxic(stream, kb_per_s) for stream in streams_of(direction)))
+        for route in await self._live_routes():
+            for stream in streams_of(direction):
+                await route.verify_bandwidth(
+                    kb_per_s, stream, path=self._scratch, identity=self._access.identity, delay_s=self._max_delay_s
+                )
+        await self._bypass.check(f"the proxy is limited to {kb_per_s} KB/s ({direction})")
 
     async def reset(self) -> None:
-        """Every connection breaks, and new ones can be made."""
-        self._check_passable("reset")
-        await self._close_all()
-        await self._open_again()
-        await self._watchman.check("the proxy broke its connections")
+        self._begin_fault_unless_cut("reset")
+        await self._disable()
+        await self._enable()
+        await self._bypass.check("the proxy closed its connections")
 
     async def flap(self, down_ms: int, up_ms: int, times: int | None) -> None:
-        """Connections break and new ones are refused for `down_ms`, then all is well for `up_ms`, and again: `times`, or
-        until `heal`. Returns after the first time, or the last of `times`."""
-        self._check_passable("flap")
+        self._begin_fault_unless_cut("flap")
         for _ in range(times or 1):
             await self._flap_once(down_ms, up_ms)
-        await self._watchman.check("the proxy broke its connections")
+        await self._bypass.check("the proxy closed its connections")
         if times is None:
-            self._flapping = asyncio.create_task(self._flap_on(down_ms, up_ms))
+            self._flapping = asyncio.create_task(self._flap_forever(down_ms, up_ms))
 
-    async def _flap_on(self, down_ms: int, up_ms: int) -> None:
+    async def _flap_forever(self, down_ms: int, up_ms: int) -> None:
         while True:
             await self._flap_once(down_ms, up_ms)
 
     async def _flap_once(self, down_ms: int, up_ms: int) -> None:
-        await self._close_all()
+        await self._disable()
         await asyncio.sleep(down_ms / 1000)
-        await self._open_again()
+        await self._enable()
         await asyncio.sleep(up_ms / 1000)
 
-    async def _close_all(self) -> None:
-        """Returns when none is left, at the relays and for ZooKeeper, and none can be made."""
+    async def _disable(self) -> None:
+        """Disables the proxies. Verifies that the relays and ZooKeeper have no connections left, and that new ones fail."""
         await self._proxies.disable()
-        await self._until("every connection through the proxy has ended", self._still_open, scaled(ANSWER_S))
-        for member in self._members:
-            if (await ask(member.proxy, self.passing, limit_s=scaled(ANSWER_S))).asked:
-                raise EnvironmentFailure("the proxy refuses connections, and a new one passed", where=str(member.proxy))
+        timeout_s = scaled(RESPONSE_TIMEOUT_S)
+        await _wait_until("all connections through the proxy are closed", self._describe_open_connections, timeout_s)
+        for route in self._routes:
+            if (await send_probe(route.proxy, self.traffic, timeout_s)).forwarded:
+                raise EnvironmentFailure("the proxy is disabled, but a new connection passed", where=str(route.proxy))
 
-    async def _still_open(self) -> str | None:
-        if count := sum(self.passing.open_connections(member.server) for member in self._members):
-            return f"{count} are open"
+    async def _describe_open_connections(self) -> str | None:
+        if count := sum(self.traffic.open_connections(route.server) for route in self._routes):
+            return f"{count} still open"
         with contextlib.suppress(WordNotAllowedError):
             for session, (server, connection) in (await self.view.connections()).items():
-                if self.passing.came_from(connection.peer):
-                    return f"for {server} there is still that of session {session:#x}"
+                if self.traffic.is_local_address(connection.peer):
+                    return f"{server} still lists the connection of session {session:#x}"
         return None
 
-    async def _open_again(self) -> None:
+    async def _enable(self) -> None:
         await self._proxies.enable()
-        for member in await self._answering():
-            await self._answer_s(member)
+        for route in await self._live_routes():
+            await route.round_trip_s(self._max_delay_s)
 
-    def _check_steady(self) -> None:
+    def _begin_fault(self) -> None:
         self._faulted = True
         if self._flapping is not None:
-            raise UsageError("the proxy flaps, so that nothing else can be seen", hint="heal() first")
+            raise UsageError("the proxy is flapping, so no other fault can be verified", hint="call heal() first")
 
-    def _check_passable(self, what: str) -> None:
-        """A fault whose effect nobody would notice is refused."""
-        self._check_steady()
-        if self._cut_off:
-            raise UsageError(f"nothing passes the proxy, so that {what} has no effect", hint="heal() first")
+    def _begin_fault_unless_cut(self, fault: str) -> None:
+        self._begin_fault()
+        if self._cut_streams:
+            raise UsageError(f"the proxy is cut, so {fault}() would have no effect", hint="call heal() first")
 
     async def heal(self) -> None:
-        """Everything passes again. Raises what went wrong in the meantime, too."""
-        self._look_who_came()
+        """Reverts all faults. Also raises any error from flapping in the background."""
+        self._note_connections_during_cut()
         try:
             await self._stop_flapping()
-            await self._watchman.check("the proxy had a fault")
+            await self._bypass.check("the proxy had a fault")
         finally:
             await self._proxies.clear()
-            late_s, self._late_s = self._late_s, 0.0
-            self._cut_off.clear()
-            self._longest_s.clear()
-        for member in await self._answering():
-            await see_healed(member, self.passing, late_s=late_s)
+            former_delay_s, self._min_delay_s = self._min_delay_s, 0.0
+            self._cut_streams.clear()
+            self._max_delay_by_stream.clear()
+        for route in await self._live_routes():
+            await route.verify_healed(former_delay_s)
 
     async def _stop_flapping(self) -> None:
         flapping, self._flapping = self._flapping, None
@@ -272,72 +239,73 @@ class ProxiedZooKeeper:
             with contextlib.suppress(asyncio.CancelledError):
                 await flapping
 
-    async def expire(self, session: Passed, mode: Ending) -> None:
-        """Returns when ZooKeeper says that the session has ended: it is not in `dump`, or, where that is not allowed, it is
-        refused to whoever wants to resume it. Raises WordNotAllowedError if only `dump` could tell (`natural`).
+    async def expire(self, session: RelayedSession, mode: Literal["server", "natural"]) -> None:
+        """Ends a session and waits until `dump` no longer lists it.
 
-        `server`: a second connection resumes it and closes it. `natural`: nothing of it passes until ZooKeeper gives it up.
+        If the server does not allow `dump`, mode `server` checks that the session cannot be resumed, and mode `natural`
+        raises WordNotAllowedError.
         """
         if mode == "server":
-            await self._close(session)
+            await self._close_session(session)
             return
         self._faulted = True
         if session.session_id not in (await self.view.dump()).sessions:
-            raise EnvironmentFailure(f"session {session.session_id:#x} has ended already")
-        self.passing.hold(session.session_id)
+            raise EnvironmentFailure(f"session {session.session_id:#x} has already ended")
+        self.traffic.hold(session.session_id)
         try:
-            await self._until_gone(session, 2 * session.timeout_ms / 1000 + scaled(EXPIRE_S))
+            await self.wait_expired(session, extra_s=2 * session.timeout_ms / 1000)
         finally:
-            await self.passing.release(session.session_id)
+            await self.traffic.release(session.session_id)
 
-    async def _close(self, session: Passed) -> None:
-        server, limit_s = await find_serving(self.view.members, access=self._access), scaled(EXPIRE_S)
-        who = session.session_id, session.password
-        await close_session(server, *who, timeout_s=limit_s, access=self._known)
+    async def _close_session(self, session: RelayedSession) -> None:
+        server, timeout_s = await find_serving(self.view.members, access=self._access), scaled(EXPIRE_TIMEOUT_S)
+        credentials = session.session_id, session.password
+        await close_session(server, *credentials, timeout_s=timeout_s, access=self._tracked_access)
         try:
-            await self._until_gone(session, limit_s)
+            await self.wait_expired(session)
         except WordNotAllowedError:
-            if await can_resume(server, *who, timeout_s=limit_s, access=self._known):
-                what = f"session {session.session_id:#x} was closed, and can be resumed all the same"
-                raise EnvironmentFailure(what, where=str(server)) from None
+            if await can_resume(server, *credentials, timeout_s=timeout_s, access=self._tracked_access):
+                message = f"session {session.session_id:#x} was closed, but can still be resumed"
+                raise EnvironmentFailure(message, where=str(server)) from None
 
-    async def wait_gone(self, session: Passed) -> None:
-        """Until ZooKeeper does not know it any more."""
-        await self._until_gone(session, scaled(EXPIRE_S))
+    async def wait_expired(self, session: RelayedSession, extra_s: float = 0.0) -> None:
+        """Waits until ZooKeeper no longer lists the session. `extra_s` extends the timeout."""
 
-    async def _until_gone(self, session: Passed, limit_s: float) -> None:
-        async def seen() -> str | None:
-            await self._watchman.check(f"session {session.session_id:#x} is to end")
-            return "it lives" if session.session_id in (await self.view.dump()).sessions else None
+        async def still_alive() -> str | None:
+            await self._bypass.check(f"session {session.session_id:#x} should expire")
+            return "it is still alive" if session.session_id in (await self.view.dump()).sessions else None
 
-        await self._until(f"ZooKeeper has given session {session.session_id:#x} up", seen, limit_s)
+        await _wait_until(
+            f"session {session.session_id:#x} has expired", still_alive, extra_s + scaled(EXPIRE_TIMEOUT_S)
+        )
 
-    async def _until(self, what: str, check: Callable[[], Awaitable[str | None]], limit_s: float) -> None:
-        """Until `check` gives None; else WaitTimeoutError with what it gave last."""
-        loop, seen = asyncio.get_running_loop(), await check()
-        until = loop.time() + limit_s
-        while seen is not None:
-            if loop.time() > until:
-                raise WaitTimeoutError(what, seen=seen, timeout_s=limit_s)
-            await asyncio.sleep(POLL_S)
-            seen = await check()
-
-    def session(self, session_id: int) -> Passed:
-        """Raises UsageError: no session with this id has passed."""
-        if (found := self.passing.sessions.get(session_id)) is not None:
+    def session(self, session_id: int) -> RelayedSession:
+        """Returns a session that was granted through the proxies. Raises UsageError for any other id."""
+        if (found := self.traffic.sessions.get(session_id)) is not None:
             return found
-        known = ", ".join(map(hex, self.passing.sessions)) or "none"
-        raise UsageError(f"no session {session_id:#x} has passed the proxy", hint=f"those that have: {known}")
+        known = ", ".join(map(hex, self.traffic.sessions)) or "none"
+        raise UsageError(f"session {session_id:#x} was not opened through the proxy", hint=f"known sessions: {known}")
 
-    async def check_nothing_went_round(self) -> None:
-        """Raises BypassError, if there was a fault: without one nothing is void."""
+    async def check_no_bypass(self) -> None:
+        """Raises BypassError if a program bypasses the proxies. A test without faults is not checked."""
         if self._faulted:
-            await self._watchman.check("the proxy had faults")
+            await self._bypass.check("the proxy had faults")
 
     async def close(self) -> None:
-        """Idempotent."""
+        """Deletes the proxies and stops the relays. Idempotent."""
         if self._flapping is not None:
             self._flapping.cancel()
         await self._proxies.close()
         for relay in self._relays:
             await relay.stop()
+
+
+async def _wait_until(condition: str, pending_reason: Callable[[], Awaitable[str | None]], timeout_s: float) -> None:
+    """Polls until `pending_reason` returns None. Raises WaitTimeoutError with the last reason."""
+    loop, reason = asyncio.get_running_loop(), await pending_reason()
+    deadline = loop.time() + timeout_s
+    while reason is not None:
+        if loop.time() > deadline:
+            raise WaitTimeoutError(condition, seen=reason, timeout_s=timeout_s)
+        await asyncio.sleep(POLL_S)
+        reason = await pending_reason()

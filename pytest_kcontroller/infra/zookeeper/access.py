@@ -1,4 +1,4 @@
-"""How servers of ZooKeeper are spoken to (over TLS or not, and as whom), and where they are."""
+"""How to connect to ZooKeeper servers: addresses, TLS and authentication."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ from pytest_kcontroller.errors import EnvironmentFailure, MissingExtraError, Usa
 from pytest_kcontroller.model.cluster import Address
 
 SASL_HOST = "zk-sasl-md5"
-"""ZooKeeper's servers have this name in DIGEST-MD5, wherever they are (SecurityUtils)."""
+"""The server name that ZooKeeper always uses in DIGEST-MD5 (SecurityUtils)."""
 AUTH_XID = -4
 SESSION_MS = 10_000
 ALL = 31
-"""Every permission."""
+"""All ACL permissions."""
 TLS_SHUTDOWN_S = 0.05
 """How long a closed TLS connection waits for the server's close_notify. ZooKeeper sends none, and keeps the connection until
 the socket is closed."""
 
 
 class _Hidden(str):
-    """A text that nobody sees who logs it, as kazoo does at the level DEBUG."""
+    """A string whose repr hides it, because kazoo logs credentials at level DEBUG."""
 
     __slots__ = ()
 
@@ -43,26 +43,26 @@ Streams = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 @dataclass(frozen=True, slots=True)
 class Identity:
-    """As whom. `digest`: ZooKeeper's own scheme, which accepts whatever name is given; `sasl`: DIGEST-MD5."""
+    """A ZooKeeper user. `digest` is ZooKeeper's own scheme, which accepts any name; `sasl` is DIGEST-MD5."""
 
     scheme: Literal["digest", "sasl"]
     user: str
     password: str = field(repr=False)
 
     def __post_init__(self) -> None:
-        """Raises MissingExtraError."""
+        """Raises MissingExtraError if SASL is not installed."""
         if self.scheme == "sasl" and importlib.util.find_spec("puresasl") is None:
             raise MissingExtraError("SASL", "sasl")
 
     @property
     def kazoo(self) -> dict[str, Any]:
-        """What KazooClient takes."""
+        """The keyword arguments for KazooClient."""
         if self.scheme == "digest":
             return {"auth_data": [("digest", _Hidden(f"{self.user}:{self.password}"))]}
         return {"sasl_options": {"mechanism": "DIGEST-MD5", "username": self.user, "password": self.password}}
 
-    async def show(self, streams: Streams) -> None:
-        """On a connection that has a session. Raises EnvironmentFailure: it is refused."""
+    async def authenticate(self, streams: Streams) -> None:
+        """Authenticates on a connection that has a session. Raises EnvironmentFailure if ZooKeeper rejects the user."""
         if self.scheme == "digest":
             await _request(streams, AUTH_XID, Auth(0, "digest", f"{self.user}:{self.password}"))
             return
@@ -79,37 +79,37 @@ class Identity:
 
 
 async def _request(streams: Streams, xid: int, request: Auth | SASL) -> bytes:
-    """The body of the answer."""
+    """Sends an authentication request and returns the body of the response."""
     reader, writer = streams
     writer.write(frame(int_int_struct.pack(xid, request.type) + bytes(request.serialize())))
-    answer = await read_frame(reader)
-    header, offset = ReplyHeader.deserialize(answer, 0)
+    response = await read_frame(reader)
+    header, offset = ReplyHeader.deserialize(response, 0)
     if header.err:
-        raise EnvironmentFailure(f"ZooKeeper refuses the user (error {header.err})")
-    return answer[offset:]
+        raise EnvironmentFailure(f"ZooKeeper rejected the user (error {header.err})")
+    return response[offset:]
 
 
 @dataclass(frozen=True, slots=True)
 class Access:
-    """`tls` None: without. `opened` is told our end of each connection."""
+    """TLS settings (None: plain text) and identity. `on_open` is called with the local address of each new connection."""
 
     tls: ssl.SSLContext | None = None
     identity: Identity | None = None
-    opened: Callable[[Address], None] | None = None
+    on_open: Callable[[Address], None] | None = None
 
     async def open(self, server: Address) -> Streams:
-        """Raises OSError: no connection is made, or one of the two does not accept the other's TLS (ssl.SSLError)."""
+        """Opens a connection. Raises OSError, or its subclass ssl.SSLError if the TLS handshake fails."""
         shutdown_s = None if self.tls is None else TLS_SHUTDOWN_S
         reader, writer = await asyncio.open_connection(
             server.host, server.port, ssl=self.tls, ssl_shutdown_timeout=shutdown_s
         )
-        if self.opened is not None:
-            self.opened(Address(*writer.get_extra_info("sockname")[:2]))
+        if self.on_open is not None:
+            self.on_open(Address(*writer.get_extra_info("sockname")[:2]))
         return reader, writer
 
     @property
     def kazoo(self) -> dict[str, Any]:
-        """What KazooClient takes; TLS is up to a relay, which is the one place that speaks it."""
+        """The keyword arguments for KazooClient. They omit TLS, which a relay handles."""
         return {} if self.identity is None else self.identity.kazoo
 
 
@@ -117,9 +117,9 @@ PLAIN = Access()
 
 
 async def check_identity(server: Address, access: Access) -> None:
-    """Raises EnvironmentFailure if SASL refuses it; says nothing of a server that gives no session.
+    """Raises EnvironmentFailure if SASL rejects the user, which a kazoo client would retry or fail on silently.
 
-    A client would retry, or die of it without a word.
+    Does nothing if the server grants no session.
     """
     if access.identity is None or access.identity.scheme != "sasl":
         return
@@ -129,11 +129,11 @@ async def check_identity(server: Address, access: Access) -> None:
             streams[1].write(connect_request(SESSION_MS))
             await read_frame(streams[0])
             with contextlib.suppress(asyncio.IncompleteReadError):
-                await access.identity.show(streams)
+                await access.identity.authenticate(streams)
                 streams[1].write(frame(int_int_struct.pack(1, CloseInstance.type)))
                 await read_frame(streams[0])
                 return
-            raise EnvironmentFailure("ZooKeeper closes the connection when it is shown the user")
+            raise EnvironmentFailure("ZooKeeper closed the connection during authentication")
         finally:
             streams[1].transport.abort()
     except (OSError, asyncio.IncompleteReadError):
@@ -143,33 +143,35 @@ async def check_identity(server: Address, access: Access) -> None:
 def tls_context(
     ca: Path | None, cert: Path | None = None, key: Path | None = None, password: str | None = None
 ) -> ssl.SSLContext:
-    """`ca` None: the system's certificates. Raises UsageError that names the file."""
+    """Returns a client TLS context; with `ca` None it trusts the system's CAs. Raises UsageError for an unreadable
+    file.
+    """
     try:
         context = ssl.create_default_context(cafile=None if ca is None else str(ca))
-    except (OSError, ssl.SSLError) as bad:
-        raise UsageError(f"no certificates can be read from it: {bad}", where=str(ca), hint="name a PEM file") from None
+    except (OSError, ssl.SSLError) as error:
+        raise UsageError(f"cannot read CA certificates: {error}", where=str(ca), hint="use a PEM file") from None
     if cert is not None:
         try:
             context.load_cert_chain(cert, key, lambda: password or "")
-        except (OSError, ssl.SSLError) as bad:
+        except (OSError, ssl.SSLError) as error:
             where = f"{cert}, {key}" if key else str(cert)
-            what = f"no certificate with its key can be read from it: {bad}"
+            message = f"cannot read the client certificate and its key: {error}"
             raise UsageError(
-                what, where=where, hint="PEM files; a key's password is KC_ZOOKEEPER_KEY_PASSWORD"
+                message, where=where, hint="use PEM files, and put the key's password in KC_ZOOKEEPER_KEY_PASSWORD"
             ) from None
     return context
 
 
 @dataclass(frozen=True, slots=True)
 class ZooKeeperTarget:
-    """A server or an ensemble, and the path there that tests may use."""
+    """A ZooKeeper server or ensemble, and the path on it that tests may use."""
 
     members: tuple[Address, ...]
     chroot: str = ""
-    """Empty, or `/a/b`: it exists."""
+    """Empty, or an existing path such as `/a/b`."""
     access: Access = PLAIN
     creator_only: bool = False
-    """Whether what tests make is their user's alone (ACL `auth`), instead of everybody's."""
+    """Whether znodes that tests create are restricted to their user (ACL `auth`) instead of open to all."""
 
     def __str__(self) -> str:
         return f"{self.hosts}{self.chroot}"
@@ -188,14 +190,16 @@ def frame(body: bytes | bytearray) -> bytes:
 
 
 async def read_frame(reader: asyncio.StreamReader) -> bytes:
-    """Raises IncompleteReadError: the connection has ended; ConnectionError: this is no ZooKeeper."""
+    """Reads one frame. Raises IncompleteReadError if the connection closes, ConnectionError if the peer is not
+    ZooKeeper.
+    """
     (length,) = int_struct.unpack(await reader.readexactly(int_struct.size))
     if length < 0:
-        raise ConnectionError(f"what answers there is no ZooKeeper: it sends {length} bytes")
+        raise ConnectionError(f"the server is not ZooKeeper: it sent a frame length of {length}")
     return await reader.readexactly(length)
 
 
 def connect_request(timeout_ms: int, session_id: int = 0, password: bytes = b"\0" * 16) -> bytes:
-    """The first frame of a connection; `session_id` 0 asks for a new session, unsigned or not."""
+    """Returns the first frame of a connection. `session_id` may be signed or unsigned; 0 requests a new session."""
     signed = session_id - (1 << 64) if session_id >= 1 << 63 else session_id
     return frame(Connect(0, 0, timeout_ms, signed, password, False).serialize())

@@ -1,4 +1,4 @@
-"""A real ZooKeeper server in a container: published on loopback only, removed with its owner."""
+"""Runs a ZooKeeper server in a container that is published on loopback only and removed with its owner."""
 
 from __future__ import annotations
 
@@ -12,15 +12,13 @@ from typing import Self
 
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker.containers import Container, ContainerSpec
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import session_id
-from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import INIT_TICKS, SYNC_TICKS, EnsembleMember, ReservedPort
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SESSION_LIMIT_MS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, TICK_MS, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.runtime.timeouts import within
 
 DEFAULT_IMAGE = "zookeeper:3.9"
-PULL_S = 600.0
 CLIENT_PORT = 2181
 FILES = "version-2"
 """ZooKeeper writes its snapshots and logs into subdirectories of this name. Only these are mounted, because the image
@@ -29,14 +27,14 @@ takes ownership of its mounts."""
 
 @dataclass(frozen=True, slots=True)
 class NetworkAddress:
-    """In a network of the engine's."""
+    """An address in a Docker network."""
 
     network: str
     ip: str
 
 
 class ContainerZooKeeper(ZooKeeper):
-    """One server; made and started by `start`, or made for an ensemble and launched with the others."""
+    """One server in a container. Use `start` for a standalone server; an Ensemble constructs and launches its own."""
 
     def __init__(
         self,
@@ -47,16 +45,18 @@ class ContainerZooKeeper(ZooKeeper):
         tick_ms: int = TICK_MS,
         cleanup: Path | None = None,
         txn_log: Path | None = None,
-        seat: EnsembleMember | None = None,
-        place: NetworkAddress | None = None,
+        member: EnsembleMember | None = None,
+        network: NetworkAddress | None = None,
     ) -> None:
-        """See start. `seat`: in an ensemble, whose servers have this machine's network and speak on its loopback, since a
-        published port is not what they could tell each other; None: it is alone. With `place` it is there in any case, and
-        published too."""
+        """See `start`. `member` is None for a standalone server.
+
+        With `network`, the container joins that Docker network and also publishes its port. Otherwise ensemble members
+        use the host network, because they cannot advertise published ports to each other.
+        """
         directory = directory.absolute()
         data = directory / "data" / FILES
         log_data = data if txn_log is None else txn_log.absolute() / FILES
-        self._port = None if seat is None or place is not None else ReservedPort()
+        self._port = None if member is None or network is not None else ReservedPort()
         port = CLIENT_PORT if self._port is None else self._port.number
         host = "" if self._port is None else "127.0.0.1"
         super().__init__(Address("127.0.0.1", port), log_data, log)
@@ -64,16 +64,16 @@ class ContainerZooKeeper(ZooKeeper):
         self._spec = ContainerSpec(
             name="",
             image=image,
-            image_option="--kc-zookeeper-image; of kcontroller --zookeeper-image",
+            image_option="--kc-zookeeper-image, or --zookeeper-image for kcontroller",
             port=port,
             host_network=self._port is not None,
-            network="" if place is None else place.network,
-            ip="" if place is None else place.ip,
-            environment=_environment(tick_ms, port, seat, one_directory=log_data == data, host=host),
+            network="" if network is None else network.network,
+            ip="" if network is None else network.ip,
+            environment=_environment(tick_ms, port, member, one_directory=log_data == data, host=host),
             volumes={str(data): f"/data/{FILES}"} | ({} if log_data == data else {str(log_data): f"/datalog/{FILES}"}),
             cleanup=(str(cleanup or directory),),
         )
-        self._contained: Container | None = None
+        self._container: Container | None = None
 
     @classmethod
     async def start(
@@ -86,10 +86,10 @@ class ContainerZooKeeper(ZooKeeper):
         cleanup: Path | None = None,
         txn_log: Path | None = None,
     ) -> Self:
-        """As EmbeddedZooKeeper.start; `image` has the variables that the official image `zookeeper` documents, and is pulled
-        if it is not there.
+        """Like EmbeddedZooKeeper.start. `image` must accept the variables of the official `zookeeper` image.
 
-        Raises StartError: no engine, no image, the container ended, or its files are not visible here.
+        Pulls the image if necessary. Raises StartError if there is no engine or image, the container exits, or its
+        files are not visible on this machine.
         """
         server = cls(image, directory, log=log, tick_ms=tick_ms, cleanup=cleanup, txn_log=txn_log)
         try:
@@ -102,22 +102,22 @@ class ContainerZooKeeper(ZooKeeper):
 
     @property
     def name(self) -> str:
-        """Of its container."""
+        """The container's name."""
         return self._spec.name
 
     @property
-    def _by_hand(self) -> str:
+    def _shell_command(self) -> str:
         return self._spec.shell_command
 
     async def _launch(self) -> None:
         for mounted in self._directories:
             _make_mount(mounted)
         self._spec = replace(self._spec, name=f"kcontroller-zookeeper-{session_id()}-{secrets.token_hex(4)}")
-        self._contained = await Container.start(self._spec, log=self.log)
-        await self._running(self._contained)
+        self._container = await Container.start(self._spec, log=self.log)
+        await self._container.wait_running("ZooKeeper", log=self.log, command=self._shell_command)
         if not self._spec.host_network:
-            self.address = self._contained.address
-            self._spec = replace(self._spec, published=self.address.port)  # of its next start
+            self.address = self._container.address
+            self._spec = replace(self._spec, published=self.address.port)  # a restart keeps the port
 
     async def wait_serving(self) -> None:
         loop = asyncio.get_running_loop()
@@ -125,45 +125,30 @@ class ContainerZooKeeper(ZooKeeper):
         await super().wait_serving()
         self._check_files(loop.time() - began)
 
-    async def _running(self, contained: Container) -> None:
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        phase, hint = "", ""
-        try:
-            async with within(scaled(PULL_S)):
-                await contained.wait_running()
-        except TimeoutError:
-            phase = f"too long: {contained.phase}"
-        if contained.error is not None:
-            phase, hint = contained.error
-        if phase:
-            seconds = loop.time() - began
-            raise StartError("ZooKeeper", phase=phase, seconds=seconds, log=self.log, command=self._by_hand, hint=hint)
-
     @property
-    def _process_now(self) -> object:
-        return self._contained
+    def _current_process(self) -> object:
+        return self._container
 
     async def _wait_ended(self) -> tuple[object, str]:
-        assert self._contained is not None
-        contained = self._contained
-        await contained.wait_ended()
-        return contained, self._how_it_ended() or "its container is gone"
+        assert self._container is not None
+        container = self._container
+        await container.wait_ended()
+        return container, self._exit_reason() or "its container was removed"
 
-    def _how_it_ended(self) -> str | None:
-        if self._contained is None:
+    def _exit_reason(self) -> str | None:
+        if self._container is None:
             return None
-        if self._contained.error is not None:
-            return self._contained.error[0]
-        status = self._contained.returncode
-        return None if status is None else f"the container ended with status {status}"
+        if self._container.error is not None:
+            return self._container.error[0]
+        status = self._container.returncode
+        return None if status is None else f"the container exited with status {status}"
 
     async def signal(self, number: signal.Signals) -> None:
-        if self._contained is not None:
-            await self._contained.signal(number)
+        if self._container is not None:
+            await self._container.signal(number)
 
     def process_state(self) -> str | None:
-        return None if self._contained is None or self._how_it_ended() is not None else self._contained.state()
+        return None if self._container is None or self._exit_reason() is not None else self._container.state()
 
     def _check_files(self, seconds: float) -> None:
         snapshots = self._directories[0]
@@ -173,21 +158,21 @@ class ContainerZooKeeper(ZooKeeper):
                 phase=f"its files are not in {snapshots}",
                 seconds=seconds,
                 log=self.log,
-                command=self._by_hand,
-                hint="the transaction log is the witness: the Docker engine must see the directories of this machine",
+                command=self._shell_command,
+                hint="invariants read the transaction log, so the Docker engine must share this machine's directories",
             )
 
     async def _stop(self) -> None:
-        if self._contained is not None:
-            await self._contained.stop()
+        if self._container is not None:
+            await self._container.stop()
         if self._port is not None:
             self._port.release()
 
     async def _kill(self) -> None:
-        if self._contained is not None:
-            await self._contained.signal(signal.SIGKILL)
-            await self._contained.wait_ended()
-            await self._contained.stop()
+        if self._container is not None:
+            await self._container.signal(signal.SIGKILL)
+            await self._container.wait_ended()
+            await self._container.stop()
 
 
 def _make_mount(directory: Path) -> None:
@@ -199,16 +184,16 @@ def _make_mount(directory: Path) -> None:
 
 
 def _environment(
-    tick_ms: int, port: int, seat: EnsembleMember | None, *, one_directory: bool, host: str
+    tick_ms: int, port: int, member: EnsembleMember | None, *, one_directory: bool, host: str
 ) -> dict[str, str]:
-    """The variables that the official image documents. `host`: where clients may come alone; empty: from everywhere."""
-    extra = [f"minSessionTimeout={2 * tick_ms}", f"maxSessionTimeout={SESSION_LIMIT_MS}", f"snapCount={SNAP_COUNT}"]
+    """Returns the variables of the official image. `host` is the address to accept clients on, or empty for all."""
+    extra = [f"minSessionTimeout={2 * tick_ms}", f"maxSessionTimeout={MAX_SESSION_MS}", f"snapCount={SNAP_COUNT}"]
     ensemble = {}
-    if seat is not None:
+    if member is not None:
         extra += [f"clientPort={port}", *([f"clientPortAddress={host}"] if host else [])]
         ensemble = {
-            "ZOO_MY_ID": str(seat.number),
-            "ZOO_SERVERS": " ".join(seat.peers),
+            "ZOO_MY_ID": str(member.number),
+            "ZOO_SERVERS": " ".join(member.peers),
             "ZOO_INIT_LIMIT": str(INIT_TICKS),
             "ZOO_SYNC_LIMIT": str(SYNC_TICKS),
         }

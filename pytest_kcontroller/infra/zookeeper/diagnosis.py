@@ -1,7 +1,7 @@
-"""Why a server gives no session: what it does when it is spoken to, in words.
+"""Diagnoses why a server grants no session.
 
-"Nobody is there", "it is full", "it speaks TLS only" and "a proxy with nothing behind it" look the same to a client that
-waits for a session.
+To a client waiting for a session, a closed port, a full server, a TLS-only server and a proxy without an upstream all
+look the same.
 """
 
 from __future__ import annotations
@@ -12,67 +12,65 @@ import os
 import ssl
 
 import psutil
-from kazoo.protocol.serialization import Connect, int_struct
 
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
+from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access, connect_request
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.timeouts import within
 
-LOOK_S = 1.0
-TLS_S = 3.0
-"""For two to agree on TLS, or not."""
-MOST_BYTES = 1024
-HELLO = Connect(0, 0, 10_000, 0, b"\0" * 16, False).serialize()
+PROBE_TIMEOUT_S = 1.0
+TLS_TIMEOUT_S = 3.0
+"""The timeout of a TLS handshake."""
+MAX_BYTES = 1024
 
 
 async def why_no_session(server: Address, access: Access = PLAIN) -> str:
-    """Asks the server itself, in some seconds at most."""
+    """Probes the server for a few seconds at most and returns a description of the problem."""
     try:
-        said = await _said_to(server, PLAIN, b"")
-    except OSError as refused:
-        return f"nobody can be reached there: {refused.strerror or 'no answer'}"
-    if said == b"":
+        greeting = await _exchange(server, PLAIN, b"")
+    except OSError as error:
+        return f"cannot connect: {error.strerror or 'timed out'}"
+    if greeting == b"":
         return (
-            "it accepts connections and closes them at once: a ZooKeeper that is full (maxClientCnxns; this process has "
-            f"{_ours(server)} connections to it), or a proxy with nothing behind it"
+            "the server closes connections immediately: it is a ZooKeeper at its limit (maxClientCnxns; this process has "
+            f"{_count_connections(server)} connections to it), or a proxy without an upstream"
         )
     if access.tls is None:
         if await _speaks_tls(server):
-            return "it speaks TLS, and is asked without (kc_zookeeper_ca, kc_zookeeper_cert)"
-    elif (untrusted := await _why_no_tls(server, access)) is not None:
-        return untrusted
+            return "the server requires TLS, which is not configured (set kc_zookeeper_ca, kc_zookeeper_cert)"
+    elif (problem := await _tls_problem(server, access)) is not None:
+        return problem
     with contextlib.suppress(OSError):
-        if words := await _said_to(server, access, b"srvr"):
-            return f"asked for its state (srvr) it says: {printable(words.decode(errors='replace').splitlines()[0])}"
-        answer = await _said_to(server, access, int_struct.pack(len(HELLO)) + bytes(HELLO))
-        if answer is None:
-            return "it accepts connections and says nothing"
-        if answer == b"":
-            return "it closes the connection when it is asked for a session"
-        return f"it answers what no ZooKeeper says: {printable(repr(answer[:40]))}"
-    return "it breaks connections"
+        if state := await _exchange(server, access, b"srvr"):
+            return f"the server's response to srvr is: {printable(state.decode(errors='replace').splitlines()[0])}"
+        response = await _exchange(server, access, connect_request(10_000))
+        if response is None:
+            return "the server accepts connections but does not respond"
+        if response == b"":
+            return "the server closes the connection on a session request"
+        return f"the response is not from ZooKeeper: {printable(repr(response[:40]))}"
+    return "connections to the server fail"
 
 
-async def _why_no_tls(server: Address, access: Access) -> str | None:
-    """None: it is spoken to over TLS, and listens."""
+async def _tls_problem(server: Address, access: Access) -> str | None:
+    """Returns why TLS with the server fails, or None if it works."""
     try:
-        async with within(scaled(TLS_S)):
+        async with within(scaled(TLS_TIMEOUT_S)):
             reader, writer = await access.open(server)
-    except ssl.SSLCertVerificationError as untrusted:
-        return f"its certificate is not to be trusted: {untrusted.verify_message} (kc_zookeeper_ca)"
+    except ssl.SSLCertVerificationError as problem:
+        return f"the server's certificate is not trusted: {problem.verify_message} (check kc_zookeeper_ca)"
     except (OSError, TimeoutError):
         if await _speaks_tls(server):
-            return "it speaks TLS, and does not accept ours (kc_zookeeper_cert: a certificate of ours that it trusts)"
-        return "it does not speak TLS, and is asked with (kc_zookeeper_ca)"
-    try:  # TLS 1.3 tells only now that a certificate of ours was wanted
-        async with within(scaled(TLS_S)):
+            return "the server rejects the TLS handshake (set kc_zookeeper_cert to a client certificate that it trusts)"
+        return "the server does not use TLS, but kc_zookeeper_ca is set"
+    try:  # TLS 1.3 reports a missing client certificate only after the handshake
+        async with within(scaled(TLS_TIMEOUT_S)):
             writer.write(b"srvr")
-            await reader.read(MOST_BYTES)
-    except ssl.SSLError as refused:
-        reason = (refused.reason or "").lower().replace("_", " ")
-        return f"it does not accept our certificate, or that there is none: {reason} (kc_zookeeper_cert)"
+            await reader.read(MAX_BYTES)
+    except ssl.SSLError as error:
+        reason = (error.reason or "").lower().replace("_", " ")
+        return f"the client certificate is missing or was rejected: {reason} (check kc_zookeeper_cert)"
     except (OSError, TimeoutError):
         pass
     finally:
@@ -80,18 +78,21 @@ async def _why_no_tls(server: Address, access: Access) -> str | None:
     return None
 
 
-async def _said_to(server: Address, access: Access, words: bytes) -> bytes | None:
-    """Its first bytes; empty: it closed the connection; None: nothing for a while. Raises OSError: no connection is made."""
-    async with within(scaled(LOOK_S)) as connecting:
+async def _exchange(server: Address, access: Access, request: bytes) -> bytes | None:
+    """Sends `request` and returns the first bytes received: empty if the server closes, None on timeout.
+
+    Raises OSError if it cannot connect.
+    """
+    async with within(scaled(PROBE_TIMEOUT_S)) as connecting:
         reader, writer = await access.open(server)
         connecting.reschedule(None)
     try:
-        async with within(scaled(LOOK_S)):
-            writer.write(words)
-            return await reader.read(MOST_BYTES)
+        async with within(scaled(PROBE_TIMEOUT_S)):
+            writer.write(request)
+            return await reader.read(MAX_BYTES)
     except TimeoutError:
         return None
-    except OSError:  # it was reset
+    except OSError:  # connection reset
         return b""
     finally:
         writer.close()
@@ -101,9 +102,9 @@ async def _speaks_tls(server: Address) -> bool:
     context = ssl.create_default_context()
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     try:
-        async with within(scaled(TLS_S)):
+        async with within(scaled(TLS_TIMEOUT_S)):
             _, writer = await asyncio.open_connection(server.host, server.port, ssl=context)
-    except ssl.SSLError as failed:  # it wants a certificate of ours, or another version: TLS all the same
+    except ssl.SSLError as failed:  # a demand for a client certificate or another version is still TLS
         return failed.reason not in ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "UNEXPECTED_EOF_WHILE_READING")
     except (OSError, TimeoutError):
         return False
@@ -111,8 +112,8 @@ async def _speaks_tls(server: Address) -> bool:
     return True
 
 
-def _ours(server: Address) -> int:
-    """Connections of this process to that port."""
+def _count_connections(server: Address) -> int:
+    """Returns the number of connections from this process to the server's port."""
     try:
         connections = psutil.Process(os.getpid()).net_connections("tcp")
     except psutil.Error:

@@ -1,27 +1,27 @@
-"""A real ZooKeeper server in a JVM of its own: loopback only, free port, dead with its owner."""
+"""Runs a ZooKeeper server in a local JVM that listens on a free loopback port and dies with its owner."""
 
 from __future__ import annotations
 
 import shlex
 import signal
 from collections.abc import Sequence
-from functools import partial
 from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.infra.jvm.class_data import ClassData
 from pytest_kcontroller.infra.jvm.java import UTF_8, find_java, in_properties, zookeeper_classpath
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember, ReservedPort
-from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SESSION_LIMIT_MS, SNAP_COUNT, TICK_MS, ZooKeeper
+from pytest_kcontroller.infra.zookeeper.server import JVM_OPTIONS, SNAP_COUNT, TICK_MS, ZooKeeper
 from pytest_kcontroller.model.cluster import Address
 
 STOP_S = 5.0
 TERMINATED = 128 + signal.SIGTERM
-"""The status of a JVM that a signal has ended in good order."""
+"""The exit status of a JVM that shut down cleanly on SIGTERM."""
 HEAP = "256m"
-"""A test's znodes are few."""
+"""Enough for the few znodes of a test."""
 _JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xms64m")
 
 _CONFIG = """\
@@ -56,7 +56,7 @@ log4j.appender.out.layout.ConversionPattern=%d{ISO8601} %-5p %c{1} - %m%n
 
 
 class EmbeddedZooKeeper(ZooKeeper):
-    """One server; made and started by `start`, or made for an ensemble and launched with the others."""
+    """One server in a local JVM. Use `start` for a standalone server; an Ensemble constructs and launches its own."""
 
     def __init__(
         self,
@@ -67,11 +67,11 @@ class EmbeddedZooKeeper(ZooKeeper):
         cleanup: Path | None = None,
         txn_log: Path | None = None,
         heap: str = HEAP,
-        seat: EnsembleMember | None = None,
+        member: EnsembleMember | None = None,
         config: Sequence[str] = (),
         jvm: Sequence[str] = (),
     ) -> None:
-        """See start. `seat`: in an ensemble; None: it is alone. Raises what find_java and zookeeper_classpath raise."""
+        """See `start`. `member` is None for a standalone server. Raises what find_java and zookeeper_classpath raise."""
         java, classpath = find_java(), zookeeper_classpath()
         self.directory = directory.absolute()
         log_data = self.directory / "data" if txn_log is None else txn_log.absolute()
@@ -82,8 +82,8 @@ class EmbeddedZooKeeper(ZooKeeper):
         self.directory.mkdir(parents=True, exist_ok=True)
         self._classes = ClassData.of("zookeeper", java, classpath, self.directory)
         self._config = self.directory / "zoo.cfg"
-        alone = _configuration(self.directory, log_data, self._port.number, tick_ms)
-        _write(self._config, alone + "".join(f"{line}\n" for line in config), seat)
+        standalone = _configuration(self.directory, log_data, self._port.number, tick_ms)
+        _write_files(self._config, standalone + "".join(f"{line}\n" for line in config), member)
         self._java = [str(java), *_JVM, f"-Xmx{heap}", *jvm], _main(classpath, self.directory, self._config)
 
     @classmethod
@@ -99,15 +99,17 @@ class EmbeddedZooKeeper(ZooKeeper):
         config: Sequence[str] = (),
         jvm: Sequence[str] = (),
     ) -> Self:
-        """Returns when the server answers `srvr`. `directory` is made if missing, and removed (or `cleanup` is, if it
-        is given) if our process dies. The transaction log is written below `txn_log` if it is given: it outlives both.
-        `heap`: what the JVM may use, as -Xmx takes it. `config`: further lines of zoo.cfg, which win; `jvm`: options.
+        """Starts a standalone server and waits until it responds to `srvr`.
 
-        Raises StartError (phase, seconds, last log lines, command), at once if the JVM ends; what find_java and
-        zookeeper_classpath raise.
+        `directory` is created if missing. If this process dies, `cleanup` (default: `directory`) is removed. The
+        transaction log is written under `txn_log`, if given, and then survives that. `heap` is the value of -Xmx,
+        `config` has lines that override zoo.cfg, and `jvm` has further JVM options.
+
+        Raises StartError (immediately if the JVM exits), or what find_java and zookeeper_classpath raise.
         """
-        made = partial(cls, directory, log=log, tick_ms=tick_ms, cleanup=cleanup, txn_log=txn_log, heap=heap)
-        server = made(config=config, jvm=jvm)
+        server = cls(
+            directory, log=log, tick_ms=tick_ms, cleanup=cleanup, txn_log=txn_log, heap=heap, config=config, jvm=jvm
+        )
         try:
             await server.launch()
             await server.wait_serving()
@@ -123,7 +125,7 @@ class EmbeddedZooKeeper(ZooKeeper):
         return [*before, *self._classes.options, *after]
 
     @property
-    def _by_hand(self) -> str:
+    def _shell_command(self) -> str:
         return shlex.join(self._command)
 
     async def _launch(self) -> None:
@@ -132,17 +134,17 @@ class EmbeddedZooKeeper(ZooKeeper):
         )
 
     @property
-    def _process_now(self) -> object:
+    def _current_process(self) -> object:
         return self._process
 
     async def _wait_ended(self) -> tuple[object, str]:
         assert self._process is not None
         process = self._process
-        return process, f"the JVM ended with status {await process.wait()}"
+        return process, f"the JVM exited with status {await process.wait()}"
 
-    def _how_it_ended(self) -> str | None:
+    def _exit_reason(self) -> str | None:
         status = None if self._process is None else self._process.returncode
-        return None if status is None else f"the JVM ended with status {status}"
+        return None if status is None else f"the JVM exited with status {status}"
 
     @property
     def _pid(self) -> int | None:
@@ -167,17 +169,17 @@ class EmbeddedZooKeeper(ZooKeeper):
             await self._process.kill()
 
     def close(self) -> None:
-        """Its port is anybody's again: it is not launched any more. Idempotent."""
+        """Releases the server's port, after which it must not be launched again. Idempotent."""
         self._port.release()
 
 
-def _write(config: Path, alone: str, seat: EnsembleMember | None) -> None:
-    """What the server reads at each start."""
+def _write_files(config: Path, standalone: str, member: EnsembleMember | None) -> None:
+    """Writes the files that the server reads at each start."""
     directory = config.parent
-    config.write_text(alone if seat is None else alone + seat.configuration, encoding="latin-1")
-    if seat is not None:
+    config.write_text(standalone if member is None else standalone + member.configuration, encoding="latin-1")
+    if member is not None:
         (directory / "data").mkdir(exist_ok=True)
-        (directory / "data" / "myid").write_text(f"{seat.number}\n", encoding="ascii")
+        (directory / "data" / "myid").write_text(f"{member.number}\n", encoding="ascii")
     (directory / "log4j2.properties").write_text(_LOG4J, encoding="utf-8")
     (directory / "log4j.properties").write_text(_LOG4J_1, encoding="utf-8")  # Debian's ZooKeeper has log4j 1.2
 
@@ -186,7 +188,7 @@ def _configuration(directory: Path, log_data: Path, port: int, tick_ms: int) -> 
     return _CONFIG.format(
         tick_ms=tick_ms,
         min_ms=2 * tick_ms,
-        max_ms=SESSION_LIMIT_MS,
+        max_ms=MAX_SESSION_MS,
         snap_count=SNAP_COUNT,
         data=in_properties(directory / "data"),
         log_data=in_properties(log_data),

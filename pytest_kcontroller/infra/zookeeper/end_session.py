@@ -1,8 +1,7 @@
-"""Ends a ZooKeeper session from outside: a second client resumes it by id and password and closes it.
+"""Closes another client's ZooKeeper session by resuming it with its id and password.
 
-ZooKeeper then logs a closeSession *with* a client's cxid; a session that it gave up by itself has cxid 0. Spoken straight
-on the wire (ZooKeeper's jute records), because a whole client would start pinging and retrying in a session that is not
-its own.
+ZooKeeper logs such a closeSession with a client's cxid, whereas a session that expires has cxid 0. This module writes
+jute records directly, because a full client would start pinging and retrying in the other client's session.
 """
 
 from __future__ import annotations
@@ -17,90 +16,91 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 
 XID = 1
-AGAIN_S = 0.01
+RETRY_S = 0.01
 
 
 async def close_session(
     server: Address, session_id: int, password: bytes, *, timeout_s: float, access: Access = PLAIN
 ) -> None:
-    """Returns when ZooKeeper has answered. Raises EnvironmentFailure if the session is gone, or after `timeout_s`.
+    """Closes a session. Raises EnvironmentFailure if it has already ended, or after `timeout_s`.
 
-    ZooKeeper closes the connection of a session that somebody resumes on another one (ZooKeeperServer's
-    processConnectRequest: CLIENT_RECONNECT). The owner, who has lost its connection so, resumes the session at once too,
-    and may be faster than our closeSession: then ours ends without an answer, and it is our turn again.
+    Resuming a session makes ZooKeeper close its previous connection (ZooKeeperServer.processConnectRequest,
+    CLIENT_RECONNECT). The owner then resumes it too, and may be faster than the closeSession. In that case this
+    connection closes without a response, and the attempt is repeated.
     """
     where = f"session {session_id:#x} at {server}"
-    asked_before = False
+    retried = False
     try:
         async with within(timeout_s):
             while True:
                 try:
                     resumed = await _resume_and_close(server, session_id, password, access)
                 except asyncio.IncompleteReadError:
-                    asked_before = True
-                    await asyncio.sleep(AGAIN_S)
+                    retried = True
+                    await asyncio.sleep(RETRY_S)
                     continue
-                if not resumed and not asked_before:
-                    raise EnvironmentFailure("it had ended before the second client could resume it", where=where)
+                if not resumed and not retried:
+                    raise EnvironmentFailure("the session had already ended", where=where)
                 return
     except TimeoutError:
-        raise EnvironmentFailure(f"a second client could not close it within {timeout_s:g} s", where=where) from None
-    except OSError as broken:
-        raise EnvironmentFailure(f"a second client could not close it: {broken}", where=where) from None
+        raise EnvironmentFailure(f"could not close the session within {timeout_s:g} s", where=where) from None
+    except OSError as error:
+        raise EnvironmentFailure(f"could not close the session: {error}", where=where) from None
 
 
 async def can_resume(
     server: Address, session_id: int, password: bytes, *, timeout_s: float, access: Access = PLAIN
 ) -> bool:
-    """Whether ZooKeeper gives the session to whoever knows its password, which takes it from its owner.
-
-    Raises EnvironmentFailure if it does not answer in time."""
+    """Returns whether the session can be resumed, which disconnects its owner. Raises EnvironmentFailure on timeout."""
     where = f"session {session_id:#x} at {server}"
     try:
         async with within(timeout_s):
             while True:
                 try:
-                    return await _resumes_now(server, session_id, password, access)
-                except (asyncio.IncompleteReadError, ConnectionResetError):  # the owner was faster: see close_session
-                    await asyncio.sleep(AGAIN_S)
+                    return await _try_resume(server, session_id, password, access)
+                except (asyncio.IncompleteReadError, ConnectionResetError):  # the owner was faster; see close_session
+                    await asyncio.sleep(RETRY_S)
     except TimeoutError:
         raise EnvironmentFailure(
-            f"ZooKeeper does not say within {timeout_s:g} s whether it lives", where=where
+            f"could not check within {timeout_s:g} s whether the session is alive", where=where
         ) from None
-    except OSError as broken:
-        raise EnvironmentFailure(f"ZooKeeper does not say whether it lives: {broken}", where=where) from None
+    except OSError as error:
+        raise EnvironmentFailure(f"could not check whether the session is alive: {error}", where=where) from None
 
 
-async def _resumes_now(server: Address, session_id: int, password: bytes, access: Access) -> bool:
-    """Raises IncompleteReadError, ConnectionResetError: the connection was closed before the answer."""
+async def _try_resume(server: Address, session_id: int, password: bytes, access: Access) -> bool:
+    """Tries once to resume a session. Raises IncompleteReadError or ConnectionResetError if the connection closes
+    first.
+    """
     reader, writer = await access.open(server)
     try:
         writer.write(connect_request(10_000, session_id, password))
-        answer, _ = Connect.deserialize(await read_frame(reader), 0)
-        return answer.time_out > 0
+        response, _ = Connect.deserialize(await read_frame(reader), 0)
+        return response.time_out > 0
     finally:
         writer.transport.abort()
 
 
 async def _resume_and_close(server: Address, session_id: int, password: bytes, access: Access) -> bool:
-    """False: there is no such session. Both requests leave at once, so that the owner has little time between them.
+    """Resumes and closes a session, pipelining both requests to beat the owner. Returns False if there is no such
+    session.
 
-    Raises IncompleteReadError: the connection was closed before the answer; what was asked may have had its effect.
+    Raises IncompleteReadError if the connection closes before the response; the close may have succeeded anyway.
     """
     reader, writer = await access.open(server)
     close = frame(int_int_struct.pack(XID, CloseInstance.type))
     sasl = access.identity if access.identity is not None and access.identity.scheme == "sasl" else None
     try:
         writer.write(connect_request(10_000, session_id, password) + (b"" if sasl else close))
-        answer, _ = Connect.deserialize(await read_frame(reader), 0)
-        if answer.time_out <= 0:
+        response, _ = Connect.deserialize(await read_frame(reader), 0)
+        if response.time_out <= 0:
             return False
-        if sasl is not None:  # a server may want it first (enforce.auth.schemes)
-            await sasl.show((reader, writer))
+        if sasl is not None:  # the server may require authentication first (enforce.auth.schemes)
+            await sasl.authenticate((reader, writer))
             writer.write(close)
         await read_frame(reader)
         return True
-    except ConnectionResetError as reset:  # as an end of file, but that something of ours was not read
+    except ConnectionResetError as reset:  # like end of file, but the server left some data unread
         raise asyncio.IncompleteReadError(b"", None) from reset
     finally:
         writer.close()

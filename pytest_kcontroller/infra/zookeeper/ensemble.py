@@ -1,7 +1,7 @@
-"""A whole ZooKeeper: one server, or several that elect a leader. Whoever uses it does not ask how many there are.
+"""One or several ZooKeeper servers behind a single interface.
 
-With several the transaction logs are below `server-N` for each: none of them alone is the witness, because a server may
-have ended before the others had what it wrote, or may have been away (kcontroller_chaos.history.committed).
+With several, each server's transaction log is under `server-N`. No single log is authoritative, because a server may
+have died before replicating a write, or may have missed some (see kcontroller_chaos.history.committed).
 """
 
 from __future__ import annotations
@@ -18,25 +18,32 @@ from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.infra.zookeeper.ports import EnsembleMember
-from pytest_kcontroller.infra.zookeeper.server import ANSWER_S, POLL_S, START_S, LogPosition, ZooKeeper, modes_of
+from pytest_kcontroller.infra.zookeeper.server import (
+    POLL_S,
+    RESPONSE_TIMEOUT_S,
+    START_S,
+    LogPosition,
+    ZooKeeper,
+    modes_of,
+)
 from pytest_kcontroller.infra.zookeeper.source import make_zookeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.timeouts import within
 
-SIGNAL_S = 2.0
+SIGNAL_TIMEOUT_S = 2.0
 
 
 class Ensemble:
-    """`servers` by their numbers, from 1. Made by `start`."""
+    """Starts, faults and heals ZooKeeper servers. `servers` maps their numbers, from 1, to them."""
 
-    def __init__(self, servers: Sequence[ZooKeeper], seats: Sequence[EnsembleMember]) -> None:
+    def __init__(self, servers: Sequence[ZooKeeper], members: Sequence[EnsembleMember]) -> None:
         self.servers = dict(enumerate(servers, 1))
-        self._seats = seats
+        self._members = members
         self.needs_heal = False
-        """Something was done to one of them, and `mend` has not been called since."""
+        """Whether a server was killed or paused since the last complete `heal`."""
         self.ever_faulted = False
-        """The same, whether or not that was mended."""
+        """Whether a server was ever killed or paused."""
 
     @classmethod
     async def start(
@@ -50,32 +57,34 @@ class Ensemble:
         txn_log: Path | None = None,
         places: Sequence[NetworkAddress] = (),
     ) -> Self:
-        """Returns when each of them serves clients. `logs` gets a file of each; the others as EmbeddedZooKeeper.start.
-        `places`: where each is, if they have addresses of their own; of an image, then.
+        """Starts `count` servers and waits until each serves clients. Each gets a log file in `logs`.
 
-        Raises StartError, and what make_zookeeper raises; nothing is left running then.
+        `places` gives each container an address in a Docker network. Other parameters are as in
+        EmbeddedZooKeeper.start. Raises StartError or what make_zookeeper raises, and leaves nothing running then.
         """
-        seats: Sequence[EnsembleMember] = ()
+        members: Sequence[EnsembleMember] = ()
         if count > 1:
-            seats = EnsembleMember.on([place.ip for place in places]) if places else EnsembleMember.of(count)
+            members = (
+                EnsembleMember.on_hosts([place.ip for place in places]) if places else EnsembleMember.on_loopback(count)
+            )
         servers: list[ZooKeeper] = []
-        for seat in seats or (None,):
-            name = "zookeeper" if seat is None else f"zookeeper-{seat.number}"
+        for member in members or (None,):
+            name = "zookeeper" if member is None else f"zookeeper-{member.number}"
             servers.append(
                 make_zookeeper(
                     image,
-                    directory if seat is None else directory / str(seat.number),
+                    directory if member is None else directory / str(member.number),
                     log=logs / f"{name}.log",
                     cleanup=cleanup or directory,
-                    txn_log=txn_log if txn_log is None or seat is None else txn_log / f"server-{seat.number}",
-                    seat=seat,
-                    place=places[0 if seat is None else seat.number - 1] if places else None,
+                    txn_log=txn_log if txn_log is None or member is None else txn_log / f"server-{member.number}",
+                    member=member,
+                    network=places[0 if member is None else member.number - 1] if places else None,
                 )
             )
-        ensemble = cls(servers, seats)
+        ensemble = cls(servers, members)
         try:
-            await _together([server.launch for server in servers])
-            await _together([server.wait_serving for server in servers])
+            await _run_concurrently([server.launch for server in servers])
+            await _run_concurrently([server.wait_serving for server in servers])
         except BaseException:
             await ensemble.stop()
             raise
@@ -86,106 +95,106 @@ class Ensemble:
         return tuple(server.address for server in self.servers.values())
 
     def paused(self) -> list[Address]:
-        """The servers that are stopped by SIGSTOP now."""
+        """Returns the servers that are paused by SIGSTOP."""
         return [server.address for server in self.servers.values() if server.process_state() == "T"]
 
     @property
     def connect_string(self) -> str:
-        """HOST:PORT of each."""
+        """The servers' HOST:PORT addresses, separated by commas."""
         return ",".join(map(str, self.addresses))
 
     def server(self, number: int) -> ZooKeeper:
-        """Raises UsageError."""
+        """Returns the server with this number. Raises UsageError if there is none."""
         if number not in self.servers:
             known = ", ".join(map(str, self.servers))
-            raise UsageError(f"there is no ZooKeeper server {number}", hint=f"there is {known}")
+            raise UsageError(f"there is no ZooKeeper server {number}", hint=f"available servers: {known}")
         return self.servers[number]
 
-    async def modes(self, limit_s: float = ANSWER_S) -> dict[int, str | None]:
-        """What each says that it is: see ZooKeeper.mode."""
-        return await modes_of(self.addresses, limit_s)
+    async def modes(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> dict[int, str | None]:
+        """Returns each server's mode, as ZooKeeper.mode does."""
+        return await modes_of(self.addresses, timeout_s)
 
-    # --- what is done to one of them; `mend` takes all of it back
+    # Faults on one server. `heal` reverts all of them.
 
     async def kill(self, number: int) -> None:
-        """SIGKILL; returns when it has ended. Raises UsageError."""
+        """Sends SIGKILL and waits for the server to exit. Raises UsageError."""
         server, self.needs_heal, self.ever_faulted = self.server(number), True, True
         await server.kill()
 
     async def restart(self, number: int) -> None:
-        """Once it has ended, on its data; returns when it serves clients. Raises UsageError, StartError."""
+        """Restarts a dead server on its data and waits until it serves clients. Raises UsageError or StartError."""
         server = self.server(number)
         if server.process_state() is not None:
-            raise UsageError(f"the ZooKeeper server {number} runs", hint="kill it first")
+            raise UsageError(f"ZooKeeper server {number} is already running", hint="kill it first")
         await server.launch()
         await server.wait_serving()
 
     async def pause(self, number: int) -> None:
-        """SIGSTOP; returns when it stands still. Raises UsageError: it has ended."""
+        """Sends SIGSTOP and waits until the server is paused. Raises UsageError if it is not running."""
         await self._signal(number, signal.SIGSTOP, "T")
 
     async def resume(self, number: int) -> None:
-        """SIGCONT; returns when it goes on. Raises UsageError: it has ended."""
+        """Sends SIGCONT and waits until the server runs again. Raises UsageError if it is not running."""
         await self._signal(number, signal.SIGCONT, "S")
 
-    async def _signal(self, number: int, sent: signal.Signals, then: str) -> None:
+    async def _signal(self, number: int, number_sent: signal.Signals, expected_state: str) -> None:
         server = self.server(number)
         if server.process_state() is None:
-            raise UsageError(f"the ZooKeeper server {number} does not run, so it cannot get {sent.name}")
+            raise UsageError(f"ZooKeeper server {number} is not running, so it cannot receive {number_sent.name}")
         self.needs_heal = self.ever_faulted = True
-        await server.signal(sent)
-        with contextlib.suppress(TimeoutError):  # somebody else may have undone it, which its state shows
-            async with within(scaled(SIGNAL_S)):
-                while server.process_state() not in (then, None):  # noqa: ASYNC110 - nobody tells
+        await server.signal(number_sent)
+        with contextlib.suppress(TimeoutError):  # another signal may have undone this one; the state shows that
+            async with within(scaled(SIGNAL_TIMEOUT_S)):
+                while server.process_state() not in (expected_state, None):  # noqa: ASYNC110 - there is no event to await
                     await asyncio.sleep(POLL_S)
 
     async def heal(self, numbers: Sequence[int] | None = None) -> None:
-        """These servers (default: all) go on or are started again; returns when they serve, if those that are still down or
-        stopped leave a majority, and if none is, under one leader. Raises StartError, EnvironmentFailure.
+        """Resumes or restarts these servers (default: all). Raises StartError or EnvironmentFailure.
+
+        If a majority is then up, waits until they serve clients. If all are up, also waits for a single leader.
         """
-        mended = [self.server(number) for number in (self.servers if numbers is None else numbers)]
-        for server in mended:
+        targets = [self.server(number) for number in (self.servers if numbers is None else numbers)]
+        for server in targets:
             if server.process_state() == "T":
                 await server.signal(signal.SIGCONT)
-        await _together([server.launch for server in mended if server.process_state() is None])
+        await _run_concurrently([server.launch for server in targets if server.process_state() is None])
         up = [server for server in self.servers.values() if server.process_state() not in (None, "T")]
         if len(up) > len(self.servers) // 2:
-            await _together([server.wait_serving for server in mended])
+            await _run_concurrently([server.wait_serving for server in targets])
         if len(up) == len(self.servers):
             await self.wait_settled()
             self.needs_heal = False
 
     async def wait_settled(self) -> None:
-        """Until each serves clients, and no more than one leads: one that stood still goes on to lead for a moment.
+        """Waits until all servers serve clients under one leader. A resumed former leader briefly still claims to lead.
 
-        Raises EnvironmentFailure.
+        Raises EnvironmentFailure on timeout.
         """
         modes: dict[int, str | None] = {}
         try:
             async with within(scaled(START_S)):
-                while not settled(modes := await self.modes()):  # noqa: ASYNC110 - nobody tells
+                while not settled(modes := await self.modes()):  # noqa: ASYNC110 - there is no event to await
                     await asyncio.sleep(POLL_S)
         except TimeoutError:
-            said = ", ".join(f"{number}: {mode or 'serves nobody'}" for number, mode in modes.items())
-            what = f"ZooKeeper's servers have not agreed on a leader within {scaled(START_S):g} s ({said})"
-            raise EnvironmentFailure(what, where=str(self.servers[1].log)) from None
+            summary = ", ".join(f"{number}: {mode or 'not serving'}" for number, mode in modes.items())
+            message = f"the ZooKeeper servers did not agree on a leader within {scaled(START_S):g} s ({summary})"
+            raise EnvironmentFailure(message, where=str(self.servers[1].log)) from None
 
     async def version(self) -> str:
-        """As the first says: they are all the same."""
+        """Returns the version of the first server. All run the same version."""
         return await self.servers[1].version()
 
     @property
     def txn_log_directories(self) -> tuple[Path, ...]:
-        """Where each writes its transaction log."""
         return tuple(server.txn_log_directory for server in self.servers.values())
 
     def export_log(self, to: Path, since: LogPosition | None = None) -> None:
-        """See ZooKeeper.export_log; of several into `to`/server-N, and all of it."""
+        """Exports each server's log (see ZooKeeper.export_log), into `to`/server-N if there are several."""
         for number, server in self.servers.items():
             server.export_log(self._log_in(to, number), since)
 
     def take_log(self, to: Path) -> None:
-        """See ZooKeeper.take_log; of several as export_log."""
+        """Exports each server's log as `export_log` does, then deletes the original."""
         for number, server in self.servers.items():
             server.take_log(self._log_in(to, number))
 
@@ -193,23 +202,23 @@ class Ensemble:
         return to if len(self.servers) == 1 else to / f"server-{number}"
 
     async def stop(self) -> None:
-        """Ends them all; their files stay. Idempotent."""
+        """Stops all servers and keeps their files. Idempotent."""
         try:
             await stop_all([server.stop for server in self.servers.values()])
         finally:
-            for seat in self._seats:
-                seat.release()
+            for member in self._members:
+                member.release()
 
 
 def settled(modes: Mapping[int, str | None]) -> bool:
-    """Whether all that are said to serve clients do, under one leader if they are several."""
+    """Returns whether all these servers serve clients, with exactly one leader if there are several."""
     if not modes or None in modes.values():
         return False
     return len(modes) == 1 or list(modes.values()).count("leader") == 1
 
 
-async def _together(work: Sequence[Callable[[], Coroutine[Any, Any, None]]]) -> None:
-    """All at once; the first failure ends the others."""
+async def _run_concurrently(work: Sequence[Callable[[], Coroutine[Any, Any, None]]]) -> None:
+    """Runs the callables concurrently. The first failure cancels the rest."""
     async with Nursery() as tasks:
-        for task in [tasks.start(each(), name="a ZooKeeper server starts") for each in work]:
+        for task in [tasks.start(each(), name="start a ZooKeeper server") for each in work]:
             await task

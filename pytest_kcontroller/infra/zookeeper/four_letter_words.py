@@ -1,4 +1,4 @@
-"""What ZooKeeper's four-letter words say, read: `cons`, `dump`, `wchc` (ZooKeeper's Administrator's Guide)."""
+"""Parses the output of ZooKeeper's four-letter words `cons`, `dump` and `wchc` (ZooKeeper Administrator's Guide)."""
 
 from __future__ import annotations
 
@@ -13,32 +13,32 @@ _SESSION = re.compile(r"0x([0-9a-f]+)")
 
 
 @dataclass(frozen=True, slots=True)
-class Connected:
-    """A connection that has a session, as the server sees it."""
+class ClientConnection:
+    """A connection with a session, as the server reports it."""
 
     peer: Address
-    """The other end."""
+    """The client's address."""
     timeout_ms: int
-    """Of its session, as negotiated."""
+    """The negotiated session timeout."""
 
 
 @dataclass(frozen=True, slots=True)
 class Dump:
-    """All sessions that live (one server of an ensemble that does not lead may know its own only), and their ephemerals."""
+    """The live sessions and their ephemeral znodes. A follower may list only its own sessions."""
 
     sessions: frozenset[int]
     ephemerals: Mapping[int, tuple[str, ...]]
 
 
-def read_connections(cons: str) -> dict[int, Connected]:
-    """Session id -> its connection. One that is ending has no peer any more (`null`): it is left out."""
+def read_connections(cons: str) -> dict[int, ClientConnection]:
+    """Returns the connections by session id. Omits closing connections, whose peer is `null`."""
     found = {}
     for line in cons.splitlines():
         peer, _, rest = line.strip().lstrip("/").partition("[")
         fields = dict(part.split("=", 1) for part in rest.partition("(")[2].rstrip(")").split(",") if "=" in part)
         host, _, port = peer.rpartition(":")
         if "sid" in fields and "to" in fields and port.isdigit():
-            found[int(fields["sid"], 16)] = Connected(Address(host, int(port)), int(fields["to"]))
+            found[int(fields["sid"], 16)] = ClientConnection(Address(host, int(port)), int(fields["to"]))
     return found
 
 
@@ -50,12 +50,12 @@ def read_dump(dump: str) -> Dump:
 
 
 def read_watches(wchc: str) -> dict[int, tuple[str, ...]]:
-    """Session id -> the paths that it watches."""
+    """Returns the watched paths by session id."""
     return dict(_paths(wchc))
 
 
 def _paths(text: str) -> Iterator[tuple[int, tuple[str, ...]]]:
-    """Blocks of a session id, and below it paths after a tab."""
+    """Parses blocks that consist of a session id followed by tab-indented paths."""
     session, paths = None, list[str]()
     for line in [*text.splitlines(), ""]:
         if session is not None and line.startswith("\t"):

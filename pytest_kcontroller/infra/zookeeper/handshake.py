@@ -1,9 +1,7 @@
-"""The session that ZooKeeper grants on a connection, read from its answer to the connect request as it passes; and the one
-that was asked for.
+"""Reads the requested and the granted session from the traffic of a ZooKeeper connection.
 
-The answer is the first frame of ZooKeeper's direction (jute's ConnectResponse: protocol version, time-out, session id,
-password, read-only). Its time-out is 0 if the session that the client wanted to resume has ended. A connection that begins
-with a four-letter word has no such frame, and no session.
+The server's first frame is jute's ConnectResponse: protocol version, timeout, session id, password, read-only flag. Its
+timeout is 0 if the session to resume has ended. A connection that starts with a four-letter word has no such frame.
 """
 
 from __future__ import annotations
@@ -12,73 +10,73 @@ from dataclasses import dataclass
 
 from kazoo.protocol.serialization import Connect, int_struct, long_struct
 
-SHORTEST, LONGEST = 32, 1024
-"""Of the frame, in bytes: 36 or 37 (ZooKeeper 3.3 and before have no read-only). As a length, text is longer by far."""
+MIN_LENGTH, MAX_LENGTH = 32, 1024
+"""Bounds on a ConnectResponse, which has 37 bytes (36 up to ZooKeeper 3.3). Text read as a length is far larger."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Granted:
     session_id: int
-    """Unsigned, as ZooKeeper writes it."""
+    """Unsigned, as ZooKeeper prints it."""
     password: bytes
     timeout_ms: int
-    """As negotiated."""
+    """The negotiated session timeout."""
 
 
 @dataclass(frozen=True, slots=True)
-class Refused:
-    """The session has ended."""
+class Expired:
+    """The requested session has ended."""
 
 
-ASKED_AT = int_struct.size + int_struct.size + long_struct.size + int_struct.size
-"""Where a connection begins with a connect request: its length, protocol version, last zxid, time-out; the session id."""
+SESSION_ID_OFFSET = int_struct.size + int_struct.size + long_struct.size + int_struct.size
+"""The offset of the session id in a connect request, after length, protocol version, last zxid and timeout."""
 
 
-class Question:
-    """Of one connection: is given what the client says, chunk by chunk, and keeps none of it."""
+class ConnectRequestParser:
+    """Extracts the requested session id from the first chunks that a client sends."""
 
     def __init__(self) -> None:
         self._head = bytearray()
-        self._over = False
+        self._done = False
 
     def feed(self, data: bytes) -> int | None:
-        """The session that is asked for, unsigned, with the chunk that says it; 0: a new one."""
-        if self._over:
+        """Returns the unsigned session id (0: a new session) for the chunk that completes it, and otherwise None."""
+        if self._done:
             return None
-        self._head += data[: ASKED_AT + long_struct.size - len(self._head)]
-        if len(self._head) < ASKED_AT + long_struct.size:
+        self._head += data[: SESSION_ID_OFFSET + long_struct.size - len(self._head)]
+        if len(self._head) < SESSION_ID_OFFSET + long_struct.size:
             return None
-        self._over = True
-        (session_id,) = long_struct.unpack_from(self._head, ASKED_AT)
+        self._done = True
+        (session_id,) = long_struct.unpack_from(self._head, SESSION_ID_OFFSET)
         return int(session_id) & ((1 << 64) - 1)
 
 
 class ConnectResponseParser:
-    """Of one connection: is given what ZooKeeper says, chunk by chunk, and keeps none of it."""
+    """Extracts the ConnectResponse from the first chunks that the server sends."""
 
     def __init__(self) -> None:
         self._head = bytearray()
-        self._over = False
+        self._done = False
 
-    def feed(self, data: bytes) -> Granted | Refused | None:
-        """What the answer says, with the chunk that completes it."""
-        if self._over:
+    def feed(self, data: bytes) -> Granted | Expired | None:
+        """Returns the response for the chunk that completes it, and otherwise None."""
+        if self._done:
             return None
         self._head += data
         if len(self._head) < int_struct.size:
             return None
         (length,) = int_struct.unpack_from(self._head)
-        whole = int_struct.size + length
-        if SHORTEST <= length <= LONGEST and len(self._head) < whole:
+        end = int_struct.size + length
+        if MIN_LENGTH <= length <= MAX_LENGTH and len(self._head) < end:
             return None
-        head, self._over = bytes(self._head[int_struct.size : whole]), True
+        head, self._done = bytes(self._head[int_struct.size : end]), True
         self._head.clear()
-        return _decode(head) if SHORTEST <= length <= LONGEST else None
+        return _decode(head) if MIN_LENGTH <= length <= MAX_LENGTH else None
 
 
-def _decode(answer: bytes) -> Granted | Refused:
-    connect, _ = Connect.deserialize(answer, 0)
+def _decode(response: bytes) -> Granted | Expired:
+    connect, _ = Connect.deserialize(response, 0)
     if connect.time_out <= 0:
-        return Refused()
+        return Expired()
     unsigned = connect.session_id & ((1 << 64) - 1)
     return Granted(session_id=unsigned, password=connect.passwd, timeout_ms=connect.time_out)

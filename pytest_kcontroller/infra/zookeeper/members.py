@@ -18,7 +18,7 @@ GRACE_S = 0.2
 
 
 class Members:
-    """The servers of one ZooKeeper. `paused` returns those that are stopped by SIGSTOP now."""
+    """The servers of one ensemble. `paused` returns those that are currently stopped by SIGSTOP."""
 
     def __init__(self, addresses: Sequence[Address], paused: Callable[[], Collection[Address]] = tuple) -> None:
         self.addresses, self._paused = addresses, paused

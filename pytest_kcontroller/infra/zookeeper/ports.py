@@ -1,4 +1,4 @@
-"""Where servers listen: ports that stay theirs from one start to the next, and the places of an ensemble."""
+"""Ports that stay reserved across a server's restarts, and the peer addresses of an ensemble."""
 
 from __future__ import annotations
 
@@ -8,55 +8,60 @@ from dataclasses import dataclass
 from typing import Self
 
 INIT_TICKS, SYNC_TICKS = 50, 10
-"""A follower may take so many ticks to begin, and be so many behind; then it, or its leader, counts as gone. A leader that
-stands still is given up after SYNC_TICKS."""
+"""ZooKeeper's initLimit and syncLimit: the ticks that a follower may take to connect, and may lag. A paused leader is
+replaced after SYNC_TICKS.
+"""
 
 
 class ReservedPort:
-    """A port that is free on every address of the loopback, as the proxies of links to one node listen on several. Until
-    `release` the system gives it nobody else on any of them: neither to who asks for any port, with SO_REUSEADDR or without,
-    nor as the near end of a connection. A server with SO_REUSEADDR that asks for this one, as each of Java's is on Linux,
-    may still listen on it."""
+    """Reserves a port on all loopback addresses, since the proxies of the links to one node listen on several.
+
+    Until `release`, the kernel does not hand it out as an ephemeral port, for listening (with or without SO_REUSEADDR)
+    or for connecting. A server that binds it explicitly with SO_REUSEADDR, as Java does on Linux, can still listen on
+    it.
+    """
 
     def __init__(self) -> None:
-        self._held = socket.socket()
-        self._held.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        self._held.bind(("", 0))
-        self.number: int = self._held.getsockname()[1]
+        self._socket = socket.socket()
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._socket.bind(("", 0))
+        self.number: int = self._socket.getsockname()[1]
 
     def release(self) -> None:
-        """Idempotent."""
-        self._held.close()
+        """Frees the port. Idempotent."""
+        self._socket.close()
 
 
 PEER_PORTS = (2888, 3888)
-"""Of a server that has an address of its own: ZooKeeper's usual ones."""
+"""ZooKeeper's usual quorum and election ports, for a server with its own IP address."""
 
 
 @dataclass(frozen=True, slots=True)
 class EnsembleMember:
-    """One server's place in an ensemble. `ports`: of each, in the order of their numbers, that for followers and that for
-    elections; where each has an address of its own, that is in `hosts` instead."""
+    """One server's number, and the addresses of all servers in its ensemble.
+
+    On loopback, `ports` has each server's quorum and election port. Otherwise `hosts` has each server's IP address.
+    """
 
     number: int
-    """From 1, as the file `myid` has it."""
+    """Starts at 1, as in the file `myid`."""
     ports: tuple[tuple[ReservedPort, ReservedPort], ...]
     hosts: tuple[str, ...] = ()
 
     @classmethod
-    def on(cls, hosts: Sequence[str]) -> Sequence[Self]:
-        """All of an ensemble, one on each of these."""
+    def on_hosts(cls, hosts: Sequence[str]) -> Sequence[Self]:
+        """Returns the members of an ensemble with one server on each host."""
         return [cls(number, (), tuple(hosts)) for number in range(1, len(hosts) + 1)]
 
     @classmethod
-    def of(cls, count: int) -> Sequence[Self]:
-        """All of an ensemble of so many."""
+    def on_loopback(cls, count: int) -> Sequence[Self]:
+        """Returns the members of an ensemble of `count` servers on reserved loopback ports."""
         ports = tuple((ReservedPort(), ReservedPort()) for _ in range(count))
         return [cls(number, ports) for number in range(1, count + 1)]
 
     @property
     def peers(self) -> list[str]:
-        """`server.N=HOST:PORT:PORT` of all."""
+        """The `server.N=HOST:PORT:PORT` lines of all members."""
         if self.hosts:
             quorum, election = PEER_PORTS
             return [f"server.{number}={host}:{quorum}:{election}" for number, host in enumerate(self.hosts, 1)]
@@ -67,11 +72,11 @@ class EnsembleMember:
 
     @property
     def configuration(self) -> str:
-        """What one of an ensemble has in its zoo.cfg besides."""
+        """The lines that an ensemble member adds to zoo.cfg."""
         return "\n".join([f"initLimit={INIT_TICKS}", f"syncLimit={SYNC_TICKS}", *self.peers, ""])
 
     def release(self) -> None:
-        """The ports of all: nobody listens there any more."""
+        """Frees the ports of all members."""
         for pair in self.ports:
             for port in pair:
                 port.release()

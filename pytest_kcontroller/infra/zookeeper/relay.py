@@ -1,7 +1,7 @@
-"""A TCP relay to ZooKeeper: it can turn into a black hole, and somebody may hear what passes.
+"""A TCP relay to ZooKeeper that can block traffic and lets an observer read it.
 
-The first is how the fixture `zookeeper` lets a session expire by itself, the second how the sessions of nodes are known
-(cluster/network/session_relays.py), and of programs that are not ours (infra/zk_proxy).
+The `zookeeper` fixture blocks traffic to let a session expire. Observers track the sessions of nodes (cluster/) and of
+programs behind `zk_proxy` (infra/zk_proxy).
 """
 
 from __future__ import annotations
@@ -16,40 +16,41 @@ LOOPBACK = "127.0.0.1"
 
 
 class ConnectionObserver:
-    """Of one connection. This one takes no notice."""
+    """Observes one relayed connection. This base class does nothing."""
 
     def from_client(self, data: bytes) -> None:
-        """The client says this; ZooKeeper has not got it yet."""
+        """Called with data from the client, before it is forwarded."""
 
     def from_server(self, data: bytes) -> None:
-        """ZooKeeper says this; the client has not got it yet."""
+        """Called with data from ZooKeeper, before it is forwarded."""
 
     async def wait_passable(self) -> None:
-        """What was said, in either direction, passes when this returns."""
+        """Awaited before each chunk is forwarded, in either direction."""
 
     def end(self) -> None:
-        """Both directions are over."""
+        """Called when the connection has closed."""
 
 
 class Relay:
-    """Listens on a free port of `host` and passes everything on to `target`, until it is cut.
+    """Listens on a free port of `host` and forwards connections to `target`.
 
-    `witness` makes one for each connection. Who speaks TLS to `target` is the relay, whoever connects to it does not.
+    `observer` creates an observer for each connection. If `access` has TLS, the relay adds it; clients connect in plain
+    text.
     """
 
     def __init__(
         self,
         target: Address,
-        witness: Callable[[], ConnectionObserver] = ConnectionObserver,
+        observer: Callable[[], ConnectionObserver] = ConnectionObserver,
         *,
         access: Access = PLAIN,
         host: str = LOOPBACK,
     ) -> None:
         self._host = host
-        self._target, self._witness, self._access = target, witness, access
+        self._target, self._observer, self._access = target, observer, access
         self._open = asyncio.Event()
         self._open.set()
-        self._refusing = False
+        self._rejecting = False
         self._server: asyncio.Server | None = None
         self._connections: list[asyncio.Task[None]] = []
 
@@ -59,18 +60,18 @@ class Relay:
         return Address(host, port)
 
     def cut(self) -> None:
-        """Connections stay open (new ones are accepted), and nothing passes in either direction."""
+        """Blocks traffic in both directions. Connections stay open, and new ones are accepted."""
         self._open.clear()
 
     def reject_connections(self) -> None:
-        """Connections are closed, new ones at once: whoever has another way takes it."""
-        self._refusing = True
+        """Closes all connections, and new ones on arrival, so that clients fail over to another server."""
+        self._rejecting = True
         for connection in self._connections:
             connection.cancel()
 
     def heal(self) -> None:
-        """What was written meanwhile passes now."""
-        self._refusing = False
+        """Reverts `cut` and `reject_connections`. Blocked data is delivered."""
+        self._rejecting = False
         self._open.set()
 
     async def stop(self) -> None:
@@ -84,48 +85,48 @@ class Relay:
     async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         task = asyncio.current_task()
         assert task is not None
-        if self._refusing:
+        if self._rejecting:
             writer.close()
             return
         self._connections.append(task)
-        witness = self._witness()
+        observer = self._observer()
         try:
             await self._open.wait()
             try:
-                far_reader, far_writer = await self._access.open(self._target)
+                target_reader, target_writer = await self._access.open(self._target)
             except OSError:
                 return
-            ends = [
-                asyncio.ensure_future(self._pump(reader, far_writer, witness, witness.from_client)),
-                asyncio.ensure_future(self._pump(far_reader, writer, witness, witness.from_server)),
+            pumps = [
+                asyncio.ensure_future(self._pump(reader, target_writer, observer, observer.from_client)),
+                asyncio.ensure_future(self._pump(target_reader, writer, observer, observer.from_server)),
             ]
             try:
-                await asyncio.gather(*ends)
+                await asyncio.gather(*pumps)
             except OSError:
                 pass
             finally:
-                for end in ends:
-                    end.cancel()
-                far_writer.close()
+                for pump in pumps:
+                    pump.cancel()
+                target_writer.close()
         except asyncio.CancelledError:
-            pass  # only stop() and refuse() cancel: asyncio would log it for a connection's task
+            pass  # only this class cancels the task, and asyncio would log the error
         finally:
             self._connections.remove(task)
             writer.close()
-            witness.end()
+            observer.end()
 
     async def _pump(
         self,
         reader: asyncio.StreamReader,
         writer: asyncio.StreamWriter,
-        witness: ConnectionObserver,
-        tell: Callable[[bytes], None],
+        observer: ConnectionObserver,
+        notify: Callable[[bytes], None],
     ) -> None:
-        """Passes on until the end; the end itself closes both directions, as ZooKeeper's protocol expects."""
+        """Forwards one direction. End of file closes both directions, as ZooKeeper's protocol expects."""
         while data := await reader.read(65536):
-            tell(data)
+            notify(data)
             await self._open.wait()
-            await witness.wait_passable()
+            await observer.wait_passable()
             writer.write(data)
             await writer.drain()
         await self._open.wait()

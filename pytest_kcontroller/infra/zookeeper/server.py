@@ -1,4 +1,4 @@
-"""What every real ZooKeeper server of ours can be asked, and done to, wherever it runs: embedded.py, container.py."""
+"""The base class of ZooKeeper servers (embedded.py, container.py), and queries with four-letter words."""
 
 from __future__ import annotations
 
@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import StartError
-from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
@@ -24,183 +23,192 @@ from pytest_kcontroller.runtime.timeouts import within
 
 START_S = 30.0
 POLL_S = 0.02
-ANSWER_S = 2.0
+RESPONSE_TIMEOUT_S = 2.0
 
 TICK_MS = 200
-"""Sessions may be 2 to 20 ticks by default: with a short tick the shortest is 400 ms; the longest is set apart."""
-SESSION_LIMIT_MS = MAX_SESSION_MS
+"""The minimum session timeout is two ticks, or 400 ms. The maximum is configured separately."""
 SNAP_COUNT = 1_000_000
-"""So many transactions are in one log file: none of a test is cut off by a snapshot."""
+"""Transactions per log file. It is high so that no snapshot rolls the log during a test."""
 SUPERUSER = "super:kcontroller"
-"""Whom no ACL stops (scheme `digest`): who cleans up after a test that used ACLs. Our servers listen on loopback only."""
+"""A `digest` user that bypasses ACLs, for cleaning up after tests. The servers listen on loopback only."""
 JVM_OPTIONS = (
-    "-Duser.timezone=UTC",  # the times in its log
-    "-Dzookeeper.forceSync=no",  # a test's data need not survive the machine
+    "-Duser.timezone=UTC",  # for the timestamps in its log
+    "-Dzookeeper.forceSync=no",  # test data need not survive a machine crash
     "-Dzookeeper.preAllocSize=1024",  # KiB; the default makes each log file 64 MiB
-    "-Dzookeeper.DigestAuthenticationProvider.superDigest=super:7wHxkVTHmACHWinbDtHH7UdNrFA=",  # of SUPERUSER
+    # the digest of SUPERUSER
+    "-Dzookeeper.DigestAuthenticationProvider.superDigest=super:7wHxkVTHmACHWinbDtHH7UdNrFA=",
 )
 
 
 LOG_HEADER = 16
-"""Bytes, which may end with zeros; ZooKeeper fills a log file with zeros ahead of its writes. A record ends with 0x42."""
+"""The size of a log file's header, which may end in zeros. A record ends in 0x42, followed by preallocated zeros."""
 
 
 @dataclass(frozen=True, slots=True)
 class LogPosition:
-    """In the transaction log: the name of a file, and how many of its bytes are before."""
+    """A position in the transaction log: a file name and a byte offset."""
 
     file: str
     offset: int
 
 
 class ZooKeeper(ABC):
-    """One server, alone or in an ensemble. `txn_log_directory` is where its transaction log files (`log.*`) are, while it
-    runs and after; `log` is what it prints."""
+    """One ZooKeeper server, standalone or in an ensemble.
+
+    `txn_log_directory` holds its transaction log files (`log.*`), also after it exits. `log` holds its output.
+    """
 
     def __init__(self, address: Address, txn_log_directory: Path, log: Path) -> None:
         self.address, self.txn_log_directory, self.log = address, txn_log_directory, log
-        self._wanted = asyncio.Event()
-        """It runs, as far as we know: nobody has ended it."""
+        self._should_run = asyncio.Event()
+        """Set between `launch` and `stop` or `kill`, when an exit would be unexpected."""
 
     async def launch(self) -> None:
-        """Starts it on its data and its port, also once it has been ended; `wait_serving` waits until it is there."""
+        """Starts or restarts the server on its data and port, without waiting; see `wait_serving`."""
         await self._launch()
-        self._wanted.set()
+        self._should_run.set()
 
     async def stop(self) -> None:
-        """Ends the server in good order; its files stay. Idempotent."""
-        self._wanted.clear()
+        """Shuts the server down cleanly and keeps its files. Idempotent."""
+        self._should_run.clear()
         await self._stop()
 
     async def kill(self) -> None:
-        """SIGKILL: it can be launched again."""
-        self._wanted.clear()
+        """Kills the server with SIGKILL. It can be launched again."""
+        self._should_run.clear()
         await self._kill()
 
     @abstractmethod
     async def signal(self, number: signal.Signals) -> None:
-        """To its process: SIGSTOP, SIGCONT."""
+        """Sends a signal, such as SIGSTOP or SIGCONT, to the server's process."""
 
     @abstractmethod
     def process_state(self) -> str | None:
-        """The operating system's letter for its process (T: stopped); None: it has ended."""
+        """Returns "T" if the server is paused, "S" if it runs, and None if it has exited."""
 
     async def wait_ended(self) -> str:
-        """How it ended, once it has by itself: not what was asked for here."""
+        """Waits for the server to exit unexpectedly, not through `stop` or `kill`, and returns a description of the
+        exit.
+        """
         while True:
-            ended, how = await self._wait_ended()
-            if self._wanted.is_set() and ended is self._process_now:
-                return how
-            await self._wanted.wait()
+            ended, reason = await self._wait_ended()
+            if self._should_run.is_set() and ended is self._current_process:
+                return reason
+            await self._should_run.wait()
 
     @property
     @abstractmethod
-    def _process_now(self) -> object:
-        """Its process, or what takes care of it."""
+    def _current_process(self) -> object:
+        """The handle of the current process or container."""
 
     @abstractmethod
-    async def _launch(self) -> None:
-        """See launch."""
+    async def _launch(self) -> None: ...
 
     @abstractmethod
-    async def _stop(self) -> None:
-        """See stop."""
+    async def _stop(self) -> None: ...
 
     @abstractmethod
-    async def _kill(self) -> None:
-        """See kill."""
+    async def _kill(self) -> None: ...
 
     @abstractmethod
     async def _wait_ended(self) -> tuple[object, str]:
-        """Until the process of this moment has ended: that process, and how."""
+        """Waits for the current process to exit. Returns its handle and a description of the exit."""
 
     @abstractmethod
-    def _how_it_ended(self) -> str | None:
-        """None while it runs."""
+    def _exit_reason(self) -> str | None:
+        """Returns a description of the exit, or None while the server runs."""
 
     @property
     @abstractmethod
-    def _by_hand(self) -> str:
-        """Its start, for a shell."""
+    def _shell_command(self) -> str:
+        """The shell command that starts the server, for error messages."""
 
     @property
     def _pid(self) -> int | None:
-        """Of its process; None: it is in a container."""
+        """The server's pid, or None if it runs in a container."""
         return None
 
     async def wait_serving(self) -> None:
-        """Until it serves clients: alone at once, in an ensemble when that has a leader. Raises StartError, and stops it."""
-        patience = Deadline(scaled(START_S), self._pid)
-        limit_s = ANSWER_S / 10  # a port may be open before the server is there to answer: ask again soon
-        while patience.remaining_s:
-            if (ended := self._how_it_ended()) is not None:
-                raise self._not_started(ended, patience)
-            if await self.mode(limit_s) is not None:
+        """Waits until the server serves clients, which in an ensemble needs a leader. Raises StartError; a timeout
+        stops it.
+        """
+        deadline = Deadline(scaled(START_S), self._pid)
+        timeout_s = RESPONSE_TIMEOUT_S / 10  # the port may open before the server responds, so retry quickly at first
+        while deadline.remaining_s:
+            if (ended := self._exit_reason()) is not None:
+                raise self._start_error(ended, deadline)
+            if await self.mode(timeout_s) is not None:
                 return
-            limit_s = min(1.5 * limit_s, ANSWER_S)
+            timeout_s = min(1.5 * timeout_s, RESPONSE_TIMEOUT_S)
             await asyncio.sleep(POLL_S)
-        failed = self._not_started("waiting for its answer to srvr", patience)
+        error = self._start_error("it did not report a mode in response to srvr", deadline)
         await self.stop()
-        raise failed
+        raise error
 
-    def _not_started(self, phase: str, patience: Deadline) -> StartError:
-        return StartError("ZooKeeper", phase=phase, seconds=patience.elapsed_s, log=self.log, command=self._by_hand)
+    def _start_error(self, phase: str, deadline: Deadline) -> StartError:
+        return StartError(
+            "ZooKeeper", phase=phase, seconds=deadline.elapsed_s, log=self.log, command=self._shell_command
+        )
 
-    async def mode(self, limit_s: float = ANSWER_S) -> str | None:
-        """What it says that it is: `standalone`, `leader`, `follower`; None: it does not answer, or serves nobody (one of
-        an ensemble without a majority)."""
-        return await mode_of(self.address, limit_s)
+    async def mode(self, timeout_s: float = RESPONSE_TIMEOUT_S) -> str | None:
+        """Returns `standalone`, `leader` or `follower`, or None if the server does not respond or has no quorum."""
+        return await mode_of(self.address, timeout_s)
 
-    async def four_letter_word(self, word: str, limit_s: float = ANSWER_S) -> str:
-        """The server's answer to `srvr`, `cons`, `dump`, ...; empty if it does not answer."""
-        return await four_letter_word(self.address, word, limit_s)
+    async def four_letter_word(self, word: str, timeout_s: float = RESPONSE_TIMEOUT_S) -> str:
+        """Returns the server's response to `srvr`, `cons`, `dump` and so on, or an empty string if there is none."""
+        return await four_letter_word(self.address, word, timeout_s)
 
     async def version(self) -> str:
-        """As the server itself says, `3.9.3`; "unknown" if it does not."""
+        """Returns the version that the server reports, such as `3.9.3`, or "unknown"."""
         matched = re.match(r"Zookeeper version: (\d[\d.]*\d)", await self.four_letter_word("srvr"))
         return matched.group(1) if matched else "unknown"
 
     async def session_timeouts_ms(self) -> dict[int, int]:
-        """Session id -> negotiated time-out of every connected session, as the server itself says (`cons`)."""
+        """Returns the negotiated timeout of each connected session by id, from `cons`."""
         connections = read_connections(await self.four_letter_word("cons"))
         return {session: connection.timeout_ms for session, connection in connections.items()}
 
     def export_log(self, to: Path, since: LogPosition | None = None) -> None:
-        """Copies the transaction log files into `to`, cut after the last record, without what was logged before `since`."""
+        """Copies the transaction log files into `to`, without zero padding and without the records before `since`."""
         to.mkdir(parents=True, exist_ok=True)
         for file in self._log_files():
-            if since is None or _number(file.name) >= _number(since.file):
-                data, skipped = _written(file), since.offset if since and file.name == since.file else LOG_HEADER
+            if since is None or _first_zxid(file.name) >= _first_zxid(since.file):
+                data, skipped = (
+                    _without_padding(file),
+                    since.offset if since and file.name == since.file else LOG_HEADER,
+                )
                 (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
 
     def log_end(self, known: LogPosition | None = None) -> LogPosition | None:
-        """Where the next transaction is logged. `known` is such a place of before; None: nothing was logged yet."""
+        """Returns the position of the next transaction, or `known` (an earlier position) if there is no log file."""
         files = self._log_files()
-        return LogPosition(files[-1].name, len(_written(files[-1]))) if files else known
+        return LogPosition(files[-1].name, len(_without_padding(files[-1]))) if files else known
 
     def _log_files(self) -> list[Path]:
-        return sorted(self.txn_log_directory.glob("log.*"), key=lambda file: _number(file.name))
+        return sorted(self.txn_log_directory.glob("log.*"), key=lambda file: _first_zxid(file.name))
 
     def take_log(self, to: Path) -> None:
-        """After the server's end: as export_log, and what it was copied from is removed."""
+        """Exports the transaction log and deletes the original. Call it after the server has exited."""
         self.export_log(to)
         shutil.rmtree(self.txn_log_directory, ignore_errors=True)
 
 
-def _written(file: Path) -> bytes:
+def _without_padding(file: Path) -> bytes:
     data = file.read_bytes()
     return data[: max(LOG_HEADER, len(data.rstrip(b"\0")))]
 
 
-def _number(file: str) -> int:
-    """The first zxid that is logged there."""
+def _first_zxid(file: str) -> int:
+    """Returns the first zxid of a log file, from its name."""
     return int(file.removeprefix("log."), 16)
 
 
-async def four_letter_word(address: Address, word: str, limit_s: float = ANSWER_S, access: Access = PLAIN) -> str:
-    """What answers there to `srvr`, `cons`, `dump`, ...; empty if nothing does within `limit_s`, scaled."""
+async def four_letter_word(
+    address: Address, word: str, timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN
+) -> str:
+    """Returns the response to `srvr`, `cons`, `dump` and so on, or an empty string after the (scaled) timeout."""
     try:
-        async with within(scaled(limit_s)):
+        async with within(scaled(timeout_s)):
             reader, writer = await access.open(address)
             try:
                 writer.write(word.encode())
@@ -211,37 +219,41 @@ async def four_letter_word(address: Address, word: str, limit_s: float = ANSWER_
         return ""
 
 
-async def mode_of(address: Address, limit_s: float = ANSWER_S, access: Access = PLAIN) -> str | None:
-    """See ZooKeeper.mode."""
-    answer = await four_letter_word(address, "srvr", limit_s, access)
-    found = re.search(r"^Mode: (\w+)$", answer, re.MULTILINE)
+async def mode_of(address: Address, timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN) -> str | None:
+    """Returns the mode of the server at `address`, as ZooKeeper.mode does."""
+    response = await four_letter_word(address, "srvr", timeout_s, access)
+    found = re.search(r"^Mode: (\w+)$", response, re.MULTILINE)
     return found.group(1) if found else None
 
 
 async def modes_of(
-    servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN
+    servers: Sequence[Address], timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN
 ) -> dict[int, str | None]:
-    """Server, from 1 -> see ZooKeeper.mode."""
-    return dict(enumerate(await asyncio.gather(*(mode_of(server, limit_s, access) for server in servers)), 1))
+    """Returns each server's mode by its number, from 1."""
+    return dict(enumerate(await asyncio.gather(*(mode_of(server, timeout_s, access) for server in servers)), 1))
 
 
-async def find_serving(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> Address:
-    """The quickest server that serves clients. If none does, or there is only one, the first."""
+async def find_serving(
+    servers: Sequence[Address], timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN
+) -> Address:
+    """Returns the first server to report that it serves clients, or `servers[0]` if none does or there is only one."""
     if len(servers) == 1:
         return servers[0]
-    return await _first_to_respond(servers, lambda server: mode_of(server, limit_s, access)) or servers[0]
+    return await _first_to_respond(servers, lambda server: mode_of(server, timeout_s, access)) or servers[0]
 
 
-async def any_responds(servers: Sequence[Address], limit_s: float = ANSWER_S, access: Access = PLAIN) -> bool:
+async def any_responds(
+    servers: Sequence[Address], timeout_s: float = RESPONSE_TIMEOUT_S, access: Access = PLAIN
+) -> bool:
     """Whether any server responds to `srvr`, even if only to reject it."""
-    found = await _first_to_respond(servers, lambda server: four_letter_word(server, "srvr", limit_s, access))
+    found = await _first_to_respond(servers, lambda server: four_letter_word(server, "srvr", timeout_s, access))
     return found is not None
 
 
 async def _first_to_respond(
     servers: Sequence[Address], request: Callable[[Address], Coroutine[Any, Any, str | None]]
 ) -> Address | None:
-    """Asks all servers at once, and does not wait for the others."""
+    """Queries all servers concurrently and returns the first that responds, without waiting for the others."""
     results: asyncio.Queue[Address | None] = asyncio.Queue()
 
     async def send(server: Address) -> None:

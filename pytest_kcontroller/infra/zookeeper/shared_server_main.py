@@ -1,9 +1,8 @@
-"""Keeps the ZooKeeper that all workers of a run share: `python -m [this module] DIRECTORY TELL [IMAGE]`.
+"""The keeper of the shared ZooKeeper server: `python -m [this module] DIRECTORY STATUS_FD [IMAGE]`.
 
-Whoever uses it has a shared lock on a file, which the kernel takes from a process that dies, by SIGKILL too. It is a lock of
-the process (fcntl, not flock), so that no fork of it has it too, which may outlive it. This process is the server's owner,
-and waits for the exclusive lock: nobody uses it any more when it has that. It ends the server then and removes DIRECTORY.
-run_server.py starts it, and reads one JSON line from the descriptor TELL.
+shared_server.py starts it and reads one JSON object from STATUS_FD. Each user holds a shared lock on a file, which the
+kernel releases even after SIGKILL. The lock is per process (fcntl, not flock), so a user's forks do not inherit it. The
+keeper waits for the exclusive lock, then stops the server and removes DIRECTORY.
 """
 
 from __future__ import annotations
@@ -28,8 +27,8 @@ LOG = "zookeeper.log"
 
 
 @dataclass(frozen=True, slots=True)
-class Kept:
-    """A server, and the session id of the process that keeps it."""
+class SharedServerInfo:
+    """The address of the shared server, and the session id of its keeper."""
 
     server: str
     keeper: str
@@ -40,8 +39,8 @@ class Kept:
 
 
 @dataclass(frozen=True, slots=True)
-class NotKept:
-    """Why there is none; with a `phase` it is a StartError's."""
+class StartFailure:
+    """Why the server did not start. If `phase` is set, the error was a StartError."""
 
     what: str
     hint: str
@@ -50,10 +49,10 @@ class NotKept:
     command: str = ""
 
     @classmethod
-    def of(cls, failed: KControllerError) -> NotKept:
-        if isinstance(failed, StartError):
-            return cls(failed.what, failed.remedy, failed.phase, failed.seconds, failed.command)
-        return cls(getattr(failed, "what", str(failed)), getattr(failed, "hint", ""))
+    def of(cls, error: KControllerError) -> StartFailure:
+        if isinstance(error, StartError):
+            return cls(error.what, error.remedy, error.phase, error.seconds, error.command)
+        return cls(getattr(error, "what", str(error)), getattr(error, "hint", ""))
 
     def error(self, log: Path) -> EnvironmentFailure:
         if not self.phase:
@@ -63,28 +62,28 @@ class NotKept:
         )
 
 
-async def keep(directory: Path, tell: int, image: str | None) -> None:
+async def keep(directory: Path, status: int, image: str | None) -> None:
     with (directory / USERS).open("a") as users:
         work = directory / f"server-{session_id()}"
         work.mkdir()
         try:
             server = await Ensemble.start(1, image, work / "data", logs=directory, cleanup=work)
-        except KControllerError as failed:
-            _tell(tell, asdict(NotKept.of(failed)))
-            return  # the files say why
-        _tell(tell, asdict(Kept(server.connect_string, session_id())))
-        fcntl.lockf(users, fcntl.LOCK_EX)  # nothing else is to be done here meanwhile
+        except KControllerError as error:
+            _report(status, asdict(StartFailure.of(error)))
+            return  # keep the logs
+        _report(status, asdict(SharedServerInfo(server.connect_string, session_id())))
+        fcntl.lockf(users, fcntl.LOCK_EX)  # blocks the loop, which has nothing else to do
         await server.stop()
-        if os.fstat(users.fileno()).st_nlink:  # else another keeper has removed it, and it may be somebody's again
-            gone = directory.with_name(f"{directory.name}-{session_id()}")
-            directory.rename(gone)  # at once: who comes now makes another, in which nothing is removed
-            shutil.rmtree(gone, ignore_errors=True)
+        if os.fstat(users.fileno()).st_nlink:  # otherwise another keeper removed it, and the path may be in use again
+            doomed = directory.with_name(f"{directory.name}-{session_id()}")
+            directory.rename(doomed)  # atomic, so that a new user gets a fresh directory
+            shutil.rmtree(doomed, ignore_errors=True)
 
 
-def _tell(descriptor: int, said: dict[str, object]) -> None:
-    """Whoever wanted to know it may have died."""
+def _report(descriptor: int, report: dict[str, object]) -> None:
+    """Sends the report, unless the worker that started the keeper has died."""
     with contextlib.suppress(BrokenPipeError), os.fdopen(descriptor, "w") as file:
-        file.write(json.dumps(said))
+        file.write(json.dumps(report))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Where a ZooKeeper comes from: a JVM of ours (no image), or a container of an image. The one place that chooses."""
+"""Chooses between an embedded ZooKeeper (no image) and one in a container."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
 
 
 def image_of(choice: str, image: str | None, *, option: str = "") -> str | None:
-    """What `--kc-zookeeper` and `--zookeeper` mean: None for `embedded`.
+    """Returns the image that `--kc-zookeeper` or `--zookeeper` selects, or None for `embedded`.
 
-    Raises UsageError if `option` names an image that would not be used.
+    Raises UsageError if `option` gave an image that would not be used.
     """
     if option and image is not None and choice != CONTAINER:
         raise UsageError(f"the image {image} would not be used", where=option, hint="add --zookeeper container")
@@ -25,7 +25,9 @@ def image_of(choice: str, image: str | None, *, option: str = "") -> str | None:
 
 
 def check_zookeeper(image: str | None) -> None:
-    """Raises UsageError or EnvironmentFailure if what a start needs is missing; an image is pulled at the start only."""
+    """Raises UsageError or EnvironmentFailure if Java, the jars or the Docker engine is missing. Does not pull the
+    image.
+    """
     if image is None:
         find_java()
         zookeeper_classpath()
@@ -41,17 +43,19 @@ def make_zookeeper(
     log: Path,
     cleanup: Path | None = None,
     txn_log: Path | None = None,
-    seat: EnsembleMember | None = None,
-    place: NetworkAddress | None = None,
+    member: EnsembleMember | None = None,
+    network: NetworkAddress | None = None,
 ) -> ZooKeeper:
-    """One server, not launched yet: see EmbeddedZooKeeper and ContainerZooKeeper, which alone can be in a `place`."""
+    """Returns a server that is not launched yet. `network` applies only to a container."""
     if image is None:
-        return EmbeddedZooKeeper(directory, log=log, cleanup=cleanup, txn_log=txn_log, seat=seat)
-    return ContainerZooKeeper(image, directory, log=log, cleanup=cleanup, txn_log=txn_log, seat=seat, place=place)
+        return EmbeddedZooKeeper(directory, log=log, cleanup=cleanup, txn_log=txn_log, member=member)
+    return ContainerZooKeeper(
+        image, directory, log=log, cleanup=cleanup, txn_log=txn_log, member=member, network=network
+    )
 
 
 async def start_zookeeper(image: str | None, directory: Path, *, log: Path, txn_log: Path | None = None) -> ZooKeeper:
-    """One alone: see EmbeddedZooKeeper.start and ContainerZooKeeper.start."""
+    """Starts a standalone server; see EmbeddedZooKeeper.start and ContainerZooKeeper.start."""
     if image is None:
         return await EmbeddedZooKeeper.start(directory, log=log, txn_log=txn_log)
     return await ContainerZooKeeper.start(image, directory, log=log, txn_log=txn_log)

@@ -1,4 +1,4 @@
-"""ZooKeeper in a container: what fails says why, and nothing outlives its owner."""
+"""ZooKeeper in a container: failures are explained, and nothing outlives its owner."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from pytest_kcontroller.infra.zookeeper.container import ContainerZooKeeper
 from pytest_kcontroller.runtime.timeouts import within
 
 NO_IMAGE = "127.0.0.1:1/no-such-image:1"
-"""A registry where nobody listens: to pull from it is refused on this machine."""
+"""An image in a registry on a closed loopback port, so pulling it fails without using the network."""
 
 OWNER = """
 import asyncio, sys
@@ -51,11 +51,11 @@ asyncio.run(main())
 """
 
 
-def wait(what: str, check: Callable[[], object], limit_s: float = 30) -> None:
-    deadline = time.monotonic() + scaled(limit_s)  # noqa: TID251  # the time of the test itself
+def wait(what: str, check: Callable[[], object], timeout_s: float = 30) -> None:
+    deadline = time.monotonic() + scaled(timeout_s)  # noqa: TID251  # real time, not the runtime's
     while not check():
         if time.monotonic() > deadline:  # noqa: TID251
-            pytest.fail(f"not within {scaled(limit_s):g} s: {what}")
+            pytest.fail(f"not within {scaled(timeout_s):g} s: {what}")
         time.sleep(0.05)  # noqa: TID251
 
 
@@ -64,15 +64,15 @@ def names(**filters: Any) -> list[str]:
         return [container["Names"][0].lstrip("/") for container in client.api.containers(all=True, **filters)]
 
 
-def mine() -> list[str]:
+def own_containers() -> list[str]:
     return names(filters={"label": f"{SESSION_LABEL}={session_id()}"})
 
 
-def test_a_container_says_whose_it_is_and_is_gone_after_stop(zookeeper_image: str, tmp_path: Path) -> None:
+def test_container_is_labelled_and_removed_on_stop(zookeeper_image: str, tmp_path: Path) -> None:
     async def run() -> None:
         server = await ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
         try:
-            (name,) = mine()
+            (name,) = own_containers()
             with engine() as client:
                 labels = client.containers.get(name).labels
             assert labels[SESSION_LABEL] == session_id()
@@ -83,40 +83,42 @@ def test_a_container_says_whose_it_is_and_is_gone_after_stop(zookeeper_image: st
             await server.stop()
 
     asyncio.run(run())
-    assert mine() == []
+    assert own_containers() == []
     assert "PrepRequestProcessor" in (tmp_path / "log").read_text()
 
 
-def test_a_server_that_ends_at_once_is_a_start_error_with_its_log(zookeeper_image: str, tmp_path: Path) -> None:
+def test_immediate_exit_is_a_start_error_with_the_log(zookeeper_image: str, tmp_path: Path) -> None:
     (tmp_path / "zk" / "data" / "version-2").mkdir(parents=True)
     (tmp_path / "zk" / "data" / "version-2" / "log.1").write_text("not a transaction log")
 
     async def run() -> None:
         await ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
 
-    with pytest.raises(StartError, match=r"the container ended with status [1-9]") as caught:
+    with pytest.raises(StartError, match=r"the container exited with status [1-9]") as caught:
         asyncio.run(run())
     assert "docker run --rm" in caught.value.command
     assert "No snapshot found" in str(caught.value)
-    assert mine() == []
+    assert own_containers() == []
 
 
 @pytest.mark.usefixtures("zookeeper_image")
-def test_an_image_that_cannot_be_had_is_a_start_error(tmp_path: Path) -> None:
+def test_unavailable_image_is_a_start_error(tmp_path: Path) -> None:
     async def run() -> None:
         await ContainerZooKeeper.start(NO_IMAGE, tmp_path / "zk", log=tmp_path / "log")
 
-    with pytest.raises(StartError, match=f"the image {NO_IMAGE} is not here and cannot be pulled") as caught:
+    with pytest.raises(
+        StartError, match=f"the image {NO_IMAGE} is not available locally and cannot be pulled"
+    ) as caught:
         asyncio.run(run())
     assert "--kc-zookeeper-image" in str(caught.value)
-    assert mine() == []
+    assert own_containers() == []
 
 
 @pytest.mark.slow
-def test_no_engine_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_engine_is_a_clear_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     pytest.importorskip("docker")
     monkeypatch.setenv("DOCKER_HOST", f"unix://{tmp_path}/none.sock")
-    with pytest.raises(EnvironmentFailure, match="no Docker engine answers"), engine():
+    with pytest.raises(EnvironmentFailure, match="cannot connect to the Docker engine"), engine():
         pass
 
     log = tmp_path / "log"
@@ -130,7 +132,7 @@ def test_no_engine_is_a_sentence(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
         async def run(start: Callable[[], Awaitable[object]] = start) -> None:
             await start()
 
-        with pytest.raises(StartError, match="no Docker engine answers") as caught:
+        with pytest.raises(StartError, match="cannot connect to the Docker engine") as caught:
             asyncio.run(run())
         assert caught.value.seconds > 0
 
@@ -140,18 +142,18 @@ def test_a_start_that_is_cancelled_leaves_nothing(zookeeper_image: str, tmp_path
         starting = asyncio.ensure_future(
             ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
         )
-        while not mine() and not starting.done():  # noqa: ASYNC110  # the engine tells nobody
+        while not own_containers() and not starting.done():  # noqa: ASYNC110  # there is no event to await
             await asyncio.sleep(0.01)
         starting.cancel()
         with pytest.raises(asyncio.CancelledError):
             await starting
 
     asyncio.run(run())
-    assert mine() == []
+    assert own_containers() == []
 
 
 @pytest.mark.usefixtures("many_open_files")
-def test_a_container_that_ends_by_itself_is_noticed_and_removed(zookeeper_image: str, tmp_path: Path) -> None:
+def test_container_that_exits_is_noticed_and_removed(zookeeper_image: str, tmp_path: Path) -> None:
     async def run() -> None:
         server = await ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
         try:
@@ -163,7 +165,7 @@ def test_a_container_that_ends_by_itself_is_noticed_and_removed(zookeeper_image:
             await server.stop()
 
     asyncio.run(run())
-    assert mine() == []
+    assert own_containers() == []
 
 
 @pytest.fixture
@@ -181,7 +183,7 @@ def owner(zookeeper_image: str, tmp_path: Path) -> Iterator[tuple[subprocess.Pop
         process.stdout.close()
 
 
-def test_kill_9_of_its_owner_leaves_nothing_but_the_witness(
+def test_sigkill_of_the_owner_leaves_only_the_transaction_log(
     owner: tuple[subprocess.Popen[str], str], tmp_path: Path
 ) -> None:
     process, name = owner
@@ -193,10 +195,10 @@ def test_kill_9_of_its_owner_leaves_nothing_but_the_witness(
     assert (tmp_path / "kept" / "version-2").is_dir()
 
 
-def test_what_even_its_guard_left_is_found_and_removed(owner: tuple[subprocess.Popen[str], str]) -> None:
+def test_container_of_a_killed_supervisor_is_found_and_removed(owner: tuple[subprocess.Popen[str], str]) -> None:
     process, name = owner
     (guard,) = subprocess.run(
-        ["pgrep", "-P", str(process.pid), "-f", "container_process"], capture_output=True, text=True, check=True
+        ["pgrep", "-P", str(process.pid), "-f", "container_supervisor"], capture_output=True, text=True, check=True
     ).stdout.split()
     os.kill(int(guard), signal.SIGKILL)
     process.kill()
@@ -209,7 +211,7 @@ def test_what_even_its_guard_left_is_found_and_removed(owner: tuple[subprocess.P
 
 
 def test_a_container_of_another_host_is_left_alone(zookeeper_image: str) -> None:
-    """Its session id means nothing here: it may well be looked after."""
+    """Its session id is meaningless on this host, so its owner may be alive."""
     labels = {SESSION_LABEL: "1-1", HOST_LABEL: "another"}
     with engine() as client:
         container = client.containers.create(zookeeper_image, labels=labels)
@@ -220,7 +222,7 @@ def test_a_container_of_another_host_is_left_alone(zookeeper_image: str) -> None
             container.remove(v=True)
 
 
-def test_what_a_person_types_to_start_it_by_hand() -> None:
+def test_shell_command() -> None:
     spec = ContainerSpec(name="n", image="zookeeper:3.9", port=2181, environment={"A": "b c"})
     assert spec.shell_command == "docker run --rm --publish 127.0.0.1::2181 --env 'A=b c' zookeeper:3.9"
 
@@ -236,17 +238,20 @@ def test_a_process_that_cannot_run_is_an_error(tmp_path: Path, monkeypatch: pyte
         asyncio.run(run())
 
 
-def test_the_engine_does_not_make_a_shared_directory_that_has_gone(
+def test_engine_does_not_recreate_a_removed_bind_mount(
     zookeeper_image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As it has when its owner was killed between the making of a container and its start."""
+    """This happens if the owner is killed between creating a container and starting it."""
     from docker.errors import APIError
 
-    monkeypatch.setenv(VARIABLE, session_id())  # as the process has it that looks after a container
+    monkeypatch.setenv(VARIABLE, session_id())  # as in a container's supervisor
     (shared := tmp_path / "shared").mkdir()
     name, volumes = f"kcontroller-shares-{session_id()}", {str(shared): "/data"}
-    with engine() as client, created(client, ContainerSpec(name=name, image=zookeeper_image, volumes=volumes)) as made:
+    with (
+        engine() as client,
+        created(client, ContainerSpec(name=name, image=zookeeper_image, volumes=volumes)) as container,
+    ):
         shared.rmdir()
         with pytest.raises(APIError):
-            made.start()
+            container.start()
     assert not shared.exists()

@@ -1,4 +1,4 @@
-"""A start has its limit, and what the machine had no core for does not count."""
+"""A Deadline does not count the time that a process waits for a CPU."""
 
 from __future__ import annotations
 
@@ -15,52 +15,50 @@ from pytest_kcontroller.infra.supervision.deadline import MAX_STARVATION_FACTOR,
 LIMIT_S = 0.1
 
 
-async def waited(pid: int | None, limit_s: float = LIMIT_S) -> Deadline:
-    """Until it is over."""
-    patience = Deadline(limit_s, pid)
-    while left_s := patience.remaining_s:  # noqa: ASYNC110 - it is time that is waited for
-        await asyncio.sleep(left_s)
-    return patience
+async def expired(pid: int | None, timeout_s: float = LIMIT_S) -> Deadline:
+    """Waits until a new deadline has expired and returns it."""
+    deadline = Deadline(timeout_s, pid)
+    while remaining_s := deadline.remaining_s:  # noqa: ASYNC110 - waits for time itself
+        await asyncio.sleep(remaining_s)
+    return deadline
 
 
-def test_a_process_that_does_nothing_has_the_limit_and_no_more_than_its_own_waiting() -> None:
+def test_idle_process_gets_the_full_timeout() -> None:
     with subprocess.Popen([sys.executable, "-c", "input()"], stdin=subprocess.PIPE) as idle:
         try:
-            patience = asyncio.run(waited(idle.pid))
+            deadline = asyncio.run(expired(idle.pid))
         finally:
             idle.kill()
-    assert patience.elapsed_s >= LIMIT_S
+    assert deadline.elapsed_s >= LIMIT_S
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(
-    not Path("/proc/self/schedstat").exists(), reason="this kernel does not count what threads wait for"
-)
-def test_a_process_that_had_no_core_has_as_much_longer() -> None:
-    """Two that never rest, on one core: each waits for it about half of the time."""
+@pytest.mark.skipif(not Path("/proc/self/schedstat").exists(), reason="this kernel does not report CPU wait times")
+def test_starved_process_gets_more_time() -> None:
+    """Two busy processes share one core, so each waits about half of the time."""
     (core, *_) = os.sched_getaffinity(0)
     busy = [sys.executable, "-c", f"import os; os.sched_setaffinity(0, [{core}])\nwhile True: pass"]
     with subprocess.Popen(busy) as first, subprocess.Popen(busy) as second:
         try:
-            asyncio.run(waited(None, 1.0))  # both have begun, and waited for each other
-            patience = asyncio.run(waited(first.pid))
+            asyncio.run(expired(None, 1.0))  # let both start and compete
+            deadline = asyncio.run(expired(first.pid))
         finally:
             first.kill()
             second.kill()
-    assert patience.elapsed_s > 1.5 * LIMIT_S
-    assert patience.remaining_s == 0
+    assert deadline.elapsed_s > 1.5 * LIMIT_S
+    assert deadline.remaining_s == 0
 
 
-def test_nobody_waits_for_ever() -> None:
+def test_extension_is_capped() -> None:
     async def main() -> None:
-        patience = Deadline(LIMIT_S, os.getpid())
-        patience._began_s -= MAX_STARVATION_FACTOR * LIMIT_S
-        assert patience.remaining_s == 0
+        deadline = Deadline(LIMIT_S, os.getpid())
+        deadline._start_s -= MAX_STARVATION_FACTOR * LIMIT_S
+        assert deadline.remaining_s == 0
 
     asyncio.run(main())
 
 
-def test_a_process_that_has_ended_has_waited_for_nothing() -> None:
+def test_deadline_of_an_exited_process_expires() -> None:
     with subprocess.Popen([sys.executable, "-c", ""]) as ended:
         ended.wait()
-    assert asyncio.run(waited(ended.pid)).seconds >= LIMIT_S
+    assert asyncio.run(expired(ended.pid)).elapsed_s >= LIMIT_S

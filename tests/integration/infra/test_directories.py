@@ -1,4 +1,4 @@
-"""A temporary directory goes with its owner, however that ends, and whether or not anything runs there."""
+"""A temporary directory is removed however its owner exits, whether or not a child uses it."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ def made(name):
     return directory / "below" / name
 
 """
-"""Makes directories below its first argument, and leaves them there."""
+"""Creates directories under its first argument and does not remove them."""
 
 ENDS = {
-    "by itself": "made('one'); made('two')",
+    "normally": "made('one'); made('two')",
     "by SIGKILL": "made('one'); made('two'); os.kill(os.getpid(), signal.SIGKILL)",
     "by os._exit": "made('one'); os._exit(0)",
     "in a fork": "made('one'); os.fork() or made('two'); os.kill(os.getpid(), signal.SIGKILL)",
@@ -50,14 +50,17 @@ os.kill(os.getpid(), signal.SIGKILL)
 
 
 @pytest.mark.parametrize("ends", ENDS)
-def test_they_go_however_their_owner_ends(tmp_path: Path, ends: str) -> None:
+def test_removed_however_the_owner_exits(tmp_path: Path, ends: str) -> None:
     with subprocess.Popen([sys.executable, "-c", OWNER + ENDS[ends], str(tmp_path)]) as owner:
         status = owner.wait(scaled(LIMIT_S))
-    if ends == "by itself":  # then it waits for the guard
+    if ends == "normally":  # a normal exit waits for the guard
         assert list(tmp_path.iterdir()) == []
-    assert status == (0 if ends in ("by itself", "by os._exit") else -signal.SIGKILL)
+    assert status == (0 if ends in ("normally", "by os._exit") else -signal.SIGKILL)
     until("the directories are gone", lambda: not list(tmp_path.iterdir()))
-    until("the guard is gone", lambda: not [left for left in leftovers() if left.session.startswith(f"{owner.pid}-")])
+    until(
+        "the guard is gone",
+        lambda: not [leftover for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")],
+    )
 
 
 WITH_A_CHILD = """
@@ -74,8 +77,8 @@ asyncio.run(main())
 """
 
 
-def test_one_goes_that_a_child_has_made_again_after_the_guard_was_done(tmp_path: Path) -> None:
-    """Who writes a file makes the directories above it. The guard has ended before, here: so it is first for certain."""
+def test_removed_if_a_child_recreates_it_after_the_guard_finished(tmp_path: Path) -> None:
+    """A child that writes a file recreates its parents. The guard is killed first here, to make the order certain."""
     command = [sys.executable, "-c", OWNER + WITH_A_CHILD, str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as owner:
         try:
@@ -89,7 +92,7 @@ def test_one_goes_that_a_child_has_made_again_after_the_guard_was_done(tmp_path:
     until("the directory is gone", lambda: not list(tmp_path.iterdir()))
 
 
-def test_one_goes_with_its_block() -> None:
+def test_session_directory_is_removed_after_its_block() -> None:
     with session_directory() as directory:
         (directory / "below").mkdir()
         (directory / "below" / "file").write_text("x")
@@ -100,7 +103,7 @@ def test_one_goes_with_its_block() -> None:
     assert not directory.exists()
 
 
-def test_one_guard_does_for_all_and_another_replaces_it(tmp_path: Path) -> None:
+def test_guard_is_shared_and_replaced_if_killed(tmp_path: Path) -> None:
     new_directory(tmp_path)
     until("a guard runs", lambda: bool(guards()))
     (guard,) = guards()
@@ -115,20 +118,22 @@ def test_one_guard_does_for_all_and_another_replaces_it(tmp_path: Path) -> None:
     assert second != guard
 
 
-def test_one_that_cannot_be_made_says_why(tmp_path: Path) -> None:
-    with pytest.raises(EnvironmentFailure, match=r"no temporary directory could be made: .*No such file") as failed:
+def test_creation_failure_gives_the_reason(tmp_path: Path) -> None:
+    with pytest.raises(EnvironmentFailure, match=r"cannot create a temporary directory: .*No such file") as failed:
         new_directory(tmp_path / "not" / "there")
     assert str(tmp_path / "not" / "there") in str(failed.value)
 
 
 def guards() -> list[psutil.Process]:
-    """Of this process."""
-    found = [left for left in leftovers() if left.session == session_id() and left.command.endswith(" -1 --")]
-    return [psutil.Process(left.pid) for left in found]
+    """Returns this process's directory guards."""
+    found = [
+        leftover for leftover in leftovers() if leftover.session == session_id() and leftover.command.endswith(" -1 --")
+    ]
+    return [psutil.Process(leftover.pid) for leftover in found]
 
 
 def until(what: str, check: Callable[[], object]) -> None:
-    ends = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # the time of the test itself
+    deadline = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # real time, not the runtime's
     while not check():
-        assert time.monotonic() < ends, f"not within {scaled(LIMIT_S):g} s: {what}"  # noqa: TID251
+        assert time.monotonic() < deadline, f"not within {scaled(LIMIT_S):g} s: {what}"  # noqa: TID251
         time.sleep(0.02)  # noqa: TID251

@@ -82,7 +82,7 @@ def test_the_engine_of_the_current_context_is_used(use_context, mock_url):
 
 def test_an_unreachable_context_is_named_in_the_error(use_context, tmp_path):
     use_context(f"unix://{tmp_path}/none.sock")
-    with pytest.raises(EnvironmentFailure, match="no Docker engine answers") as caught, engine():
+    with pytest.raises(EnvironmentFailure, match="cannot connect to the Docker engine") as caught, engine():
         pass
     assert caught.value.where.endswith(f"{tmp_path}/none.sock")
 

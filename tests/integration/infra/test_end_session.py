@@ -1,4 +1,4 @@
-"""A session is closed by a second client, whatever its owner does meanwhile."""
+"""A second client closes a session, even while the owner competes for it."""
 
 from __future__ import annotations
 
@@ -21,27 +21,28 @@ LIMIT_S = 10
 
 
 async def opened(zookeeper: TestZooKeeper, by: Address | None = None) -> tuple[KazooSession, asyncio.Event]:
-    """A session, and what is set when its owner has been told that it expired."""
-    over = asyncio.Event()
+    """Returns a session, and an event that is set when its owner learns that it expired."""
+    expired = asyncio.Event()
     connector = KazooConnector(f"{by or zookeeper.server}{zookeeper.chroot}", timeout_ms=30_000)
-    session = await connector.open(lambda _: over.set() if session.state == SessionState.EXPIRED else None)
+    session = await connector.open(lambda _: expired.set() if session.state == SessionState.EXPIRED else None)
     await session.submit(Create("/of-this-session", ephemeral=True))
-    return session, over
+    return session, expired
 
 
 @pytest.mark.parametrize(
     ("phase", "what"),
-    [("request", "is cut off before it has asked"), ("reply", "is cut off before it hears the answer")],
+    [("request", "cut before the request"), ("reply", "cut before the response")],
 )
-def test_a_second_client_that_loses_its_connection_closes_the_session_all_the_same(
+def test_close_is_retried_after_a_lost_connection(
     zookeeper: TestZooKeeper, cutting_proxy: Any, phase: str, what: str
 ) -> None:
-    """What the session's owner does when it resumes it first: ZooKeeper closes the other one's connection. The owner itself
-    is kept from doing so besides."""
+    """ZooKeeper drops the closing connection if the owner resumes the session first. A proxy simulates that here, while
+    the real owner is blocked.
+    """
 
     async def main() -> None:
         async with cutting_proxy(zookeeper.server) as owners, cutting_proxy(zookeeper.server) as proxy:
-            session, over = await opened(zookeeper, owners.address)
+            session, expired = await opened(zookeeper, owners.address)
             try:
                 async with within(scaled(LIMIT_S)):
                     owners.hold()
@@ -51,31 +52,31 @@ def test_a_second_client_that_loses_its_connection_closes_the_session_all_the_sa
                     assert proxy.cuts == 1, what
                     assert len(proxy.handshakes) > 1
                     assert {*proxy.handshakes} == {session.session_id}
-                    await over.wait()
+                    await expired.wait()
             finally:
                 await session.close()
 
     asyncio.run(main())
 
 
-def test_a_session_that_has_ended_before_is_an_error(zookeeper: TestZooKeeper) -> None:
+def test_already_ended_session_is_an_error(zookeeper: TestZooKeeper) -> None:
     async def main() -> None:
-        session, _over = await opened(zookeeper)
+        session, _expired = await opened(zookeeper)
         await session.close()
-        with pytest.raises(EnvironmentFailure, match="it had ended before the second client could resume it"):
+        with pytest.raises(EnvironmentFailure, match="the session had already ended"):
             await close_session(zookeeper.server, session.session_id, session.password, timeout_s=scaled(LIMIT_S))
 
     asyncio.run(main())
 
 
-def test_a_server_that_closes_each_connection_is_an_error_in_time() -> None:
+def test_times_out_if_the_server_closes_every_connection() -> None:
     async def main() -> None:
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             writer.close()
 
         server = await asyncio.start_server(accept, "127.0.0.1", 0)
         async with server:
-            with pytest.raises(EnvironmentFailure, match=r"could not close it within 0.2 s"):
+            with pytest.raises(EnvironmentFailure, match=r"could not close the session within 0.2 s"):
                 await close_session(Address(*server.sockets[0].getsockname()[:2]), 7, b"x" * 16, timeout_s=0.2)
 
     asyncio.run(main())

@@ -1,4 +1,4 @@
-"""A program of ours is a fork of a process that has imported it, and nobody can tell: neither it nor its owner."""
+"""A program forked from the fork server is indistinguishable from a new process."""
 
 from __future__ import annotations
 
@@ -46,32 +46,34 @@ def probe(tmp_path: Path, end: str = "") -> list[str]:
     return [sys.executable, "-m", "of_the_test", "an argument", "-x"]
 
 
-async def ended(tmp_path: Path, name: str, end: str = "", **env: str) -> tuple[int, list[str]]:
-    """Status and lines of a program that has ended by itself."""
+async def run_probe(tmp_path: Path, name: str, end: str = "", **env: str) -> tuple[int, list[str]]:
+    """Runs the probe program and returns its exit status and output lines."""
     log = tmp_path / f"{name}.log"
     child = await Supervised.start(name, probe(tmp_path, end), log=log, cwd=tmp_path, env=env, forkable=True)
     async with within(scaled(LIMIT_S)):
         return await child.wait(), log.read_text().splitlines()
 
 
-def said(lines: list[str]) -> dict[str, Any]:
+def parse_probe(lines: list[str]) -> dict[str, Any]:
     found: dict[str, Any] = json.loads(lines[0])
     found["environment"].pop(forked.VARIABLE, None)
     return found
 
 
-def test_a_fork_finds_what_a_program_of_its_own_finds(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_fork_sees_the_same_state_as_a_new_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KC_OURS", "as it is now")
 
     async def both() -> list[tuple[int, list[str]]]:
-        return [await ended(tmp_path, name, **{forked.VARIABLE: says}) for name, says in (("own", "0"), ("fork", "1"))]
+        return [
+            await run_probe(tmp_path, name, **{forked.VARIABLE: value}) for name, value in (("own", "0"), ("fork", "1"))
+        ]
 
     (own_status, own), (fork_status, fork) = asyncio.run(both())
-    assert said(fork) == said(own)
+    assert parse_probe(fork) == parse_probe(own)
     assert own_status == fork_status == 0
-    assert said(fork)["cmdline"] == probe(tmp_path)
-    assert said(fork)["environment"]["KC_OURS"] == "as it is now"
-    assert fork[1] != own[1], "both drew the same number"
+    assert parse_probe(fork)["cmdline"] == probe(tmp_path)
+    assert parse_probe(fork)["environment"]["KC_OURS"] == "as it is now"
+    assert fork[1] != own[1], "both generated the same random number"
 
 
 @pytest.mark.parametrize(
@@ -86,26 +88,26 @@ def test_a_fork_finds_what_a_program_of_its_own_finds(tmp_path: Path, monkeypatc
         ("import csv; csv.left = open(os.dup(1), 'w'); csv.left.write('not flushed')", 0, "not flushed"),
     ],
 )
-def test_a_fork_ends_as_a_program_of_its_own(tmp_path: Path, end: str, status: int, last: str | None) -> None:
-    ended_with, lines = asyncio.run(ended(tmp_path, "fork", end))
+def test_fork_exits_like_a_new_process(tmp_path: Path, end: str, status: int, last: str | None) -> None:
+    ended_with, lines = asyncio.run(run_probe(tmp_path, "fork", end))
     assert ended_with == status
     assert last is None or last in lines
 
 
-def test_forks_draw_numbers_of_their_own(tmp_path: Path) -> None:
+def test_forks_have_independent_random_state(tmp_path: Path) -> None:
     async def two() -> list[str]:
-        return [(await ended(tmp_path, name))[1][1] for name in ("one", "other")]
+        return [(await run_probe(tmp_path, name))[1][1] for name in ("one", "other")]
 
     one, other = asyncio.run(two())
     assert one != other
 
 
 @pytest.mark.slow
-def test_another_environment_is_another_fork_server(tmp_path: Path) -> None:
-    """What Python or a library reads at its start is as it is for a program of its own."""
+def test_changed_environment_starts_a_new_fork_server(tmp_path: Path) -> None:
+    """Variables that Python or a library reads at start-up take effect as in a new process."""
 
     async def seeds() -> list[str]:
-        found = [await ended(tmp_path, seed, "print(hash('x'))", PYTHONHASHSEED=seed) for seed in ("1", "2", "1")]
+        found = [await run_probe(tmp_path, seed, "print(hash('x'))", PYTHONHASHSEED=seed) for seed in ("1", "2", "1")]
         return [lines[2] for _, lines in found]
 
     first, second, again = asyncio.run(seeds())
@@ -113,15 +115,15 @@ def test_another_environment_is_another_fork_server(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_fork_has_the_umask_and_the_limits_that_its_owner_has_then(tmp_path: Path) -> None:
+def test_fork_has_the_owners_current_umask_and_limits(tmp_path: Path) -> None:
     kind, umask = resource.RLIMIT_NOFILE, os.umask(0o022)
     limits = resource.getrlimit(kind)
 
     async def before_and_after() -> list[dict[str, Any]]:
-        before = said((await ended(tmp_path, "before"))[1])
+        before = parse_probe((await run_probe(tmp_path, "before"))[1])
         os.umask(0o027)
         resource.setrlimit(kind, (limits[0] - 1, limits[1]))
-        return [before, said((await ended(tmp_path, "after"))[1])]
+        return [before, parse_probe((await run_probe(tmp_path, "after"))[1])]
 
     try:
         before, after = asyncio.run(before_and_after())
@@ -134,18 +136,22 @@ def test_a_fork_has_the_umask_and_the_limits_that_its_owner_has_then(tmp_path: P
 
 @pytest.mark.slow
 @pytest.mark.parametrize("how", [signal.SIGKILL, signal.SIGSTOP])
-def test_a_fork_server_that_is_ended_or_stopped_costs_nothing_but_time(
+def test_killed_or_paused_fork_server_is_replaced(
     tmp_path: Path, how: signal.Signals, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def again() -> int:
-        before, _ = await ended(tmp_path, "before")
-        servers = [left.pid for left in leftovers() if left.session == session_id() and "fork_server" in left.command]
+        before, _ = await run_probe(tmp_path, "before")
+        servers = [
+            leftover.pid
+            for leftover in leftovers()
+            if leftover.session == session_id() and "fork_server" in leftover.command
+        ]
         for server in servers:
             os.kill(server, how)
         assert servers
         if how is signal.SIGSTOP:
-            monkeypatch.setattr("pytest_kcontroller.infra.supervision.processes.FORK_S", 0.5)
-        after, _ = await ended(tmp_path, "after")
+            monkeypatch.setattr("pytest_kcontroller.infra.supervision.processes.FORK_TIMEOUT_S", 0.5)
+        after, _ = await run_probe(tmp_path, "after")
         assert not any(psutil.pid_exists(server) for server in servers)
         return before + after
 
@@ -174,7 +180,9 @@ def test_sigkill_of_the_owner_ends_forks_and_the_fork_server(tmp_path: Path) -> 
     with subprocess.Popen([sys.executable, "-c", OWNER, str(tmp_path)], stdout=subprocess.PIPE, text=True) as owner:
         assert owner.stdout is not None
         pids = [*map(int, owner.stdout.readline().split())]
-        mine = [psutil.Process(left.pid) for left in leftovers() if left.session.startswith(f"{owner.pid}-")]
+        mine = [
+            psutil.Process(leftover.pid) for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")
+        ]
         owner.kill()
     assert {process.pid for process in mine} > {*pids}
     assert len(mine) == 3, "the program, its supervisor and the fork server"

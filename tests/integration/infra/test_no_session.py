@@ -1,4 +1,4 @@
-"""A server that gives no session is told by what it does: nobody, full, TLS only, silent, another program."""
+"""Diagnosing a server that grants no session: unreachable, full, TLS-only, silent, or not ZooKeeper."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ from pytest_kcontroller.model.cluster import Address
 Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
 
 
-def why(serve: Serve, context: ssl.SSLContext | None = None) -> str:
-    """What is said of a server that serves a connection so."""
+def diagnose(serve: Serve, context: ssl.SSLContext | None = None) -> str:
+    """Returns the diagnosis of a server that handles connections with `serve`."""
 
     async def main() -> str:
         async def served(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -35,10 +35,10 @@ def why(serve: Serve, context: ssl.SSLContext | None = None) -> str:
 
 
 async def close(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """As ZooKeeper when it has too many connections of one host, and a proxy without an upstream."""
+    """Closes immediately, like a ZooKeeper at its connection limit or a proxy without an upstream."""
 
 
-async def say_nothing(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def stay_silent(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     while await reader.read(100):
         pass
 
@@ -55,29 +55,29 @@ async def not_serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) 
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("serve", "said"),
+    ("serve", "expected"),
     [
         (
             close,
-            "it accepts connections and closes them at once: a ZooKeeper that is full (maxClientCnxns; this process has",
+            "the server closes connections immediately: it is a ZooKeeper at its limit (maxClientCnxns; this process has",
         ),
-        (say_nothing, "it accepts connections and says nothing"),
-        (speak_http, "asked for its state (srvr) it says: HTTP/1.1 400 Bad Request"),
-        (not_serve, "asked for its state (srvr) it says: This ZooKeeper instance is not currently serving requests"),
+        (stay_silent, "the server accepts connections but does not respond"),
+        (speak_http, "the server's response to srvr is: HTTP/1.1 400 Bad Request"),
+        (not_serve, "the server's response to srvr is: This ZooKeeper instance is not currently serving requests"),
     ],
 )
-def test_what_it_does_is_said(serve: Serve, said: str) -> None:
-    assert why(serve).startswith(said)
+def test_diagnosis_describes_the_behaviour(serve: Serve, expected: str) -> None:
+    assert diagnose(serve).startswith(expected)
 
 
-def test_nobody_is_there() -> None:
-    assert asyncio.run(why_no_session(Address("127.0.0.1", 1))).startswith("nobody can be reached there: ")
+def test_closed_port() -> None:
+    assert asyncio.run(why_no_session(Address("127.0.0.1", 1))).startswith("cannot connect: ")
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(shutil.which("openssl") is None, reason="a certificate is made by openssl")
-def test_a_server_that_speaks_tls_only(tmp_path: Path) -> None:
-    made = [
+@pytest.mark.skipif(shutil.which("openssl") is None, reason="needs openssl to create a certificate")
+def test_tls_only_server(tmp_path: Path) -> None:
+    command = [
         "openssl",
         "req",
         "-x509",
@@ -91,7 +91,7 @@ def test_a_server_that_speaks_tls_only(tmp_path: Path) -> None:
         "-out",
         "pem",
     ]
-    subprocess.run(made, cwd=tmp_path, check=True, capture_output=True)
+    subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(tmp_path / "pem", tmp_path / "key")
-    assert why(say_nothing, context).startswith("it speaks TLS, and is asked without")
+    assert diagnose(stay_silent, context).startswith("the server requires TLS, which is not configured")

@@ -1,4 +1,4 @@
-"""Which toxiproxy server: a setting, and what the run's history says of it."""
+"""Choosing the toxiproxy server, and how a run records the choice."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ from tests.tools.toxiproxy_servers import REAL, embedded
 
 
 @pytest.fixture(autouse=True)
-def nothing_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def no_configured_server(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in (CHOICE_VARIABLE, URL_VARIABLE):
         monkeypatch.delenv(name, raising=False)
 
 
 @pytest.mark.parametrize(
-    ("said", "choice"),
+    ("value", "choice"),
     [
         ("embedded", ServerChoice("embedded")),
         ("container", ServerChoice("container", IMAGE)),
@@ -45,12 +45,12 @@ def nothing_said(monkeypatch: pytest.MonkeyPatch) -> None:
         ("http://127.0.0.1:8474/", ServerChoice("url", "http://127.0.0.1:8474")),
     ],
 )
-def test_the_environment_says_which(said: str, choice: ServerChoice, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(CHOICE_VARIABLE, said)
+def test_environment_selects_the_server(value: str, choice: ServerChoice, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv(CHOICE_VARIABLE, value)
     assert configured_server() == choice
 
 
-def test_nonsense_is_refused_where_it_was_said(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_invalid_choice_names_the_variable(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(CHOICE_VARIABLE, "127.0.0.1:8474")
     with pytest.raises(UsageError, match=r"\$KCONTROLLER_TOXIPROXY.*must be embedded, path, container"):
         configured_server()
@@ -71,20 +71,22 @@ http.server.HTTPServer(("127.0.0.1", int(sys.argv[sys.argv.index("-port") + 1]))
 """
 
 
-def test_a_server_that_is_too_old_is_told_so_at_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """As the real ones before 2.7 say their version, and the newest on Docker Hub is 2.1.4."""
+def test_old_server_is_rejected_immediately(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Servers before 2.7 report their version as plain text, and the newest on Docker Hub is 2.1.4."""
     binary = tmp_path / "toxiproxy-server"
     binary.write_text(OLD.format(python=sys.executable))
     binary.chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path), prepend=":")
     monkeypatch.setenv(CHOICE_VARIABLE, "path")
-    monkeypatch.setattr(proxy_server, "START_S", float("inf"))  # it need not wait for it
-    with pytest.raises(StartError, match=r"not start: this is no toxiproxy of 2\.7 or newer; it said '2\.6\.0'") as old:
+    monkeypatch.setattr(proxy_server, "START_S", float("inf"))  # the error must not depend on the timeout
+    with pytest.raises(
+        StartError, match=r"not start: the server is not toxiproxy 2\.7 or newer; it responded '2\.6\.0'"
+    ) as old:
         asyncio.run(find_server(tmp_path / "log", 0))
-    assert "  -> another one: --kc-toxiproxy" in str(old.value)
+    assert "  -> choose another server with --kc-toxiproxy" in str(old.value)
 
 
-def test_the_history_says_which(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_versions_describes_each_kind_of_server(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv(CHOICE_VARIABLE, "embedded")
     assert proxy_server.versions(configured_server()) == {"toxiproxy": "embedded"}
     with embedded() as server:
@@ -103,15 +105,15 @@ def test_the_history_says_which(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
 
 @pytest.fixture
 def image_with_toxiproxy(zookeeper_image: str) -> Iterator[str]:
-    """As the published one, of the real server's binary."""
+    """Builds an image like the published one from the real server's binary."""
     if REAL is None:
         pytest.skip("no real toxiproxy server")
     name, context = f"kcontroller-toxiproxy:{os.getpid()}", io.BytesIO()
     with tarfile.open(fileobj=context, mode="w") as files:
-        said = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
+        dockerfile = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
         entry = tarfile.TarInfo("Dockerfile")
-        entry.size = len(said)
-        files.addfile(entry, io.BytesIO(said))
+        entry.size = len(dockerfile)
+        files.addfile(entry, io.BytesIO(dockerfile))
         files.add(REAL, "server")
     context.seek(0)
     with engine() as client:
@@ -120,9 +122,9 @@ def image_with_toxiproxy(zookeeper_image: str) -> Iterator[str]:
         client.images.remove(name, force=True)
 
 
-def ours() -> list[str]:
-    """Containers that this process left."""
-    return [left.name for left in leftover_containers() if f"-toxiproxy-{session_id()}-" in left.name]
+def own_containers() -> list[str]:
+    """Returns this process's toxiproxy containers."""
+    return [leftover.name for leftover in leftover_containers() if f"-toxiproxy-{session_id()}-" in leftover.name]
 
 
 def test_a_server_in_a_container(image_with_toxiproxy: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -133,18 +135,18 @@ def test_a_server_in_a_container(image_with_toxiproxy: str, tmp_path: Path, monk
         try:
             await links.cut("0", "zookeeper", "zk")
             assert {toxic["type"] for toxic in await links.toxics("0", "zookeeper", "zk")} == {"timeout"}
-            assert len(ours()) == 1
+            assert len(own_containers()) == 1
         finally:
             await links.stop()
 
     asyncio.run(cut())
-    assert ours() == []
+    assert own_containers() == []
 
 
-def test_an_image_that_cannot_be_had_is_a_start_error(
+def test_unavailable_image_is_a_start_error(
     zookeeper_image: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv(CHOICE_VARIABLE, "container=127.0.0.1:1/no-such-image:1")  # nobody listens there
+    monkeypatch.setenv(CHOICE_VARIABLE, "container=127.0.0.1:1/no-such-image:1")  # a closed port
     with pytest.raises(StartError, match=r"toxiproxy did not start: the image .* cannot be pulled"):
         asyncio.run(find_server(tmp_path / "log", 0))
-    assert ours() == []
+    assert own_containers() == []

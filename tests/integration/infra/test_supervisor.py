@@ -1,4 +1,4 @@
-"""Supervised processes: they die with their owner, and say how they ended."""
+"""Supervised processes die with their owner and report their exit status."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ async def until(what: str, check: Callable[[], object]) -> None:
 
 
 def status(pid: int) -> str:
-    """Empty: it is gone (a zombie that nobody has reaped yet is gone too)."""
+    """Returns the process's status, or an empty string if it has exited or is a zombie."""
     try:
         found: str = psutil.Process(pid).status()
     except psutil.NoSuchProcess:
@@ -113,7 +113,9 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
         supervisors = [child.pid for child in psutil.Process(owner.pid).children()]
         assert len(supervisors) == 4
         assert all(status(pid) for pid in pids)
-        assert {pid for pid in pids if any(left.pid == pid and left.owner_lives for left in leftovers())} == set(pids)
+        assert {
+            pid for pid in pids if any(leftover.pid == pid and leftover.owner_lives for leftover in leftovers())
+        } == set(pids)
         assert (tmp_path / "trash" / "file").exists()
     finally:
         owner.kill()
@@ -121,7 +123,7 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
     for pid in pids + supervisors:
         await until(f"{pid} of {pids} and {supervisors} is gone", lambda pid=pid: not status(pid))
     await until("the directory is gone", lambda: not (tmp_path / "trash").exists())
-    assert not [left for left in leftovers() if left.session.startswith(f"{owner.pid}-")]
+    assert not [leftover for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")]
 
 
 @pytest.mark.parametrize("started", [1, 2, 4, 7])
@@ -132,7 +134,7 @@ async def test_sigkill_of_the_owner_while_it_starts_children_leaves_nothing(tmp_
         await until("the directory is made", lambda: filled(tmp_path / "directory"))
         directory = Path((tmp_path / "directory").read_text().strip())
         assert directory.is_dir()
-        # The guard of the directory is one of them.
+        # One of the children is the directory guard.
         await until("some run", lambda: len(psutil.Process(owner.pid).children()) > started)
     finally:
         owner.kill()
@@ -151,7 +153,7 @@ def pipes(pid: int) -> dict[str, str]:
         try:
             if (name := str(fd.readlink())).startswith("pipe:"):
                 held[name] = "w" if fd.lstat().st_mode & 0o200 else "r"
-        except FileNotFoundError:  # the one that listed them
+        except FileNotFoundError:  # the descriptor used for the listing
             continue
     return held
 
@@ -175,7 +177,7 @@ async def test_no_sibling_holds_a_pipe_of_another(tmp_path: Path) -> None:
 
 
 @asyncio_run
-async def test_a_child_takes_sigpipe_as_a_process_from_a_shell_does(tmp_path: Path) -> None:
+async def test_sigpipe_has_its_default_action(tmp_path: Path) -> None:
     child = await Supervised.start("cat", ["sh", "-c", "yes | head -1; kill -PIPE $$"], log=tmp_path / "log")
     assert await child.wait() == -signal.SIGPIPE
     assert (tmp_path / "log").read_text() == "y\n"
@@ -196,13 +198,13 @@ async def test_the_status_is_the_commands_own(tmp_path: Path, script: str, code:
     assert await child.wait() == code
     assert child.returncode == code
     assert (tmp_path / "log").read_text() == "out\nerr\n"
-    child.signal(signal.SIGTERM)  # nothing is there any more
+    child.signal(signal.SIGTERM)  # it has already exited
     assert await child.stop(0) == code
     assert await child.kill() == code
 
 
 @asyncio_run
-async def test_a_command_that_does_not_exist_ends_with_127_and_says_so(tmp_path: Path) -> None:
+async def test_missing_command_exits_with_127_and_logs_it(tmp_path: Path) -> None:
     child = await Supervised.start("none", ["no-such-command-of-ours", "x"], log=tmp_path / "log")
     assert await child.wait() == 127
     assert (tmp_path / "log").read_text() == "no-such-command-of-ours: No such file or directory\n"
@@ -212,7 +214,7 @@ async def test_a_command_that_does_not_exist_ends_with_127_and_says_so(tmp_path:
 async def test_stop_is_sigterm_even_for_a_stopped_process(tmp_path: Path) -> None:
     child = await Supervised.start("sleeper", ["sleep", "600"], log=tmp_path / "log")
     child.signal(signal.SIGSTOP)
-    os.kill(child._supervisor, signal.SIGSTOP)  # as `pkill -STOP -f NAME` does, which finds both
+    os.kill(child._supervisor, signal.SIGSTOP)  # a SIGSTOP by command line matches both
     await until("it is stopped", lambda: status(child.pid) == psutil.STATUS_STOPPED)
     assert child.returncode is None
     assert await child.stop(scaled(LIMIT_S)) == -signal.SIGTERM
@@ -220,7 +222,7 @@ async def test_stop_is_sigterm_even_for_a_stopped_process(tmp_path: Path) -> Non
 
 @pytest.mark.usefixtures("many_open_files")
 @asyncio_run
-async def test_an_owner_with_many_open_files_starts_and_stops_it_as_ever(tmp_path: Path) -> None:
+async def test_owner_with_many_open_files(tmp_path: Path) -> None:
     child = await Supervised.start("sleeper", ["sleep", "600"], log=tmp_path / "log")
     assert await child.stop(scaled(LIMIT_S)) == -signal.SIGTERM
     assert not (tmp_path / "log").read_text()
@@ -236,7 +238,7 @@ async def test_stop_kills_the_group_of_a_process_that_ignores_sigterm(tmp_path: 
 
 
 @asyncio_run
-async def test_the_end_of_a_child_takes_its_group_with_it(tmp_path: Path) -> None:
+async def test_child_exit_kills_its_group(tmp_path: Path) -> None:
     script = f"sleep 600 & echo $! > {tmp_path}/grandchild"
     child = await Supervised.start("parent", ["sh", "-c", script], log=tmp_path / "log")
     assert await child.wait() == 0
@@ -244,7 +246,7 @@ async def test_the_end_of_a_child_takes_its_group_with_it(tmp_path: Path) -> Non
 
 
 @asyncio_run
-async def test_an_ended_child_removes_nothing_and_carries_the_session(tmp_path: Path) -> None:
+async def test_child_has_the_session_id_and_its_exit_removes_nothing(tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     kept.mkdir()
     command = ["sh", "-c", f'echo "${VARIABLE} $OURS"; pwd']
@@ -255,32 +257,32 @@ async def test_an_ended_child_removes_nothing_and_carries_the_session(tmp_path: 
 
 
 @asyncio_run
-async def test_a_start_that_is_given_up_ends_it_and_leaves_what_others_use(tmp_path: Path) -> None:
-    """Its owner lives, and so does the cluster whose directory is removed only when the owner dies."""
+async def test_cancelled_start_kills_the_child_and_keeps_shared_directories(tmp_path: Path) -> None:
+    """The cleanup directories are removed only when the owner dies."""
     turns = count()
-    while await give_up(tmp_path, next(turns)):
-        await until("all of it has ended", lambda: not given_up())
-        await asyncio.gather(*processes._given_up)
+    while await cancel_start(tmp_path, next(turns)):
+        await until("all processes have exited", lambda: not cancelled_child_runs())
+        await asyncio.gather(*processes._aborts)
         assert (tmp_path / "used").exists()
 
 
-def test_a_loop_ends_after_the_starts_that_were_given_up(tmp_path: Path) -> None:
-    """Whom nobody waits for, nobody reaps; and the end of its pipe would say that its owner has died."""
+def test_closing_loop_waits_for_cancelled_starts(tmp_path: Path) -> None:
+    """Otherwise the process would not be reaped, and the closed pipe would signal the owner's death."""
     turns = count()
-    while asyncio.run(give_up(tmp_path, next(turns))):
-        assert not given_up()
+    while asyncio.run(cancel_start(tmp_path, next(turns))):
+        assert not cancelled_child_runs()
         assert (tmp_path / "used").exists()
 
 
-def test_a_given_up_start_that_does_not_end_shows_no_traceback(
+def test_cancelled_start_that_hangs_logs_no_traceback(
     monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """As when its supervisor stands still: the loop ends all the same."""
-    monkeypatch.setattr(processes, "GIVEN_UP_S", 0.01)
+    """The loop closes even if the supervisor is paused."""
+    monkeypatch.setattr(processes, "ABORT_TIMEOUT_S", 0.01)
     read, write = os.pipe()
 
     async def begin() -> None:
-        processes._give_up(write, asyncio.StreamReader(), None)
+        processes._abort_start(write, asyncio.StreamReader(), None)
         await asyncio.sleep(0)
 
     asyncio.run(begin())
@@ -288,51 +290,52 @@ def test_a_given_up_start_that_does_not_end_shows_no_traceback(
     assert not caplog.records
 
 
-async def give_up(folder: Path, turns: int) -> bool:
-    """So many turns of the loop after the program runs, and has a child. False: the start was over by then."""
+async def cancel_start(folder: Path, turns: int) -> bool:
+    """Cancels a start `turns` loop iterations after the program runs. Returns False if the start had finished."""
     (used := folder / "used").mkdir(exist_ok=True)
     log = folder / f"log-{turns}"
     os.mkfifo(runs := folder / f"runs-{turns}")
     command = ["sh", "-c", 'sleep 604 & echo > "$0"; wait', str(runs)]
-    with os.fdopen(os.open(runs, os.O_RDWR), "rb") as told:
-        starting = asyncio.create_task(Supervised.start("given up", command, log=log, cleanup=[used]))
-        while not (starting.done() or log.exists()):  # noqa: ASYNC110 - it is made in the turn that makes the process
+    with os.fdopen(os.open(runs, os.O_RDWR), "rb") as fifo:
+        starting = asyncio.create_task(Supervised.start("cancelled", command, log=log, cleanup=[used]))
+        while not (starting.done() or log.exists()):  # noqa: ASYNC110 - created in the same iteration as the process
             await asyncio.sleep(0)
-        assert ready(told.fileno(), limit_s=scaled(LIMIT_S)), "the loop stands meanwhile, as on a busy machine"
+        assert ready(fifo.fileno(), limit_s=scaled(LIMIT_S)), "the program runs while the loop is blocked"
     for _ in range(turns):
         await asyncio.sleep(0)
     if not starting.cancel():
-        assert turns, "nothing was given up"
+        assert turns, "no start was cancelled"
         await starting.result().kill()
-        await until("all of it has ended", lambda: not given_up())
+        await until("all processes have exited", lambda: not cancelled_child_runs())
         return False
     with pytest.raises(asyncio.CancelledError):
         await starting
     return True
 
 
-def given_up() -> bool:
+def cancelled_child_runs() -> bool:
     return any(each.session == session_id() and "sleep 604" in each.command for each in leftovers())
 
 
 PTRACE_SEIZE = 0x4206
 
 
-def test_a_process_that_ends_is_none_before_it_is_a_zombie() -> None:
-    """The first process of a container waits for all others of it, when it has left the container's control group. Here one
-    of them is traced: it stays until we have heard of its end."""
+def test_exiting_process_has_no_state_before_it_is_a_zombie() -> None:
+    """A container's first process leaves its control group, then waits for the others. One of them is traced here, so
+    that it stays until this test reaps it.
+    """
     if os.geteuid() != 0 or sys.platform != "linux":
-        pytest.skip("only root on Linux may make a namespace of process ids")
+        pytest.skip("only root on Linux may create a pid namespace")
     command = ["unshare", "--pid", "--fork", "sh", "-c", "sleep 604 & echo; wait"]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as ran:
-        assert ran.stdout is not None
-        ran.stdout.readline()
-        (first,) = psutil.Process(ran.pid).children()
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+        assert process.stdout is not None
+        process.stdout.readline()
+        (first,) = psutil.Process(process.pid).children()
         (other,) = first.children()
         assert processes.state_of(first.pid) == "S"
         assert ctypes.CDLL(None).ptrace(PTRACE_SEIZE, other.pid, None, None) == 0
         first.kill()
-        deadline = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # the time of the test itself
+        deadline = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # real time, not the runtime's
         while (state := processes.state_of(first.pid)) is not None and time.monotonic() < deadline:  # noqa: TID251
             os.sched_yield()
         then = first.status()

@@ -1,4 +1,4 @@
-"""Who goes round the proxies, by what ZooKeeper says."""
+"""Bypass detection, with scripted responses from ZooKeeper."""
 
 from __future__ import annotations
 
@@ -10,27 +10,27 @@ import pytest
 
 from pytest_kcontroller.errors import BypassError
 from pytest_kcontroller.infra.zk_proxy import bypass
-from pytest_kcontroller.infra.zk_proxy.bypass import Watchman
-from pytest_kcontroller.infra.zk_proxy.traffic import Passed, Passing
-from pytest_kcontroller.infra.zookeeper.four_letter_words import Connected, Dump
+from pytest_kcontroller.infra.zk_proxy.bypass import BypassDetector
+from pytest_kcontroller.infra.zk_proxy.traffic import RelayedSession, Traffic
+from pytest_kcontroller.infra.zookeeper.four_letter_words import ClientConnection, Dump
 from pytest_kcontroller.infra.zookeeper.view import WordNotAllowedError
 from pytest_kcontroller.model.cluster import Address
 
-SERVER, OURS, STRAIGHT = (Address("127.0.0.1", port) for port in (1, 2, 3))
+SERVER, RELAYED, DIRECT = (Address("127.0.0.1", port) for port in (1, 2, 3))
 SESSION = 0xA
 
 
-class Words:
-    """What ZooKeeper answers, look by look; the last for ever: who is connected, and whether the session lives."""
+class ScriptedView:
+    """Returns one (peer, session is alive) pair per check, repeating the last."""
 
     members = (SERVER,)
 
-    def __init__(self, answers: Sequence[tuple[Address | None, bool | None]]) -> None:
-        self._answers = list(answers)
+    def __init__(self, responses: Sequence[tuple[Address | None, bool | None]]) -> None:
+        self._responses = list(responses)
 
-    async def connections(self) -> dict[int, tuple[Address, Connected]]:
-        peer, self.lives = self._answers.pop(0) if len(self._answers) > 1 else self._answers[0]
-        return {} if peer is None else {SESSION: (SERVER, Connected(peer, 3000))}
+    async def connections(self) -> dict[int, tuple[Address, ClientConnection]]:
+        peer, self.lives = self._responses.pop(0) if len(self._responses) > 1 else self._responses[0]
+        return {} if peer is None else {SESSION: (SERVER, ClientConnection(peer, 3000))}
 
     async def dump(self) -> Dump:
         if self.lives is None:
@@ -39,27 +39,27 @@ class Words:
 
 
 @pytest.mark.parametrize(
-    ("answers", "goes_round"),
+    ("responses", "is_bypass"),
     [
-        ([(OURS, True)], False),
-        ([(STRAIGHT, True)], True),
-        ([(STRAIGHT, False), (STRAIGHT, False), (None, False)], False),  # it was closed, and is still listed
-        ([(STRAIGHT, None), (None, None)], False),
-        ([(STRAIGHT, False)], True),  # a server that does not lead may not know all
-        ([(STRAIGHT, None)], True),
+        ([(RELAYED, True)], False),
+        ([(DIRECT, True)], True),
+        ([(DIRECT, False), (DIRECT, False), (None, False)], False),  # closed, but still listed
+        ([(DIRECT, None), (None, None)], False),
+        ([(DIRECT, False)], True),  # a follower may not list every session
+        ([(DIRECT, None)], True),
     ],
 )
-def test_a_session_that_has_ended_is_listed_for_a_moment(
-    answers: list[tuple[Address | None, bool | None]], goes_round: bool, monkeypatch: pytest.MonkeyPatch
+def test_briefly_listed_closed_session_is_not_a_bypass(
+    responses: list[tuple[Address | None, bool | None]], is_bypass: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(bypass, "LOOK_S", 0)
-    passing = Passing()
-    passing.reach(OURS)
-    passing._sessions[SESSION] = Passed(SESSION, b"", 3000, SERVER)
-    words: Any = Words(answers)
-    check = Watchman(passing, words, "/kc", (), tuple).check("it is cut")
-    if goes_round:
-        with pytest.raises(BypassError, match="session 0xa, which came through the proxy, is connected to"):
+    monkeypatch.setattr(bypass, "RECHECK_S", 0)
+    traffic = Traffic()
+    traffic.add_local_address(RELAYED)
+    traffic._sessions[SESSION] = RelayedSession(SESSION, b"", 3000, SERVER)
+    view: Any = ScriptedView(responses)
+    check = BypassDetector(traffic, view, "/kc", (), tuple).check("it is cut")
+    if is_bypass:
+        with pytest.raises(BypassError, match="session 0xa was opened through the proxy and is now connected directly"):
             asyncio.run(check)
     else:
         asyncio.run(check)

@@ -1,8 +1,13 @@
-"""What ZooKeeper's four-letter words say, as servers of 3.9 said it."""
+"""Parsing four-letter words, with output from ZooKeeper 3.9."""
 
 from __future__ import annotations
 
-from pytest_kcontroller.infra.zookeeper.four_letter_words import Connected, read_connections, read_dump, read_watches
+from pytest_kcontroller.infra.zookeeper.four_letter_words import (
+    ClientConnection,
+    read_connections,
+    read_dump,
+    read_watches,
+)
 from pytest_kcontroller.model.cluster import Address
 
 CONS = """\
@@ -34,8 +39,8 @@ Connections Sets (2)/(2):
 
 def test_connections() -> None:
     assert read_connections(CONS) == {
-        0x100000A03F90000: Connected(Address("127.0.0.1", 45456), 2000),
-        0xF00000A03F90001: Connected(Address("0:0:0:0:0:0:0:1", 45458), 400),
+        0x100000A03F90000: ClientConnection(Address("127.0.0.1", 45456), 2000),
+        0xF00000A03F90001: ClientConnection(Address("0:0:0:0:0:0:0:1", 45458), 400),
     }
     assert read_connections("") == {}
 

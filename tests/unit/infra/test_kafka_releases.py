@@ -1,4 +1,4 @@
-"""What is asked of Maven for a release of Kafka, and which class is behind a tool."""
+"""The Maven artifacts of each Kafka release, and the main classes of its tools."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pytest_kcontroller.infra.kafka.releases import TABLE, artifacts, check_log_
 from pytest_kcontroller.infra.kafka.tools import main_class
 
 
-def test_each_release_has_its_own_mends() -> None:
+def test_each_release_has_its_extra_jars() -> None:
     assert artifacts("3.9.1") == (
         "org.apache.kafka:kafka_2.13:3.9.1",
         "org.slf4j:slf4j-reload4j:1.7.36",
@@ -28,25 +28,25 @@ def test_each_release_has_its_own_mends() -> None:
     assert artifacts("2.1.1")[0] == "org.apache.kafka:kafka_2.12:2.1.1"
     assert artifacts("2.1.1")[-1] == "org.apache.zookeeper:zookeeper:3.4.10"
     assert artifacts("1.1.1")[1:] == ("org.slf4j:slf4j-log4j12:1.7.25",)
-    for needs in TABLE:
-        assert needs.first <= needs.last
-        for version in needs.tried:
-            assert check_release(version) is needs
+    for row in TABLE:
+        assert row.first <= row.last
+        for version in row.tested:
+            assert check_release(version) is row
 
 
 @pytest.mark.parametrize("version", ["0.10.2.2", "0.11.0.3"])
-def test_several_log_directories_are_refused_where_a_broker_halts_with_the_first(
+def test_rejects_several_log_dirs_before_kafka_1_0(
     version: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv(RELEASE_VARIABLE, version)
-    with pytest.raises(NotOnThisBackend, match=rf"Kafka {version} halt .*\n  -> choose a release from 1\.0 on"):
+    with pytest.raises(NotOnThisBackend, match=rf"Kafka {version} halt .*\n  -> use Kafka 1\.0 or newer"):
         asyncio.run(RealCluster.start(ClusterSettings(nodes=1, log_dirs=2), tmp_path, kind=KafkaNodes))
     assert not any(tmp_path.iterdir())
     check_log_dirs(version, 1)
     check_log_dirs("1.0.2", 2)
 
 
-def test_a_pom_names_all_of_it() -> None:
+def test_pom_lists_all_artifacts() -> None:
     space = {"": ""}
     root = ElementTree.fromstring(pom("2.8.2"))
     named = [
@@ -57,18 +57,18 @@ def test_a_pom_names_all_of_it() -> None:
 
 
 @pytest.mark.parametrize(
-    ("version", "why"),
+    ("version", "expected"),
     [
         ("4.0.0", "has no ZooKeeper mode"),
         ("0.9.0.1", "is too old"),
-        ("3.9", "is no release"),
-        ("latest", "is no release"),
-        ("../3.9.1", "is no release"),
-        ("", "is no release"),
+        ("3.9", "is not a Kafka version"),
+        ("latest", "is not a Kafka version"),
+        ("../3.9.1", "is not a Kafka version"),
+        ("", "is not a Kafka version"),
     ],
 )
-def test_what_is_no_release_is_refused(version: str, why: str) -> None:
-    with pytest.raises(UsageError, match=why):
+def test_rejects_unsupported_versions(version: str, expected: str) -> None:
+    with pytest.raises(UsageError, match=expected):
         check_release(version)
 
 
@@ -87,5 +87,5 @@ def test_a_tool_is_the_newest_class_that_the_release_has(tmp_path: Path) -> None
     assert main_class("kafka.admin.Anything", old) == "kafka.admin.Anything"
     with pytest.raises(UsageError, match="has no kafka-leader-election"):
         main_class("kafka-leader-election", old)
-    with pytest.raises(UsageError, match="no tool 'kafka-topic'"):
+    with pytest.raises(UsageError, match="unknown Kafka tool 'kafka-topic'"):
         main_class("kafka-topic", old)

@@ -33,7 +33,7 @@ def install(tmp_path, monkeypatch):
     monkeypatch.setattr(java, "_package", lambda name: tmp_path / name)
     monkeypatch.setenv("PATH", str(tmp_path / "system" / "bin"))
     monkeypatch.delenv("JAVA_HOME", raising=False)
-    monkeypatch.delenv(java.NAMED, raising=False)
+    monkeypatch.delenv(java.JAVA_VARIABLE, raising=False)
     java.find_java.cache_clear()
     yield install
     java.find_java.cache_clear()
@@ -83,7 +83,7 @@ def test_doctor_lists_each_unsuitable_java(install):
 
 def test_an_explicit_java_is_never_replaced(install, monkeypatch):
     system, _ = install("11.0.27", "21.0.8", "3.5.0")
-    monkeypatch.setenv(java.NAMED, str(system))
+    monkeypatch.setenv(java.JAVA_VARIABLE, str(system))
     with pytest.raises(EnvironmentFailure, match=r"Spark needs Java 17 or newer:\n.*KCONTROLLER_JAVA\) is version 11"):
         java.find_java(java.spark_requirement())
 

@@ -1,28 +1,29 @@
-"""What counts as evidence that answers are late."""
+"""Which round-trip times prove a delay."""
 
 from __future__ import annotations
 
 import pytest
 
-from pytest_kcontroller.infra.zk_proxy.observation import AT_ONCE_S, SHARE, Usual, late_by_s
+from pytest_kcontroller.infra.link_faults import MIN_FRACTION
+from pytest_kcontroller.infra.zk_proxy.verification import NOISE_S, LatencyBaseline, observed_delay_s
 
-USUAL = Usual(quickest_s=0.001, median_s=0.002)
-AT_ONCE = 1000 * AT_ONCE_S
+BASELINE = LatencyBaseline(min_s=0.001, median_s=0.002)
+NOISE_MS = 1000 * NOISE_S
 
 
 @pytest.mark.parametrize(
-    ("took_ms", "least_ms", "jitter", "seen"),
+    ("took_ms", "expected_ms", "jitter", "proven"),
     [
-        ([9, 8, 30, 1.2, 9], 4, False, False),  # one is in time: the others are late because the machine is busy
+        ([9, 8, 30, 1.2, 9], 4, False, False),  # one is fast, so the others were delayed by a busy machine
         ([5, 4.9, 30, 5.5, 9], 4, False, True),
         ([1, 2, 9, 2.5, 3], 3, True, False),
-        ([1, 2, 9, 5.5, 6], 3, True, True),  # with jitter some are in time
-        ([1, 1, 1 + AT_ONCE], AT_ONCE, True, True),  # no machine is so busy
-        ([1, 1, 1], AT_ONCE, True, False),
+        ([1, 2, 9, 5.5, 6], 3, True, True),  # with jitter, some are fast
+        ([1, 1, 1 + NOISE_MS], NOISE_MS, True, True),  # more than a busy machine adds
+        ([1, 1, 1], NOISE_MS, True, False),
     ],
 )
-def test_a_few_milliseconds_are_no_evidence_in_one_answer(
-    took_ms: list[float], least_ms: float, jitter: bool, seen: bool
+def test_short_delay_needs_more_than_one_slow_sample(
+    took_ms: list[float], expected_ms: float, jitter: bool, proven: bool
 ) -> None:
-    late_s = late_by_s([each / 1000 for each in took_ms], USUAL, least_ms / 1000, jitter=jitter)
-    assert (late_s >= SHARE * least_ms / 1000) is seen
+    delay_s = observed_delay_s([each / 1000 for each in took_ms], BASELINE, expected_ms / 1000, jitter=jitter)
+    assert (delay_s >= MIN_FRACTION * expected_ms / 1000) is proven

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import random  # noqa: TID251 - toxics take a Random
-import selectors
-from collections.abc import Coroutine, Iterable
-from typing import Any
+from collections.abc import Iterable
 
 import pytest
 
@@ -22,22 +20,9 @@ from pytest_kcontroller.infra.toxiproxy.toxics import (
     Timeout,
     Toxic,
 )
+from tests.tools.virtual_time import run_in_virtual_time
 
 MANY = 1_000_000
-
-
-class VirtualTimeSelector(selectors.SelectSelector):
-    """A selector that advances virtual time instead of waiting."""
-
-    def __init__(self, late: float) -> None:
-        super().__init__()
-        self.now, self._late = 0.0, late
-
-    def select(self, timeout: float | None = None) -> list[Any]:
-        assert timeout is not None, "nothing will ever happen"
-        if timeout > 0:
-            self.now += timeout + self._late
-        return []
 
 
 class Recorder:
@@ -52,17 +37,6 @@ class Recorder:
     def push(self, chunk: Chunk | None) -> None:
         now = asyncio.get_running_loop().time()
         self.got.append((round(now, 6), None if chunk is None else chunk.data))
-
-
-def run_in_virtual_time(work: Coroutine[Any, Any, None], late: float = 0.0) -> None:
-    selector = VirtualTimeSelector(late)
-    loop = asyncio.SelectorEventLoop(selector)
-    loop.time = lambda: selector.now  # type: ignore[method-assign]
-    loop._clock_resolution = 1e-9  # type: ignore[attr-defined]
-    try:
-        loop.run_until_complete(work)
-    finally:
-        loop.close()
 
 
 def run_toxic(

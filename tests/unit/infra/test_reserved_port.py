@@ -1,0 +1,74 @@
+"""A reserved port is never handed out, but can be bound explicitly."""
+
+from __future__ import annotations
+
+import contextlib
+import errno
+import socket
+import struct
+from collections.abc import Iterator
+
+import pytest
+
+from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
+
+IP_LOCAL_PORT_RANGE = 51
+"""Linux 6.3: limits the range from which the kernel picks this socket's port."""
+ADDRESSES = ("127.0.0.1", "127.2.1.2")
+"""The address of a node, and of a proxy on a link to it."""
+
+
+@pytest.fixture
+def reserved() -> Iterator[ReservedPort]:
+    port = ReservedPort()
+    yield port
+    port.release()
+
+
+def socket_limited_to(number: int, *, reuse: bool) -> socket.socket:
+    """Returns a socket for which the kernel can pick only this port."""
+    other = socket.socket()
+    if reuse:
+        other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    try:
+        other.setsockopt(socket.IPPROTO_IP, IP_LOCAL_PORT_RANGE, struct.pack("=HH", number, number))
+    except OSError:
+        other.close()
+        pytest.skip("the kernel is older than Linux 6.3")
+    return other
+
+
+@pytest.mark.parametrize("address", ADDRESSES)
+@pytest.mark.parametrize("reuse", [False, True])
+def test_bind_to_any_port_does_not_get_it(reserved: ReservedPort, reuse: bool, address: str) -> None:
+    with socket_limited_to(reserved.number, reuse=reuse) as other, pytest.raises(OSError) as raised:
+        other.bind((address, 0))
+    assert raised.value.errno == errno.EADDRINUSE
+
+
+@pytest.mark.parametrize("address", ADDRESSES)
+def test_port_in_use_is_not_reserved(address: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with socket.create_server((address, 0)) as server:
+        narrow = socket_limited_to(server.getsockname()[1], reuse=False)
+        monkeypatch.setattr(socket, "socket", lambda: narrow)
+        with narrow, pytest.raises(OSError) as raised:
+            ReservedPort()
+    assert raised.value.errno == errno.EADDRINUSE
+
+
+@pytest.mark.parametrize("reuse", [False, True])
+def test_outgoing_connection_does_not_get_it(reserved: ReservedPort, reuse: bool) -> None:
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket_limited_to(reserved.number, reuse=reuse) as other,
+        pytest.raises(OSError) as raised,
+    ):
+        other.connect(server.getsockname())
+    assert raised.value.errno == errno.EADDRNOTAVAIL
+
+
+def test_explicit_bind_may_listen_on_it(reserved: ReservedPort) -> None:
+    with contextlib.ExitStack() as servers:
+        for address in ADDRESSES:
+            server = servers.enter_context(socket.create_server((address, reserved.number)))  # with SO_REUSEADDR
+            assert server.getsockname()[1] == reserved.number
