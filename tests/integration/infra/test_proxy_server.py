@@ -110,10 +110,10 @@ def image_with_toxiproxy(zookeeper_image: str) -> Iterator[str]:
         pytest.skip("no real toxiproxy server")
     name, context = f"kcontroller-toxiproxy:{os.getpid()}", io.BytesIO()
     with tarfile.open(fileobj=context, mode="w") as files:
-        dockerfile = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
+        text = f'FROM {zookeeper_image}\nCOPY server /toxiproxy\nENTRYPOINT ["/toxiproxy"]\nCMD ["-host=0.0.0.0"]\n'.encode()
         entry = tarfile.TarInfo("Dockerfile")
-        entry.size = len(dockerfile)
-        files.addfile(entry, io.BytesIO(dockerfile))
+        entry.size = len(text)
+        files.addfile(entry, io.BytesIO(text))
         files.add(REAL, "server")
     context.seek(0)
     with engine() as client:
