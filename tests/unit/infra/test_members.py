@@ -6,7 +6,7 @@ from pytest_kcontroller.infra.zookeeper.members import GRACE_S, Members
 from pytest_kcontroller.infra.zookeeper.server import any_responds, find_serving
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
-from tests.tools.virtual_time import run_in_virtual_time
+from tests.unit.infra.virtual_time import run_in_virtual_time
 
 A, B = Address("127.0.0.1", 1), Address("127.0.0.1", 2)
 NEVER_S = 3600

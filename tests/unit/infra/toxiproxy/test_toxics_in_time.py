@@ -20,7 +20,7 @@ from pytest_kcontroller.infra.toxiproxy.toxics import (
     Timeout,
     Toxic,
 )
-from tests.tools.virtual_time import run_in_virtual_time
+from tests.unit.infra.virtual_time import run_in_virtual_time
 
 MANY = 1_000_000
 
