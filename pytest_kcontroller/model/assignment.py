@@ -74,10 +74,14 @@ class AssignmentError(UsageError):
 
 
 class InvalidPartitionsError(AssignmentError):
+    """The number of partitions is invalid."""
+
     code = "InvalidPartitions"
 
 
 class InvalidReplicationFactorError(AssignmentError):
+    """The replication factor is below 1 or above the number of brokers."""
+
     code = "InvalidReplicationFactor"
 
 
@@ -92,10 +96,14 @@ class PartialRacksError(AdminOperationError):
 
 
 class InvalidReplicaAssignmentError(AssignmentError):
+    """An explicit replica assignment is invalid."""
+
     code = "InvalidReplicaAssignment"
 
 
 class BrokerNotAvailableError(AssignmentError):
+    """An explicit replica assignment names an unregistered broker."""
+
     code = "BrokerNotAvailable"
 
 

@@ -26,10 +26,14 @@ Replicas = Mapping[int, Sequence[int]]
 
 
 class TopicExistsError(AssignmentError):
+    """The topic already exists or is still being deleted."""
+
     code = "TopicExists"
 
 
 class InvalidTopicError(AssignmentError):
+    """The topic name is invalid or collides with another."""
+
     code = "InvalidTopic"
 
 

@@ -70,6 +70,7 @@ def cut_toxics(direction: Direction = "both") -> tuple[Toxic, ...]:
 
 
 def slow_toxics(delay_ms: int, jitter_ms: int = 0, direction: Direction = "both") -> tuple[Toxic, ...]:
+    """Returns toxics that delay data by `delay_ms` +- `jitter_ms`."""
     return tuple(Toxic(LATENCY, stream, {"latency": delay_ms, "jitter": jitter_ms}) for stream in streams_of(direction))
 
 

@@ -28,9 +28,7 @@ else:
 
 
 def fast_constructor(kind: K) -> K:
-    """Returns a keyword-only constructor of `kind`, a dataclass or `value` without `__post_init__` or default
-    factories.
-    """
+    """Returns a keyword-only constructor of a dataclass or `value` without `__post_init__` or default factories."""
     fields = dataclasses.fields(kind)
     if hasattr(kind, "__post_init__") or any(field.default_factory is not dataclasses.MISSING for field in fields):
         raise TypeError(

@@ -62,9 +62,7 @@ class Assigner:
     def _assign_and_validate(
         self, strategy: AssignmentStrategy, request: AssignmentRequest
     ) -> tuple[dict[int, tuple[int, ...]], str | None]:
-        """Returns (replicas, None) or ({}, error). Copies the request and the result, so the strategy cannot alter
-        them.
-        """
+        """Returns (replicas, None) or ({}, error). Works on copies, so that the strategy cannot alter the check."""
         result = strategy.assign(replace(request, brokers=tuple(map(replace, request.brokers))), self._draw)
         if isinstance(result, Mapping):
             result = {partition: as_tuple(replicas) for partition, replicas in result.items()}

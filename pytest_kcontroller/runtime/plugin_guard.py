@@ -97,9 +97,7 @@ class ThreadedCall(Generic[T]):
             abort_thread(self._thread.ident)
 
     def stop(self, request_stop: Callable[[], None]) -> bool:
-        """Calls `request_stop` repeatedly, and aborts the call if that has no effect. Returns whether the call has
-        stopped.
-        """
+        """Calls `request_stop` repeatedly, then aborts the call if necessary. Returns whether the call has stopped."""
         for _ in range(STOP_ATTEMPTS):
             for _ in range(SLICES):
                 request_stop()

@@ -106,17 +106,13 @@ class SocketStream:
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
         peer = writer.get_extra_info("peername")
-        self._peer = f"{peer[0]}:{peer[1]}" if peer else "?"
-
-    @property
-    def peer(self) -> str:
-        return self._peer
+        self.peer = f"{peer[0]}:{peer[1]}" if peer else "?"
 
     async def read_exactly(self, count: int) -> bytes:
         try:
             return await self._reader.readexactly(count)
         except (asyncio.IncompleteReadError, OSError) as error:
-            raise ConnectionClosedError(f"connection with {self._peer} ended: {error}") from None
+            raise ConnectionClosedError(f"connection with {self.peer} ended: {error}") from None
 
     def write(self, data: bytes) -> None:
         if not self._writer.is_closing():
@@ -126,7 +122,7 @@ class SocketStream:
         try:
             await self._writer.drain()
         except OSError as error:
-            raise ConnectionClosedError(f"connection with {self._peer} ended: {error}") from None
+            raise ConnectionClosedError(f"connection with {self.peer} ended: {error}") from None
 
     def close(self) -> None:
         self._writer.close()

@@ -13,7 +13,7 @@ from collections.abc import Callable
 from contextvars import Context
 from typing import Protocol
 
-from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic, cut_toxics, streams_of
+from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic
 from pytest_kcontroller.runtime.ports import Rng
 from pytest_kcontroller.runtime.scheduler import SimHandle, SimLoop
 from pytest_kcontroller.sim.toxics import Shaping
@@ -110,9 +110,7 @@ class Channel:
         self._last_due_us = 0
         self._dropped = False
         self._passed, self._free_us, self._last_send_us = 0, 0, 0
-        """For Shaping: the bytes passed so far, when the limited bandwidth is free again, and the time of the last
-        send.
-        """
+        """For Shaping: bytes passed so far, when the throttled link is free again, and the time of the last send."""
         # One handle serves all arrivals: each delivers the oldest packet in flight.
         self._arrival = SimHandle(self._arrive, (), side.loop, side.context)
 
@@ -243,7 +241,10 @@ class Link:
         return tuple(toxic for side in self._sides("both") for toxic in side.toxics.values())
 
     def impair(self, toxic: Toxic) -> None:
-        """Adds a toxic, replacing one of the same type and direction. `reset_peer` ignores its timeout."""
+        """Adds a toxic, replacing one of the same type and direction. `reset_peer` ignores its timeout.
+
+        A cut also stops packets in flight. Removing it delivers them, like TCP retransmission; toxiproxy closes instead.
+        """
         side = self._sides(toxic.stream)[0]
         side.impair(toxic)
         for connection in list(self.open):
@@ -255,21 +256,6 @@ class Link:
         dropped = side.shaping is not None and side.shaping.silence_us is not None
         if side.restore(toxic.type) and dropped and toxic.type == TIMEOUT:
             self._break_all()
-
-    def slow(self, min_us: int, max_us: int, direction: Direction = "both") -> None:
-        """Sets the delay range of packets sent from now on."""
-        if not 0 <= min_us <= max_us:
-            raise ValueError(f"invalid delay range: {min_us} to {max_us} microseconds")
-        for side in self._sides(direction):
-            side.min_delay_us, side.max_delay_us = min_us, max_us
-
-    def cut(self, direction: Direction = "both") -> None:
-        """Stops all arrivals, including packets in flight. Connections stay open, and new ones wait.
-
-        `heal` delivers everything, as TCP retransmission would. Toxiproxy closes the connections instead.
-        """
-        for toxic in cut_toxics(direction):
-            self.impair(toxic)
 
     def hold(self, direction: Direction = "both") -> None:
         """Queues packets sent from now on until `release`. Packets in flight still arrive."""
@@ -286,13 +272,8 @@ class Link:
                 side.held = False
         return sum(side.release(count) for side in self._sides(direction))
 
-    def reset(self, direction: Direction = "both") -> None:
-        """Resets a connection as soon as it sends data in this direction, until `heal`."""
-        for stream in streams_of(direction):
-            self.impair(Toxic(RESET_PEER, stream))
-
     def disable(self) -> None:
-        """Breaks all open connections, losing packets in flight, and refuses new ones until `enable` or `heal`."""
+        """Breaks all open connections, losing packets in flight, and refuses new ones until `enable`."""
         self.enabled = False
         self._break_all()
 
@@ -302,13 +283,3 @@ class Link:
 
     def enable(self) -> None:
         self.enabled = True
-
-    def heal(self) -> None:
-        """Reverts all faults."""
-        self.enabled = True
-        for side in self._sides("both"):
-            # first, so that packets stopped by a cut arrive without extra delay
-            side.min_delay_us, side.max_delay_us = MIN_DELAY_US, MAX_DELAY_US
-        for toxic in self.toxics:
-            self.restore(toxic)
-        self.release()

@@ -29,8 +29,7 @@ class SimNetwork:
 
     def __init__(self, scheduler: Scheduler, rng: Rng) -> None:
         self.on_send: Callable[[Link, int], None] | None = None
-        """Called just before the link's n-th request (from 1) is sent. The callback may kill, pause or hold the source.
-        """
+        """Called before a link sends its n-th request (from 1). The callback may kill, pause or hold the source."""
         self._loop, self._rng = scheduler.process(PROCESS), rng
         self._loop.set_exception_handler(_raise)
         self._links: dict[tuple[str, str], Link] = {}
@@ -39,9 +38,7 @@ class SimNetwork:
         self._next_port = FIRST_FREE_PORT
 
     def transport(self, loop: SimLoop, machine: str | None = None) -> SimTransport:
-        """Returns the transport of the process that runs `loop`. It uses the links of `machine` (default: the loop's
-        name).
-        """
+        """Returns the transport of the process `loop`, on the links of `machine` (default: the name of the loop)."""
         return SimTransport(self, loop, machine or loop.name)
 
     def link(self, source: str, target: str) -> Link:
@@ -117,12 +114,8 @@ class SimServerSocket:
         self.transport = transport
         self._serve = serve
         self._accepted: dict[SimStream, None] = {}
-        self._address = transport.network.bind(self, address, transport.machine)
+        self.address = transport.network.bind(self, address, transport.machine)
         transport.listenings[self] = None
-
-    @property
-    def address(self) -> Address:
-        return self._address
 
     def accept(self, stream: SimStream) -> None:
         """Takes a connection that the kernel has accepted. The process serves it as soon as it runs."""
@@ -145,7 +138,7 @@ class SimServerSocket:
         """Stops accepting connections. Idempotent."""
         if self in self.transport.listenings:
             del self.transport.listenings[self]
-            self.transport.network.unbind(self._address)
+            self.transport.network.unbind(self.address)
 
     async def close(self) -> None:
         self.stop()
@@ -212,7 +205,7 @@ class SimStream:
     """One end of a connection. Implements ports.Stream."""
 
     def __init__(self, connection: _Connection, transport: SimTransport, peer: str, out: Channel) -> None:
-        self._connection, self._transport, self._peer, self._out = connection, transport, peer, out
+        self._connection, self._transport, self.peer, self._out = connection, transport, peer, out
         self._is_source = out is connection.upstream
         self._direction = connection.link.upstream if self._is_source else connection.link.downstream
         self._buffer = bytearray()
@@ -222,16 +215,12 @@ class SimStream:
         self._wanted = 0
         transport.streams[self] = None
 
-    @property
-    def peer(self) -> str:
-        return self._peer
-
     async def read_exactly(self, count: int) -> bytes:
         while len(self._buffer) < count:
             if self._ended is not None:
                 raise self._closed()
             if self._arrived is not None:
-                raise RuntimeError(f"two tasks read from the connection with {self._peer}")
+                raise RuntimeError(f"two tasks read from the connection with {self.peer}")
             self._arrived, self._wanted = self._transport.loop.create_future(), count
             try:
                 await self._arrived
@@ -286,7 +275,7 @@ class SimStream:
             self._arrived.set_result(None)
 
     def _closed(self) -> ConnectionClosedError:
-        return ConnectionClosedError(f"connection with {self._peer} ended: {self._ended}")
+        return ConnectionClosedError(f"connection with {self.peer} ended: {self._ended}")
 
 
 def _raise(_: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:

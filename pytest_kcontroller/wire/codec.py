@@ -21,9 +21,7 @@ M = TypeVar("M", bound=Message)
 
 _EPOCH = struct.Struct(">q")
 _EPOCH_AT = 4 + 1 + 4
-"""The offset of the broker epoch in the newest UpdateMetadata: after controller id, isKRaftController and controller
-epoch.
-"""
+"""The broker epoch in the newest UpdateMetadata follows the controller id, isKRaftController and controller epoch."""
 _NEWEST_UPDATE = max(UpdateMetadataRequest.LAYOUTS)
 _EPOCH_END = _EPOCH_AT + _EPOCH.size
 _CACHE_SIZE = 32

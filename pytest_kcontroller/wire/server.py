@@ -101,9 +101,7 @@ def _request(api: Api, payload: bytes, version: int) -> Request[Response]:
 
 
 def _api_versions(api: Api, payload: bytes, version: int, service: Service) -> tuple[ApiVersionsResponse, int]:
-    """Returns the ApiVersions response and its version. An unsupported version gets version 0, which all clients read
-    (KIP-511).
-    """
+    """Returns the response and its version. An unsupported version gets version 0, which all clients read (KIP-511)."""
     error = ErrorCode.NONE
     if api.min_version <= version <= api.max_version:
         _request(api, payload, version)

@@ -122,7 +122,7 @@ class KazooSession:
         self._ended = self._loop.create_future()
         self._handler = _Handler(self._post)
         self._last_watch: WatchedEvent | None = None
-        self._last_zxid = 0
+        self.last_zxid = 0
         self._client = _Client(
             self._on_loss,
             hosts=hosts,
@@ -154,10 +154,6 @@ class KazooSession:
     @property
     def state(self) -> SessionState:
         return self._state or SessionState.SUSPENDED
-
-    @property
-    def last_zxid(self) -> int:
-        return self._last_zxid
 
     def submit(self, request: port.Request) -> asyncio.Future[object]:
         future: asyncio.Future[object] = self._loop.create_future()
@@ -194,9 +190,7 @@ class KazooSession:
             self._close_timer = self._loop.call_later(self._close_grace_s, self._hang_up)
 
     def _hang_up(self) -> None:
-        """Ends the session locally. The reader thread may still wait for an unresponsive host, but is ignored from now
-        on.
-        """
+        """Ends the session locally. The reader thread may still wait for an unresponsive host, but is now ignored."""
         self._connection.hang_up()
         self._finish()
 
@@ -395,7 +389,7 @@ class _Reply:
         self._session._post(self.fail, translate_error(raised, path_of(self._request)))
 
     def _succeed(self, value: object, zxid: int) -> None:
-        self._session._last_zxid = zxid
+        self._session.last_zxid = zxid
         self._session._outstanding.pop(self._number, None)
         if not self._future.done():
             self._future.set_result(decode_response(self._request, value, self._session._client))

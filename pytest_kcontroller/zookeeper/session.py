@@ -145,9 +145,7 @@ class Children:
 
 @value(frozen=True, slots=True)
 class Created:
-    """The created path, including any sequence number. Only the simulator fills `stat`; real sessions do not use
-    create2.
-    """
+    """The created path, with any sequence number. Only the simulator fills `stat`: real sessions do not use create2."""
 
     path: str
     stat: Stat | None = field(default=None, compare=False)
@@ -176,10 +174,14 @@ class ConnectionLossError(ZkError):
 
 
 class NoNodeError(ZkError):
+    """The znode, or the parent of a new znode, does not exist."""
+
     code = -101
 
 
 class BadVersionError(ZkError):
+    """The znode's version is not the expected one."""
+
     code = -103
 
 
@@ -192,6 +194,8 @@ class NodeExistsError(ZkError):
 
 
 class NotEmptyError(ZkError):
+    """The znode cannot be deleted because it has children."""
+
     code = -111
 
 
@@ -246,6 +250,8 @@ class SessionState(StrEnum):
 
 @value(frozen=True, slots=True)
 class StateEvent:
+    """The session's state changed."""
+
     state: SessionState
 
 
@@ -254,9 +260,7 @@ Listener = Callable[[SessionEvent], None]
 
 
 CLOSE_GRACE_S = 1.0
-"""How long `close` waits for a response (the link may be cut, or the server paused). ZooKeeper expires the session
-later.
-"""
+"""How long `close` waits for a server that is cut off or paused. ZooKeeper then expires the session later."""
 
 
 class ZkSession(Protocol):

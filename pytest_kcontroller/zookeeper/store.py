@@ -20,6 +20,7 @@ from typing import Any, cast
 from pytest_kcontroller.model.turns import Yielder
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
+from pytest_kcontroller.zookeeper.request_size import op_size
 from pytest_kcontroller.zookeeper.session import (
     BadVersionError,
     Check,
@@ -61,8 +62,6 @@ MAX_ATTEMPTS = 3
 """Attempts for a chunk that conflicts with other writers, before its operations are sent individually."""
 PIPELINE = 1000
 """The maximum number of read requests in flight."""
-
-_OP_BYTES = 100
 
 _Watch = tuple[str, bool]
 """A path, and True for a child watch or False for a data and existence watch."""
@@ -389,9 +388,7 @@ class Store:
         return responses
 
     async def _send_all(self, requests: Sequence[Request], pending: list[int], responses: list[object]) -> list[int]:
-        """Sends the `pending` requests and stores their responses. Returns the indexes of the lost ones, once
-        reconnected.
-        """
+        """Sends the `pending` requests and stores the responses. Returns the indexes of lost ones, once reconnected."""
         lost = []
         yielder, futures = Yielder(), list[asyncio.Future[object]]()
         for index in pending:
@@ -415,7 +412,7 @@ def _chunks(ops: Sequence[EachOp], max_ops: int, max_bytes: int) -> Iterable[_Ch
     chunk: _Chunk = []
     size = 0
     for index, op in enumerate(ops):
-        weight = len(op.path.encode()) + (0 if isinstance(op, Delete) else len(op.data)) + _OP_BYTES
+        weight = op_size(op)
         if chunk and (len(chunk) >= max_ops or size + weight > max_bytes):
             yield chunk
             chunk, size = [], 0

@@ -19,9 +19,7 @@ class Op:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Txn:
-    """One transaction. `error` is the code of a rejected single request; `closed` lists the ephemerals of a closed
-    session.
-    """
+    """One transaction. `error` is the code of a rejected single request; `closed` lists a closed session's ephemerals."""
 
     zxid: int
     session: int

@@ -188,9 +188,7 @@ def _listeners(registration: Mapping[str, Any]) -> list[tuple[str, str]]:
 
 
 def _text(value: object, field: str) -> str:
-    """Raises ValueError unless `value` is a string without lone surrogates, which JSON allows but requests cannot
-    carry.
-    """
+    """Raises ValueError unless `value` is a string without lone surrogates, which no request can carry."""
     if not isinstance(value, str) or any("\ud800" <= char <= "\udfff" for char in value):
         raise ValueError(f"{field} is {value!r}, not a valid string")
     return value

@@ -156,9 +156,7 @@ class ReplicasDeleted(Batch):
 
 @event
 class ReplicasReassigned(HistoryEvent):
-    """The controller wrote new replicas to a topic znode: a reassignment started, or completed if none is added or
-    removed.
-    """
+    """The controller wrote new replicas: a reassignment started, or it completed if none are adding or removing."""
 
     kind = "replicas.reassigned"
     topic: Topic

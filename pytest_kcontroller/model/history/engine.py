@@ -125,9 +125,7 @@ class HostOverload(EngineEvent):
 
 @event
 class ClockStepped(EngineEvent):
-    """The host's wall clock was set, or the host was suspended. Run times are unaffected; ZooKeeper's timestamps are
-    corrected.
-    """
+    """The wall clock was set, or the host was suspended. Run times are unaffected; ZooKeeper times are corrected."""
 
     kind = "clock.stepped"
     step_us: Annotated[int, About("the size of the step; negative if backwards", unit="microseconds")]

@@ -58,15 +58,14 @@ class About:
 
 @dataclass(frozen=True, slots=True)
 class Focus:
-    """Context for describing an event. `nodes` maps sessions to nodes; `partition` and `path` are listed first in a
-    batch.
-    """
+    """Context for `describe`. `nodes` maps sessions to nodes; a batch lists `partition` and `path` first."""
 
     nodes: Mapping[str, int]
     partition: str | None = None
     path: str | None = None
 
     def of_node(self, session: str) -> str:
+        """Returns " of node N" for a known session, else the empty string."""
         return f" of node {self.nodes[session]}" if session in self.nodes else ""
 
 

@@ -3,21 +3,28 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Annotated, Any, ClassVar
 
 from pytest_kcontroller.model.history.engine import EngineEvent
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, event
 from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, Why
 
+FaultKind = Annotated[str, About("the fault kind, such as kill or partition")]
+Target = Annotated[str | None, About("the target as written in the campaign")]
+AffectedNode = Annotated[int | None, About("the affected node; null if there are several or none")]
 
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class FaultEvent(EngineEvent):
-    """Base class of the fault lifecycle events, which share one description format."""
+    """Base class of the fault lifecycle events, with their common fields and description."""
 
-    __slots__ = ()
-    fault: str
-    fault_kind: str
-    mode: str | None
-    node: int | None
+    fault: Fault
+    fault_kind: FaultKind
+    mode: Mode
+    target: Target
+    node: AffectedNode
+    session: MaybeSession
     stage: ClassVar[str]
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
@@ -27,23 +34,12 @@ class FaultEvent(EngineEvent):
         return f"fault {name}: {self.stage}" + (f", {why}" if why else "")
 
 
-FaultKind = Annotated[str, About("the fault kind, such as kill or partition")]
-Target = Annotated[str | None, About("the target as written in the campaign")]
-AffectedNode = Annotated[int | None, About("the affected node; null if there are several or none")]
-
-
 @event
 class FaultAsked(FaultEvent):
     """The fault's trigger fired, and the fault is about to be injected."""
 
     kind = "fault.asked"
     stage = "asked"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     nodes: Annotated[list[int], About("the affected nodes")]
     sessions: Annotated[list[str], About("the sessions of these nodes at that time")]
     zxid: Annotated[int, About("the newest transaction in ZooKeeper's log at that time; 0 if there is none")]
@@ -60,12 +56,6 @@ class FaultApplied(FaultEvent):
 
     kind = "fault.applied"
     stage = "applied"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
 
 
 @event
@@ -74,12 +64,6 @@ class FaultObserved(FaultEvent):
 
     kind = "fault.observed"
     stage = "observed"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     evidence: Annotated[dict[str, Any], About("the observed effect; `t_us` is when it was observed")]
 
 
@@ -89,12 +73,6 @@ class FaultHealed(FaultEvent):
 
     kind = "fault.healed"
     stage = "healed"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
 
 
 @event
@@ -103,12 +81,6 @@ class FaultNotApplied(FaultEvent):
 
     kind = "fault.not-applied"
     stage = "not applied"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     why: Why
 
 
@@ -118,12 +90,6 @@ class FaultNotObserved(FaultEvent):
 
     kind = "fault.not-observed"
     stage = "not observed"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     why: Why
 
 
@@ -133,12 +99,6 @@ class FaultNotLasting(FaultEvent):
 
     kind = "fault.not-lasting"
     stage = "not lasting"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     why: Why
 
 
@@ -148,12 +108,6 @@ class FaultNotHealed(FaultEvent):
 
     kind = "fault.not-healed"
     stage = "not healed"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     why: Why
 
 
@@ -163,10 +117,4 @@ class FaultSkipped(FaultEvent):
 
     kind = "fault.skipped"
     stage = "skipped"
-    fault: Fault
-    fault_kind: FaultKind
-    mode: Mode
-    target: Target
-    node: AffectedNode
-    session: MaybeSession
     why: Why

@@ -325,9 +325,7 @@ class ZkLink:
         return self.server.loop.scheduler.now_us - start_us
 
     def follow(self, lag_us: int) -> None:
-        """Moves the process to a follower that lags by `lag_us`, resetting its connections. Later calls change only the
-        lag.
-        """
+        """Reconnects the process to a follower that lags by `lag_us`. Later calls change only the lag."""
         if self.follower is None:
             self.reset()
             self.follower = Follower(self.server, lag_us)

@@ -35,19 +35,17 @@ _ENDED = (SessionState.EXPIRED, SessionState.CLOSED)
 
 
 class SimConnector:
-    """Implements ZkConnector for one simulated process, over the ZooKeeper link named `link` (default: the loop's
-    name).
-    """
+    """Implements ZkConnector for one simulated process, over the link named `link` (default: the loop's name)."""
 
     def __init__(
         self, server: SimZooKeeper, loop: SimLoop, *, timeout_ms: int, chroot: str = "", link: str | None = None
     ) -> None:
-        self._server, self._loop, self._timeout_ms, self._chroot = server, loop, timeout_ms, chroot
+        self._server, self._loop, self.timeout_ms, self._chroot = server, loop, timeout_ms, chroot
         self._link = server.link(link or loop.name)
 
     async def open(self, listener: Listener) -> SimSession:
         """Opens a session. `listener` gets no event for the initial connection."""
-        session = SimSession(self._link, self._loop, self._timeout_ms, self._chroot, listener)
+        session = SimSession(self._link, self._loop, self.timeout_ms, self._chroot, listener)
         try:
             await session.connected()
         except BaseException:
@@ -63,10 +61,10 @@ class SimSession:
         self._link, self._loop, self._scheduler = link, loop, loop.scheduler
         self._chroot, self._listener = chroot, listener
         self._requested_timeout_ms = timeout_ms
-        self._session_id, self._password, self._timeout_ms = 0, b"", 0
+        self.session_id, self.password, self.timeout_ms = 0, b"", 0
         self._state: SessionState | None = None
         self._closing = False
-        self._last_zxid = 0
+        self.last_zxid = 0
         self.connection: Connection | None = None
         self._ready = False
         """The handshake is done: requests can be sent."""
@@ -84,24 +82,8 @@ class SimSession:
     # --- ZkSession
 
     @property
-    def session_id(self) -> int:
-        return self._session_id
-
-    @property
-    def password(self) -> bytes:
-        return self._password
-
-    @property
-    def timeout_ms(self) -> int:
-        return self._timeout_ms
-
-    @property
     def state(self) -> SessionState:
         return self._state or SessionState.SUSPENDED
-
-    @property
-    def last_zxid(self) -> int:
-        return self._last_zxid
 
     def submit(self, request: Request) -> asyncio.Future[object]:
         future: asyncio.Future[object] = self._loop.create_future()
@@ -161,7 +143,7 @@ class SimSession:
         if self.connection is None:
             self._retry()
         else:
-            self.connection.handshake(self._session_id, self._password, self._requested_timeout_ms)
+            self.connection.handshake(self.session_id, self.password, self._requested_timeout_ms)
             self._loop.call_at(
                 (self._scheduler.now_us + self._requested_timeout_ms * 1000) / 1e6,
                 self._on_handshake_timeout,
@@ -188,7 +170,7 @@ class SimSession:
         connection = self.connection
         if connection is None or not self._ready:
             return
-        now_us, period_us = self._scheduler.now_us, self._timeout_ms * 1000 // 3
+        now_us, period_us = self._scheduler.now_us, self.timeout_ms * 1000 // 3
         upstream_us = self._link.base_delay_us("upstream")
         round_trip_us = upstream_us + self._link.base_delay_us("downstream")
         responsive = connection.responsive and not self._link.resets("upstream")
@@ -220,7 +202,7 @@ class SimSession:
     def on_connected(self, connection: Connection, session_id: int, password: bytes, timeout_ms: int) -> None:
         if connection is not self.connection:
             return
-        self._session_id, self._password, self._timeout_ms = session_id, password, timeout_ms
+        self.session_id, self.password, self.timeout_ms = session_id, password, timeout_ms
         self._ready, self._last_response_us = True, self._scheduler.now_us
         self._xid = 0
         for request, _ in self._requests:
@@ -236,7 +218,7 @@ class SimSession:
 
     def on_reply(self, result: object, zxid: int) -> None:
         """Completes the oldest request. `zxid` is the last transaction on the responding server."""
-        self._last_response_us, self._last_zxid = self._scheduler.now_us, zxid
+        self._last_response_us, self.last_zxid = self._scheduler.now_us, zxid
         _, future = self._requests.popleft()
         if isinstance(result, ZkError):
             _fail(future, result)

@@ -18,6 +18,7 @@ from hypothesis import strategies as st
 
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.toxics import RESET_PEER, Toxic, cut_toxics, streams_of
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, SimRuntime, StuckError
@@ -108,6 +109,30 @@ class World:
         return stream
 
 
+def slow(link: Link, min_us: int, max_us: int, direction: Direction = "both") -> None:
+    for stream in streams_of(direction):
+        side = getattr(link, stream)
+        side.min_delay_us, side.max_delay_us = min_us, max_us
+
+
+def cut(link: Link, direction: Direction = "both") -> None:
+    for toxic in cut_toxics(direction):
+        link.impair(toxic)
+
+
+def reset(link: Link, direction: Direction = "both") -> None:
+    for stream in streams_of(direction):
+        link.impair(Toxic(RESET_PEER, stream))
+
+
+def heal(link: Link) -> None:
+    link.enable()
+    slow(link, MIN_DELAY_US, MAX_DELAY_US)
+    for toxic in link.toxics:
+        link.restore(toxic)
+    link.release()
+
+
 def arrival_times(world: World, since_us: int, who: str = "client") -> list[int]:
     return [at_us - since_us for at_us, by, _ in world.log if by == who]
 
@@ -133,24 +158,22 @@ def test_delay_is_random_within_its_range() -> None:
 def test_delay_can_be_set_per_direction() -> None:
     with World() as world:
         world.listen()
-        world.link.slow(3000, 3000, "upstream")
-        world.link.slow(7, 7, "downstream")
+        slow(world.link, 3000, 3000, "upstream")
+        slow(world.link, 7, 7, "downstream")
         stream = world.connect()
         assert world.now_us == 3007, "connecting takes one round trip"
         stream.write(b"x")
         world.advance_us()
         assert world.log == [(6007, "server", "x"), (6014, "client", "x")]
-        with pytest.raises(ValueError, match="invalid delay range"):
-            world.link.slow(2, 1)
 
 
 def test_order_is_kept_when_the_link_becomes_faster() -> None:
     with World() as world:
         world.listen()
         stream = world.connect()
-        world.link.slow(9000, 9000)
+        slow(world.link, 9000, 9000)
         stream.write(b"a")
-        world.link.slow(0, 0)
+        slow(world.link, 0, 0)
         began_us = world.now_us
         stream.write(b"b")
         world.advance_us()
@@ -184,16 +207,16 @@ def test_a_link_cut_in_one_direction_passes_the_other_and_heals_without_loss() -
     with World() as world:
         world.listen()
         stream = world.connect()
-        world.link.cut("downstream")
+        cut(world.link, "downstream")
         stream.write(b"a")
         stream.write(b"b")
         world.advance_us()
         assert (world.received("server"), world.received("client")) == (["a", "b"], [])
-        world.link.cut("upstream")
+        cut(world.link, "upstream")
         stream.write(b"c")
         world.advance_us()
         assert (world.received("server"), world.received("client")) == (["a", "b"], [])
-        world.link.heal()
+        heal(world.link)
         healed_us = world.now_us
         world.advance_us()
         assert (world.received("server"), world.received("client")) == (["a", "b", "c"], ["a", "b", "c"])
@@ -204,13 +227,13 @@ def test_cut_stops_data_in_flight_until_healed() -> None:
     with World() as world:
         world.listen()
         stream = world.connect()
-        world.link.slow(1000, 1000)
+        slow(world.link, 1000, 1000)
         stream.write(b"a")
         world.advance_us(500)
-        world.link.cut()
+        cut(world.link)
         world.advance_us()
         assert world.log == []
-        world.link.heal()
+        heal(world.link)
         healed_us = world.now_us
         world.advance_us()
         ((at_us, who, what), _) = world.log
@@ -222,12 +245,12 @@ def test_a_cut_that_is_healed_before_the_arrival_changes_nothing() -> None:
     with World() as world:
         world.listen()
         stream = world.connect()
-        world.link.slow(1000, 1000)
+        slow(world.link, 1000, 1000)
         sent_us = world.now_us
         stream.write(b"a")
-        world.link.cut()
+        cut(world.link)
         world.advance_us(999)
-        world.link.heal()
+        heal(world.link)
         world.advance_us()
         assert arrival_times(world, sent_us, "server") == [1000]
 
@@ -236,11 +259,11 @@ def test_connecting_over_a_cut_link_waits_until_it_heals() -> None:
     with World() as world:
         world.listen()
         for direction in ("upstream", "downstream"):
-            world.link.cut(direction)
+            cut(world.link, direction)
             connecting = world.start(world.transports["client"].connect(SERVER))
             world.advance_us()
             assert not connecting.done()
-            world.link.heal()
+            heal(world.link)
             world.advance_us()
             assert connecting.done()
             connecting.result().close()
@@ -250,7 +273,7 @@ def test_a_cut_link_leaves_other_links_alone() -> None:
     with World() as world:
         third = world.process("third")
         world.listen()
-        world.link.cut()
+        cut(world.link)
         stream = world.do(world.transports["third"].connect(SERVER), third)
         stream.write(b"x")
         world.advance_us()
@@ -293,7 +316,7 @@ def test_held_data_is_lost_when_the_connection_breaks() -> None:
         world.link.hold()
         stream.write(b"a")
         world.link.disable()
-        world.link.heal()
+        heal(world.link)
         world.advance_us()
         assert world.received("server") == ["end"]
 
@@ -306,14 +329,14 @@ def test_reset_triggers_on_data_in_its_direction(direction: Direction) -> None:
     with World() as world:
         world.listen()
         stream = world.connect()
-        world.link.reset(direction)
+        reset(world.link, direction)
         world.advance_us()
         assert world.log == [], "an idle connection stays"
         stream.write(b"a")
         world.advance_us()
         assert world.received("server") == (["a", "end"] if direction == "downstream" else ["end"])
         assert world.received("client") == ["end: connection with server:9092 ended: connection reset"]
-        world.link.heal()
+        heal(world.link)
         world.connect().write(b"b")
         world.advance_us()
         assert world.received("client")[1:] == ["b"]
@@ -339,7 +362,7 @@ def test_disabling_breaks_at_once_and_refuses_until_enabled() -> None:
 def test_disabling_fails_a_pending_connect() -> None:
     with World() as world:
         world.listen()
-        world.link.cut()
+        cut(world.link)
         connecting = world.start(world.transports["client"].connect(SERVER))
         world.advance_us()
         world.link.disable()
@@ -355,7 +378,7 @@ def test_a_connection_that_broke_before_it_reached_its_target_is_never_accepted(
         connecting = world.start(world.transports["client"].connect(SERVER))
         world.advance_us(1)
         world.link.disable()
-        world.link.heal()
+        heal(world.link)
         world.advance_us()
         assert isinstance(connecting.exception(), ConnectionClosedError)
         assert world.transports["server"].streams == {}
@@ -367,13 +390,13 @@ def test_heal_reverts_all_faults() -> None:
         world.listen()
         links = [world.link, world.network.link("third", "server")]
         for link in links:
-            link.cut()
+            cut(link)
             link.hold()
-            link.reset()
-            link.slow(LONG_US, LONG_US)
+            reset(link)
+            slow(link, LONG_US, LONG_US)
             link.disable()
         for link in links:
-            link.heal()
+            heal(link)
         assert world.network.links == tuple(links)
         began_us = world.now_us
         world.connect().write(b"x")
@@ -425,11 +448,11 @@ def test_close_of_a_killed_process_does_not_cross_a_cut() -> None:
     with World() as world:
         world.listen()
         world.connect()
-        world.link.cut("downstream")
+        cut(world.link, "downstream")
         world.scheduler.kill(world.server)
         world.advance_us()
         assert world.received("client") == []
-        world.link.heal()
+        heal(world.link)
         world.advance_us()
         assert len(world.received("client")) == 1
 
@@ -656,7 +679,7 @@ def test_on_send_can_inject_a_fault(what: str, arrived: list[str]) -> None:
         world.advance_us()
         assert world.received("server") == arrived
         if what == "hold":
-            world.link.heal()
+            heal(world.link)
             world.advance_us()
             assert world.received("server") == ["a", "b", "c"]
 
@@ -723,16 +746,16 @@ def test_non_breaking_faults_never_lose_or_reorder_data(steps: list[Step], seed:
             elif step == "release":
                 world.link.release(choice or None)
             elif step == "slow":
-                world.link.slow(choice * 300, choice * 900)
+                slow(world.link, choice * 300, choice * 900)
             elif step == "pass":
                 world.advance_us(choice * 400)
             elif step in ("pause", "resume"):
                 getattr(world.scheduler, step)(world.server)
             else:
-                getattr(world.link, step)()
+                {"cut": cut, "hold": Link.hold, "heal": heal}[step](world.link)
             assert all(sent[which].startswith(received[which]) for which in sent)
         world.scheduler.resume(world.server)
-        world.link.heal()
+        heal(world.link)
         world.advance_us()
         assert received == sent
 
@@ -749,7 +772,7 @@ def test_carries_kafka_requests() -> None:
         client = RequestClient(world.transports["client"], SERVER)
         response = world.do(client.request(ApiVersionsRequest(client_software_name="t", client_software_version="1")))
         assert [entry.api_key for entry in response.api_keys] == [18]
-        world.link.cut("downstream")
+        cut(world.link, "downstream")
         began_us = world.now_us
         with pytest.raises(ConnectionClosedError, match="did not answer"):
             world.do(client.request(ApiVersionsRequest(), timeout_us=250_000))
@@ -803,16 +826,16 @@ def busy_history(seed: int) -> str:
         for name in names:
             begin(name)
         world.advance_us(5_000)
-        world.network.link("node-0", "node-1").cut("downstream")
+        cut(world.network.link("node-0", "node-1"), "downstream")
         world.network.link("node-1", "node-2").hold()
-        world.network.link("node-2", "node-3").reset("upstream")
+        reset(world.network.link("node-2", "node-3"), "upstream")
         world.scheduler.pause(world.scheduler.processes["node-4"])
         world.advance_us(5_000)
         world.scheduler.kill(world.scheduler.processes["node-3"])
         world.advance_us(100_000)
         begin("node-3")
         for link in world.network.links:
-            link.heal()
+            heal(link)
         world.scheduler.resume(world.scheduler.processes["node-4"])
         world.advance_us()
         return json.dumps(world.log)
