@@ -100,7 +100,7 @@ def spark_session(
         java = find_java(spark_requirement())
         classes = ClassData.of("spark", java, spark_jars(), folder, after=ARCHIVE_AFTER_REPORTS)
         if classes.write_timeout_s and shutil.disk_usage(folder).free < _ARCHIVE_FREE_BYTES:
-            classes = ClassData(None, classes.made)
+            classes = ClassData(None, classes.output)
         with _SupervisorPipes(folder) as pipes:
             settings = {"spark.app.name": name, **_settings(folder, runs)}
             spark = _start(SparkSession, folder, java, settings, pipes, classes.options)

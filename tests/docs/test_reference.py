@@ -214,7 +214,7 @@ def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: Ki
 
 def test_fixtures_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
     text = section(FIXTURES, "Which Java, and which ZooKeeper")
-    monkeypatch.setenv(java.NAMED, "java")
+    monkeypatch.setenv(java.JAVA_VARIABLE, "java")
     monkeypatch.setenv("JAVA_HOME", "home")
     whence = [word.removeprefix("$").removeprefix("package ") for _, word in java._candidates()]
     asked = [word for word in whence if word != "on the path"]

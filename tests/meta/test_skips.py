@@ -22,8 +22,8 @@ TESTS_WITH_TOOLS = (
     "tests/integration/system/test_leaders.py::test_two_believe_and_the_mend_holds[go]",
 )
 REASONS = {
-    "Docker": r"no Docker engine answers: .*\n  -> start it \(dockerd\)",
-    "Maven": r"Maven is not on the path, which would get Kafka \S+\n  -> install Maven, or name",
+    "Docker": r"cannot connect to the Docker engine: .*\n  -> start dockerd",
+    "Maven": r"cannot fetch Kafka \S+: Maven is not on the path\n  -> install Maven, or set",
     "toxiproxy": r"no real toxiproxy server",
     "node": r"not on the path: node, npm",
     "go": r"go is not on the path: the example of docs/leaders\.md cannot be built",

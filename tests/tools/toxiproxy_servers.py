@@ -155,7 +155,7 @@ def silent(source: socket.socket, sink: socket.socket) -> None:
     sink.settimeout(before)
 
 
-def drawn(client: ToxiproxyClient, upstream: Upstream) -> str:
+def toxicity_pattern(client: ToxiproxyClient, upstream: Upstream) -> str:
     """Returns which of 24 connections a toxic with toxicity 0.5 affects ("L") or not (".")."""
     config = {"name": "drawn", "upstream": upstream.address, "listen": "127.0.0.1:0"}
     listen = client.call("POST", "/proxies", config)["listen"]
@@ -169,10 +169,10 @@ def drawn(client: ToxiproxyClient, upstream: Upstream) -> str:
     return found
 
 
-def drawn_from(seed: int) -> str:
+def toxicity_pattern_for_seed(seed: int) -> str:
     """Returns the `toxicity_pattern` of a new server with this seed."""
     with embedded("--seed", str(seed)) as server, closing(Upstream()) as upstream:
-        return drawn(ToxiproxyClient(f"http://{server.host}:{server.port}"), upstream)
+        return toxicity_pattern(ToxiproxyClient(f"http://{server.host}:{server.port}"), upstream)
 
 
 def clock() -> float:

@@ -31,11 +31,11 @@ _log = logging.getLogger(__name__)
 @dataclass(frozen=True, slots=True)
 class ClassData:
     """A class-data archive. `cached` is its path in the cache, or None if caching is off. A JVM writes a new one to
-    `made`.
+    `output`.
     """
 
     cached: Path | None
-    made: Path
+    output: Path
 
     @classmethod
     def of(cls, name: str, java: Path, classpath: str, directory: Path, *, after: int = 0) -> Self:
@@ -57,7 +57,7 @@ class ClassData:
         """JVM options that use the cached archive, or write one if there is none. Java before 13 ignores them."""
         if self.cached is None or self.cached.exists():
             return self.mapping
-        return *_QUIET, f"-XX:ArchiveClassesAtExit={self.made}"
+        return *_QUIET, f"-XX:ArchiveClassesAtExit={self.output}"
 
     @property
     def mapping(self) -> tuple[str, ...]:
@@ -75,13 +75,13 @@ class ClassData:
 
     def keep(self) -> None:
         """Copies a newly written archive into the cache. Call it after the JVM has exited normally."""
-        if self.cached is None or not self.made.exists():
+        if self.cached is None or not self.output.exists():
             return
         try:
-            copy_atomically(self.made, self.cached)
-            _delete_unused(self.cached, self.made.stem)
+            copy_atomically(self.output, self.cached)
+            _delete_unused(self.cached, self.output.stem)
         except OSError as error:  # disk full or cache not writable; later starts are only slower
-            _log.debug("cannot cache the class archive of %s: %s", self.made.stem, error)
+            _log.debug("cannot cache the class archive of %s: %s", self.output.stem, error)
 
 
 def _count_run(count: int, marks: Path) -> bool:

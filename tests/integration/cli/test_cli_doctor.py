@@ -66,8 +66,8 @@ def test_here_everything_can_run_that_the_tests_need() -> None:
 @pytest.mark.parametrize(
     ("variable", "value", "finding", "says", "how"),
     [
-        ("KCONTROLLER_JAVA", "/nonexistent", "java", "KCONTROLLER_JAVA=/nonexistent is no program", "unset it"),
-        ("KCONTROLLER_ZOOKEEPER_HOME", "/nonexistent", "zookeeper", "holds no zookeeper-*.jar", "unset it"),
+        ("KCONTROLLER_JAVA", "/nonexistent", "java", "KCONTROLLER_JAVA=/nonexistent does not exist", "unset it"),
+        ("KCONTROLLER_ZOOKEEPER_HOME", "/nonexistent", "zookeeper", "contains no zookeeper-*.jar", "unset it"),
         (
             "KC_TIMEOUT_SCALE",
             "fast",

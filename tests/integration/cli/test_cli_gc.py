@@ -303,7 +303,7 @@ def test_a_named_toxiproxy_that_does_not_answer_is_said(tmp_path: Path, monkeypa
         monkeypatch.setenv("KCONTROLLER_TOXIPROXY_URL", f"http://127.0.0.1:{nobody.getsockname()[1]}")
         done = gc(tmp_path, session="1-2")
     assert done.returncode == 6
-    assert "not looked at: proxies: no answer from toxiproxy: " in done.stdout
+    assert "not looked at: proxies: no response from toxiproxy: " in done.stdout
 
 
 def test_what_cannot_be_removed_or_seen_is_said(

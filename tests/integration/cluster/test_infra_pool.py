@@ -20,7 +20,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import Create, SetData
-from tests.tools.toxiproxy_servers import Upstream, drawn, drawn_from
+from tests.tools.toxiproxy_servers import Upstream, toxicity_pattern, toxicity_pattern_for_seed
 
 pytestmark = pytest.mark.slow
 
@@ -259,10 +259,14 @@ def test_reused_proxies_are_reseeded(tmp_path: Path, monkeypatch: pytest.MonkeyP
 
     async def draw(run: ProcessRun) -> None:
         with closing(Upstream()) as upstream:
-            found = await in_thread(lambda: drawn(run.cluster.links._client, upstream))
+            found = await in_thread(lambda: toxicity_pattern(run.cluster.links._client, upstream))
         observed.append((run.cluster.zookeeper.connect_string, found))
 
     run_all(tmp_path, (1, draw), (1, draw), (1, draw), seeds=(7, 7, 8))
     first, again, other = (address for address, _ in observed)
     assert first == again == other, "the infrastructure was not reused"
-    assert [found for _, found in observed] == [drawn_from(7), drawn_from(7), drawn_from(8)]
+    assert [found for _, found in observed] == [
+        toxicity_pattern_for_seed(7),
+        toxicity_pattern_for_seed(7),
+        toxicity_pattern_for_seed(8),
+    ]

@@ -48,7 +48,7 @@ def test_test_fails_with_the_reason_when_zookeeper_dies(pytester: pytest.Pyteste
     )
     ran = run_in(pytester, "-p", "no:cacheprovider")
     ran.assert_outcomes(failed=3)
-    ran.stdout.fnmatch_lines(["*ZooKeeper has exited: the JVM ended with status -9*"] * 3)
+    ran.stdout.fnmatch_lines(["*ZooKeeper has exited: the JVM exited with status -9*"] * 3)
 
 
 @pytest.mark.slow
@@ -116,8 +116,8 @@ def test_opening_a_session_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("moment", "victim", "sent", "message"),
     [
-        ("node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM ended with status -9"),
-        ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM ended with status -9"),
+        ("node.started", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"),
+        ("fault.applied", "QuorumPeerMain", signal.SIGKILL, "ZooKeeper has exited: the JVM exited with status -9"),
         ("fault.applied", "QuorumPeerMain", signal.SIGSTOP, "ZooKeeper was paused from outside: it has not run for"),
         (
             *("fault.applied", "session_relay", signal.SIGKILL),

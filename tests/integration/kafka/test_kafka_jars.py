@@ -59,7 +59,7 @@ def test_concurrent_callers_share_one_download(maven: Path, tmp_path: Path) -> N
 def test_incomplete_download_is_not_installed(maven: Path, tmp_path: Path) -> None:
     write_script(maven, 'touch "$out/kafka_2.13-3.9.1.jar"', "echo '[ERROR] no such artifact'", "exit 1")
     with pytest.raises(
-        EnvironmentFailure, match=r"(?s)Maven ended with status 1; it said:\n +\[ERROR\] no such artifact"
+        EnvironmentFailure, match=r"(?s)Maven exited with status 1; output:\n +\[ERROR\] no such artifact"
     ):
         get()
     assert KafkaJarPaths.of().installed() == []
@@ -87,7 +87,9 @@ def test_explicit_jar_directory_disables_downloads(
     monkeypatch.setenv("KCONTROLLER_KAFKA_JARS", str(tmp_path / "jars"))
     assert get("2.8.2") == tmp_path / "jars" / "2.8.2"
     assert KafkaJarPaths.of().installed() == ["0.10.2.2", "2.8.2"]
-    with pytest.raises(EnvironmentFailure, match=r"Kafka 3.9.1 is not there; releases that are: 0.10.2.2, 2.8.2"):
+    with pytest.raises(
+        EnvironmentFailure, match=r"Kafka 3.9.1 is not in this directory; available releases: 0.10.2.2, 2.8.2"
+    ):
         get()
     monkeypatch.setenv("KCONTROLLER_KAFKA_JARS", str(tmp_path / "jars" / "2.8.2"))
     assert get("2.8.2") == tmp_path / "jars" / "2.8.2"
@@ -96,11 +98,13 @@ def test_explicit_jar_directory_disables_downloads(
 @pytest.mark.slow
 def test_errors_without_maven_or_a_usable_cache(maven: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(maven.parent))
-    with pytest.raises(EnvironmentFailure, match=r"Maven is not on the path, .* Kafka 3.9.1\n.*KCONTROLLER_KAFKA_JARS"):
+    with pytest.raises(
+        EnvironmentFailure, match=r"cannot fetch Kafka 3.9.1: Maven is not on the path\n.*KCONTROLLER_KAFKA_JARS"
+    ):
         get()
     with pytest.raises(UsageError, match="has no ZooKeeper mode"):
         get("4.1.0")
     (tmp_path / "cache").write_text("a file")
     write_script(maven, "exit 1")
-    with pytest.raises(EnvironmentFailure, match="cannot be kept"):
+    with pytest.raises(EnvironmentFailure, match="cannot write to the cache of Kafka releases"):
         get()

@@ -24,10 +24,10 @@ RELEASE = "3.9.1"
 @pytest.mark.slow
 def test_errors_quote_kafkas_output(kafka_release: KafkaReleases, zookeeper: TestZooKeeper) -> None:
     release = kafka_release(RELEASE)
-    with pytest.raises(EnvironmentFailure, match=r"(?s)kafka-topics of Kafka 3.9.1 ended with status 1; .*nonsense"):
+    with pytest.raises(EnvironmentFailure, match=r"(?s)kafka-topics of Kafka 3.9.1 exited with status 1; .*nonsense"):
         release.tool("kafka-topics", "--nonsense")
     with pytest.raises(
-        StartError, match=r"(?s)Kafka 3.9.1, broker 2 did not start: it ended.*last lines.*Not a number"
+        StartError, match=r"(?s)Kafka 3.9.1, broker 2 did not start: it exited.*last lines.*Not a number"
     ):
         release.start_broker(zookeeper, id=2, config={"log.retention.ms": "never"})
 
@@ -39,10 +39,10 @@ def test_broker_start_fails_without_zookeeper(kafka_release: KafkaReleases, monk
 
 
 def test_zookeeper_query_times_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(broker, "ANSWER_S", 0.01)
+    monkeypatch.setattr(broker, "REQUEST_TIMEOUT_S", 0.01)
 
     async def query() -> object:
-        return await broker._seen(asyncio.get_running_loop().create_future())
+        return await broker._response_or_none(asyncio.get_running_loop().create_future())
 
     assert asyncio.run(query()) is None
 
@@ -136,7 +136,7 @@ def test_unavailable_release_skips_or_fails_the_test(tmp_path: Path) -> None:
     nowhere = {"KCONTROLLER_KAFKA_JARS": str(tmp_path / "nothing")}
     ran = run(tmp_path, NEEDS_RELEASE, **nowhere)
     assert (ran.returncode, "1 skipped" in ran.stdout) == (0, True), ran.stdout
-    assert "Kafka 3.9.1 is not there; releases that are: none" in ran.stdout
+    assert "Kafka 3.9.1 is not in this directory; available releases: none" in ran.stdout
     ran = run(tmp_path, NEEDS_RELEASE, "--kc-require=kafka", **nowhere)
     assert (ran.returncode, "1 failed" in ran.stdout) == (1, True), ran.stdout
     assert "--kc-require=kafka: " in ran.stdout

@@ -126,7 +126,7 @@ def test_prints_json_if_spark_cannot_start(tmp_path: Path) -> None:
     env = {**os.environ, "KCONTROLLER_JAVA": str(java)}
     done = subprocess.run(report_command(tmp_path), env=env, capture_output=True, check=False)
     assert done.returncode == 6
-    assert b"a java is here, and does not run" in done.stderr
+    assert b"Java was found but does not run" in done.stderr
     check_document(done.stdout, 6)
 
 

@@ -15,11 +15,11 @@ from tests.tools.toxiproxy_servers import (
     REAL,
     Server,
     Upstream,
-    drawn,
-    drawn_from,
     embedded,
     real,
     silent,
+    toxicity_pattern,
+    toxicity_pattern_for_seed,
 )
 
 
@@ -108,7 +108,7 @@ def test_populate_accepts_a_large_body() -> None:
 
 @pytest.mark.slow
 def test_toxicity_depends_on_the_seed() -> None:
-    first, again, other = map(drawn_from, (7, 7, 8))
+    first, again, other = map(toxicity_pattern_for_seed, (7, 7, 8))
     assert first == again != other
     assert {".", "L"} == set(first)
 
@@ -119,7 +119,7 @@ def test_reset_can_set_a_new_seed(upstream: Upstream) -> None:
         client = ToxiproxyClient(f"http://{server.host}:{server.port}")
         for query, seed in (("?seed=8", 8), ("", 8), ("?seed=7", 7)):
             client.call("POST", f"/reset{query}")
-            assert drawn(client, upstream) == drawn_from(seed)
+            assert toxicity_pattern(client, upstream) == toxicity_pattern_for_seed(seed)
         server.fails(400, "seed must be a number, not 'x'", "POST", "/reset?seed=x")
         client.close()
 
