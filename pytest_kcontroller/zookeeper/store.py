@@ -192,7 +192,7 @@ class Store:
             self.session.submit(request).add_done_callback(done)
 
     def _rearmed(self, watch: _Watch, before: Stat | None, future: asyncio.Future[object]) -> None:
-        if watch not in self._armed or future.cancelled():  # it has fired since
+        if watch not in self._armed or future.cancelled():  # the watch has fired meanwhile
             return
         failure = future.exception()
         if failure is not None and not isinstance(failure, NoNodeError):
@@ -291,7 +291,7 @@ class Store:
             except FencedError:
                 was_fenced = True  # still await the other chunks, so that no request stays in flight
         if was_fenced:
-            raise FencedError(f"{fence.path} is past version {fence.version}")
+            raise FencedError(f"write fenced: {fence.path} is no longer at version {fence.version}")
         return [results[index] for index in range(len(ops))]
 
     async def ensure_paths(self, paths: Sequence[str]) -> None:
@@ -428,7 +428,7 @@ def _without_fence(
     """Returns the results of `ops` without that of the fence check. Raises FencedError if the check failed."""
     extra = len(sent) - len(ops)
     if fence is not None and extra and isinstance(response[0], BadVersionError | NoNodeError):
-        raise FencedError(f"{fence.path} is past version {fence.version}")
+        raise FencedError(f"write fenced: {fence.path} is no longer at version {fence.version}")
     return response[extra:]
 
 
