@@ -120,16 +120,16 @@ def test_broker_halts_when_its_last_directory_fails(tmp_path: Path, capsys: pyte
 
 def halts_with_one_left(monkeypatch: pytest.MonkeyPatch) -> None:
     """Injects a bug: the broker halts after reporting a failed directory, although another one is healthy."""
-    announce = LogDirs.announce
+    notify_failures = LogDirs.notify_failures
 
-    async def announced(self: LogDirs, tell: Callable[[], Awaitable[bool]]) -> NoReturn:
-        async def tell_and_halt() -> bool:
-            assert await tell()
-            raise LogDirFailedError("it has a log directory left")
+    async def notify_and_halt(self: LogDirs, notify: Callable[[], Awaitable[bool]]) -> NoReturn:
+        async def halt_after_notify() -> bool:
+            assert await notify()
+            raise LogDirFailedError("another log directory is healthy")
 
-        await announce(self, tell_and_halt)
+        await notify_failures(self, halt_after_notify)
 
-    monkeypatch.setattr(LogDirs, "announce", announced)
+    monkeypatch.setattr(LogDirs, "notify_failures", notify_and_halt)
 
 
 def test_halt_with_a_live_directory_violates_nodes_stay_up(
