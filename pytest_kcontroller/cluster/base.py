@@ -393,13 +393,8 @@ class BaseCluster(Cluster):
             found.append(controller)
             return None
 
-        await self.wait_until(
-            "a controller is elected"
-            if other_than is None
-            else f"a controller other than node {other_than} is elected",
-            check,
-            timeout_s=timeout_s,
-        )
+        other = "" if other_than is None else f" other than node {other_than}"
+        await self.wait_until(f"a controller{other} is elected", check, timeout_s=timeout_s)
         return found[-1]
 
     async def wait_until_known(self, *, timeout_s: float) -> None:

@@ -54,9 +54,7 @@ class CrashPoints(Protocol):
     """Freezes a node exactly at a ZooKeeper write or a controller request."""
 
     async def reach(self, nodes: Sequence[int], point: str, count: int) -> int:
-        """Waits until one of `nodes` reaches `point` for the `count`-th time from now, freezes that node, and returns
-        its id.
-        """
+        """Freezes the node of `nodes` that reaches `point` for the `count`-th time from now, and returns its id."""
         ...
 
     async def thaw(self, node: int) -> None:
@@ -98,9 +96,7 @@ class Reports(Protocol):
         ...
 
     async def caught_up(self, node: int) -> NodeStatus | None:
-        """Like `status`, but ZooKeeper notifications that were in flight at the call are processed or counted as
-        pending.
-        """
+        """Like `status`, but ZooKeeper notifications in flight are first processed or counted as pending."""
         ...
 
     async def metadata(self, node: int) -> Mapping[str, Any] | None:
@@ -224,9 +220,7 @@ class SizedDisks(Protocol):
     """Gives each node its own file system of limited size."""
 
     async def fill_disk(self, node: int) -> None:
-        """Makes writes fail for lack of space until the disk is freed or wiped. Works whether or not the node is
-        running.
-        """
+        """Makes writes fail for lack of space, even across restarts, until the disk is freed or wiped."""
         ...
 
     def free_disk(self, node: int) -> None:

@@ -192,15 +192,11 @@ class Links(Protocol):
         ...
 
     def route(self, source: str, target: str) -> tuple[Transport, Address]:
-        """Returns a transport and an address that reach `target` over the control link of `source`, including its
-        faults.
-        """
+        """Returns a transport and an address that reach `target` over the control link of `source`."""
         ...
 
     async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:
-        """Measures a round trip over the node's link to ZooKeeper. Returns None if there is no response within
-        `limit_s`.
-        """
+        """Measures a round trip over the node's link to ZooKeeper. Returns None after `limit_s`."""
         ...
 
 
@@ -227,9 +223,7 @@ class Sessions(Protocol):
         ...
 
     def session(self, node: int) -> NodeSession | None:
-        """Returns the session that a running node last created or resumed. None if it has none, or ZooKeeper rejected
-        it.
-        """
+        """Returns a running node's latest session, or None if it has none or ZooKeeper rejected it."""
         ...
 
     def sessions(self, node: int) -> tuple[NodeSession, ...]:
@@ -237,9 +231,7 @@ class Sessions(Protocol):
         ...
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
-        """Ends a session by resuming and closing it from a second client, and returns its id. The default is the
-        latest.
-        """
+        """Closes a session, by default the latest, from a second client. Returns the session's id."""
         ...
 
 
@@ -310,9 +302,7 @@ class Coordination(Protocol):
         ...
 
     async def owner_of(self, path: str) -> int:
-        """Returns the id of the session that owns the ephemeral znode `path` or its lowest sequential child, or 0 if
-        none.
-        """
+        """Returns the session that owns the ephemeral `path` or its lowest sequential child, or 0 if none."""
         ...
 
     async def describe_znodes(self, path: str) -> str:

@@ -6,6 +6,7 @@ import asyncio
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import chain
 from typing import Any, TypeVar
 
 from pytest_kcontroller.model.cluster import (
@@ -81,8 +82,7 @@ class Tree:
     """The partitions of a pending preferred leader election."""
 
     corrupt: tuple[str, ...] = ()
-    """An error message for each broker, topic or state znode that cannot be parsed. The other fields omit those znodes.
-    """
+    """An error for each broker, topic or state znode that cannot be parsed. The other fields omit those znodes."""
 
     def unelected(self) -> str | None:
         """Describes the pending preferred election, or returns None if there is none."""
@@ -309,19 +309,18 @@ def unsettled(tree: Tree, sessions: Mapping[int, int], nodes: Collection[int]) -
     """
     if tree.corrupt:
         return tree.corrupt[0]
-    external = {broker: 0 for broker in tree.brokers if broker not in nodes}
-    checks = (
-        _controller_settled,
-        _brokers_settled,
-        _deletions_settled,
-        _elections_settled,
-        _reassignments_settled,
-        _partitions_settled,
+    external = [broker for broker in tree.brokers if broker not in nodes]
+    if reason := _check_controller(tree, sessions, external):
+        return reason
+    if sorted(tree.brokers) != sorted([*sessions, *external]):
+        return f"the registered brokers are {sorted(tree.brokers)}, but the running nodes are {sorted(sessions)}"
+    pending = chain(
+        map(tree.undeleted, tree.deleting), [tree.unelected()], map(tree.being_reassigned, sorted(tree.partitions))
     )
-    return next((reason for check in checks if (reason := check(tree, sessions, external)) is not None), None)
+    return next(filter(None, pending), None) or _check_partitions(tree, sessions, external)
 
 
-def _controller_settled(tree: Tree, sessions: Mapping[int, int], external: Collection[int]) -> str | None:
+def _check_controller(tree: Tree, sessions: Mapping[int, int], external: Collection[int]) -> str | None:
     if tree.controller in external:
         return None
     if tree.controller is None or tree.controller not in sessions:
@@ -340,31 +339,11 @@ def report_mismatch(tree: Tree, active: Mapping[int, bool], metadata: Mapping[in
     """
     claimants = sorted(node for node, is_active in active.items() if is_active)
     if claimants != [node for node in active if node == tree.controller]:
-        return (
-            f"nodes that claim to be the active controller: {claimants or 'none'}; /controller names {tree.controller}"
-        )
-    return _metadata_settled(tree, metadata)
+        return f"nodes that claim to be the controller: {claimants or 'none'}; /controller names {tree.controller}"
+    return _check_metadata(tree, metadata)
 
 
-def _brokers_settled(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    if sorted(tree.brokers) != sorted([*running, *external]):
-        return f"the registered brokers are {sorted(tree.brokers)}, but the running nodes are {sorted(running)}"
-    return None
-
-
-def _deletions_settled(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    return next((reason for topic in tree.deleting if (reason := tree.undeleted(topic)) is not None), None)
-
-
-def _elections_settled(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    return tree.unelected()
-
-
-def _reassignments_settled(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    return next((reason for tp in sorted(tree.partitions) if (reason := tree.being_reassigned(tp)) is not None), None)
-
-
-def _partitions_settled(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
+def _check_partitions(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
     """Skips the ISR check for partitions with a replica on an external broker."""
     live = [*running, *external]
     for tp, info in sorted(tree.partitions.items()):
@@ -380,7 +359,7 @@ def _partitions_settled(tree: Tree, running: Mapping[int, int], external: Collec
     return None
 
 
-def _metadata_settled(tree: Tree, metadata: Mapping[int, object]) -> str | None:
+def _check_metadata(tree: Tree, metadata: Mapping[int, object]) -> str | None:
     known = sorted(metadata)
     for node in known:
         if metadata[node] is None:
@@ -414,11 +393,6 @@ def metadata_pairs(tree: Mapping[str, Any], metadata: Any) -> list[tuple[str, An
     }
     for name in sorted(in_zookeeper | metadata["partitions"]):
         info, known = in_zookeeper.get(name), metadata["partitions"].get(name)
-        pairs.append(
-            (
-                name,
-                info and {cache_key: info[tree_key] for cache_key, tree_key in _STATE.items()},
-                known and {cache_key: known[cache_key] for cache_key in _STATE},
-            )
-        )
+        expected = info and {cache_key: info[tree_key] for cache_key, tree_key in _STATE.items()}
+        pairs.append((name, expected, known and {cache_key: known[cache_key] for cache_key in _STATE}))
     return pairs

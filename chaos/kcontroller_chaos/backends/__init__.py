@@ -39,8 +39,7 @@ class Backend:
     module: str
     """The name of its `BackendModule`."""
     simulated: bool = False
-    """True if it uses virtual time and no sockets. Each seed then gives one history, and runs can execute in parallel.
-    """
+    """True if it uses virtual time and no sockets, so that runs are deterministic and can execute in parallel."""
     needs: tuple[str, ...] = PLUGINS
     """The `kcontroller doctor` checks that must pass."""
     zookeepers: tuple[str, ...] = ZOOKEEPER_KINDS

@@ -230,9 +230,7 @@ async def execute(
     work: Callable[[Run], Coroutine[Any, Any, None]],
     limit_s: float,
 ) -> None:
-    """Runs in a thread, because the simulator has its own event loops. The history is written even after a
-    cancellation.
-    """
+    """Uses a thread, because the simulator has its own event loops. Writes the history even if cancelled."""
     simulation = Simulation(
         settings, directory.path, work, mutant=mutant_of(settings), compat_mutants=compat_mutants_of(settings)
     )

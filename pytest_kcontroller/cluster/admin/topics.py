@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
@@ -90,17 +91,16 @@ async def write_topic(
     try:
         await _check_collision(session, name)
         await _check_deletion(session, name)
-        await _create(session, config_path(TOPIC_CONFIGS, name), encode_config({}), exists_ok=True)
-        await _create(session, topic_path(name), encode_topic(topic), exists_ok=False)
+        with suppress(NodeExistsError):
+            await session.submit(Create(config_path(TOPIC_CONFIGS, name), encode_config({})))
+        await session.submit(Create(topic_path(name), encode_topic(topic)))
     except NodeExistsError:
         raise UsageError(f"the topic {name!r} already exists", hint="choose another name") from None
     return topic
 
 
 async def read_topic(session: ZkSession, name: str) -> tuple[TopicState, int]:
-    """Returns the topic and its znode version. Raises UsageError if it is missing or being deleted, and
-    CorruptZnodeError.
-    """
+    """Returns the topic and its znode version. Raises UsageError if it is missing or being deleted."""
     try:
         node = await session.submit(GetData(topic_path(name)))
     except NoNodeError:
@@ -188,11 +188,3 @@ async def _check_collision(session: ZkSession, name: str) -> None:
             f"the topic {name!r} collides with {other!r}: Kafka's metric names treat `.` and `_` as the same character",
             hint="choose another name",
         )
-
-
-async def _create(session: ZkSession, path: str, data: bytes, *, exists_ok: bool) -> None:
-    try:
-        await session.submit(Create(path, data))
-    except NodeExistsError:
-        if not exists_ok:
-            raise

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import ClassVar, TypeVar
 
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.network.child import Child, spawn_locally
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.cluster.program import Program
@@ -124,9 +124,8 @@ class Host(ABC):
     @abstractmethod
     def machine(self, node: int) -> Machine: ...
 
-    @abstractmethod
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
-        """Starts the relays between nodes; see `child.Spawn`."""
+        return await spawn_locally(name, arguments, log)
 
     def providers(self) -> Sequence[object]:
         """Returns the objects that implement this host's capabilities."""

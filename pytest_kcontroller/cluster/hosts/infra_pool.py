@@ -13,7 +13,6 @@ import os
 import shutil
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from functools import partial
 from pathlib import Path
 from typing import Any, cast
 
@@ -171,7 +170,7 @@ class Infra:
 
     async def _close_sessions(self) -> None:
         """Closes the sessions of killed nodes. A node's own close request may still be in flight."""
-        known = {session.session_id: session for node in self.relays.nodes for session in self.relays.sessions(node)}
+        known = {session.session_id: session for node in self.relays.nodes for session in self.relays.link(node).all}
         while sessions := await self._sessions():
             if foreign := sessions - known.keys():
                 raise NotReusableError(f"session {min(foreign):#x} is open and belongs to no node")
@@ -198,12 +197,10 @@ class Infra:
 
     async def stop(self) -> None:
         self.close_logs()
-        stages = [self.links.stop], [self.relays.stop], [self.zookeeper.stop], [partial(_remove, self.work)]
-        await stop_all(*stages)
-
-
-async def _remove(work: Path) -> None:
-    shutil.rmtree(work, ignore_errors=True)
+        try:
+            await stop_all([self.links.stop], [self.relays.stop], [self.zookeeper.stop])
+        finally:
+            shutil.rmtree(self.work, ignore_errors=True)
 
 
 async def _delete_znodes(session: ZkSession) -> None:
@@ -270,9 +267,7 @@ class InfraPool:
         return None
 
     async def give(self, infra: Infra, logs: Path) -> bool:
-        """Resets and keeps `infra`, whose first cluster logged to `logs`. If this returns False, the caller must stop
-        it.
-        """
+        """Resets and keeps `infra`, whose first cluster logged to `logs`. On False, the caller must stop it."""
         try:
             infra.keep_logs(logs)
             await infra.renew()

@@ -8,7 +8,6 @@ import shlex
 import signal
 import sys
 import tempfile
-from collections.abc import Sequence
 from pathlib import Path
 
 import psutil
@@ -16,7 +15,7 @@ import psutil
 from pytest_kcontroller.cluster.base import MAX_ADDED_NODES
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Host, HostConfig, Machine, ProcessSpec
 from pytest_kcontroller.cluster.hosts.infra_pool import Infra, InfraPool, infra_environment
-from pytest_kcontroller.cluster.network.child import Child, spawn_locally
+from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
@@ -117,9 +116,6 @@ class LocalHost(Host):
 
     def machine(self, node: int) -> Machine:
         return LocalMachine(node, self.work / f"node-{node}")
-
-    async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
-        return await spawn_locally(name, arguments, log)
 
     @property
     def log_since(self) -> LogPosition | None:

@@ -55,8 +55,7 @@ class Links:
         self._addresses: dict[Link, Address] = {}
         self._proxy_names: list[str] = []
         """The names of all proxies that may exist, including one whose creation was cancelled."""
-        self._reserved: list[ReservedPort] = []
-        self._ports: dict[tuple[int, str], int] = {}
+        self._ports: dict[tuple[int, str], ReservedPort] = {}
         """Keyed by node and plane. A plane without an entry uses the control port."""
         # On a shared server, another run or a killed one may hold the unprefixed name.
         self._prefix = "" if process is not None else prefix(next(_shared))
@@ -85,10 +84,7 @@ class Links:
     async def create_proxies(self) -> Self:
         """Creates all proxies. On an error, stops the server and raises EnvironmentFailure."""
         try:
-            for node in self._zookeeper:
-                self._reserve_all(node)
-            for link in self._all():
-                await self._create(link)
+            await self.use(self._zookeeper)
         except BaseException:
             await self.stop()
             raise
@@ -108,15 +104,11 @@ class Links:
     def _reserve_all(self, node: int) -> None:
         others = ("client",) if self._by_name else ("relay",) if self._relayed else ()
         for plane in ("control", *others):
-            self._reserve((node, plane))
-
-    def _reserve(self, end: tuple[int, str]) -> None:
-        port = ReservedPort()
-        self._reserved.append(port)
-        self._ports[end] = port.number
+            if (node, plane) not in self._ports:
+                self._ports[node, plane] = ReservedPort()
 
     def _port(self, node: int, plane: str) -> int:
-        return self._ports.get((node, plane)) or self._ports[node, "control"]
+        return (self._ports.get((node, plane)) or self._ports[node, "control"]).number
 
     async def add(self, node: int, zookeeper: Sequence[Address]) -> None:
         """Creates the links of a new node."""
@@ -126,8 +118,7 @@ class Links:
         """Switches to exactly these nodes, creating missing proxies. Other proxies are kept for later use."""
         self._zookeeper = dict(zookeeper)
         for node in self._zookeeper:
-            if (node, "control") not in self._ports:
-                self._reserve_all(node)
+            self._reserve_all(node)
         for link in self._all():
             if link not in self._addresses:
                 await self._create(link)
@@ -185,8 +176,7 @@ class Links:
     def relays(self, nodes: Sequence[int]) -> dict[str, str]:
         """Maps each node's relay address to its listen address, reserving ports for nodes that may join later."""
         for node in nodes:
-            if (node, "control") not in self._ports:
-                self._reserve_all(node)
+            self._reserve_all(node)
         return {self.relay(node): self.listen(node) for node in nodes}
 
     def map_for(self, node: int) -> dict[str, str]:
@@ -298,9 +288,8 @@ class Links:
             else:
                 await self._proxies.delete_all(self._proxy_names)
         finally:  # release the ports only after the proxies that point to them are gone
-            for port in self._reserved:
+            for port in self._ports.values():
                 port.release()
-            self._reserved.clear()
         self._addresses.clear()
         self._proxy_names.clear()
         self._client.close()

@@ -127,22 +127,10 @@ class SessionRelays:
         self._read()
         self._links = {node: link.renewed() for node, link in self._links.items()}
 
-    def begin(self, node: int) -> None:
-        """Call this before the node's process is launched."""
+    def link(self, node: int) -> LinkSessions:
+        """Returns the up-to-date sessions of a node."""
         self._read()
-        self._links[node].begin()
-
-    def session(self, node: int) -> NodeSession | None:
-        self._read()
-        return self._links[node].current
-
-    def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        self._read()
-        return self._links[node].all
-
-    def open_sessions(self, node: int) -> tuple[NodeSession, ...]:
-        self._read()
-        return self._links[node].open
+        return self._links[node]
 
     def _read(self) -> None:
         """Processes the lines that were logged since the last call."""

@@ -83,7 +83,7 @@ class NodeKind(ABC, Generic[N]):
     async def launch(self, node: int) -> None:
         process = self.nodes[node]
         if not process.alive:
-            self._host.relays.begin(node)
+            self._host.relays.link(node).begin()
         await process.launch()
 
     async def wait_ready(self, node: int) -> None:

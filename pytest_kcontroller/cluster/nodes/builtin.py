@@ -11,14 +11,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.broker.log_dir import CHECKPOINT, parse_checkpoint
+from pytest_kcontroller.broker.log_dir import CHECKPOINT, log_dir_names, parse_checkpoint
 from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import Clocks, Holds, NodeStatus, Reports, SessionClose
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
-from pytest_kcontroller.cluster.nodes import disk_faults
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
-from pytest_kcontroller.cluster.nodes.disk import NodeDisk
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.cluster.reports import status_of
 from pytest_kcontroller.cluster.usage_errors import not_responding
@@ -44,8 +42,8 @@ class BuiltinNode(SupervisedNode):
         on_exit: Callable[[int, int], None],
         python: str = sys.executable,
     ) -> None:
-        disk = NodeDisk(machine.node, machine.data, settings.log_dirs, _checkpointed_partitions)
-        super().__init__(machine, disk, run, on_exit, start_s=START_S + settings.session_timeout_ms / 1000)
+        super().__init__(machine, run, on_exit, start_s=START_S + settings.session_timeout_ms / 1000)
+        self.data, self.log_dirs = machine.data, log_dir_names(settings.log_dirs)
         self._python = python
         self.settings = replace(
             settings,
@@ -85,9 +83,10 @@ class BuiltinNode(SupervisedNode):
         except ControlError:
             return None
 
-
-def _checkpointed_partitions(log_dir: Path) -> list[str]:
-    return [str(partition) for partition in parse_checkpoint(disk_faults.read(log_dir / CHECKPOINT))]
+    def partitions(self, log_dir: Path) -> list[str]:
+        with contextlib.suppress(OSError):
+            return [str(partition) for partition in parse_checkpoint((log_dir / CHECKPOINT).read_bytes())]
+        return []
 
 
 class BuiltinNodes(NodeKind[BuiltinNode]):

@@ -27,14 +27,6 @@ def contents(path: Path) -> Path:
     return _aside(path) if has_failed(path) else path
 
 
-def read(file: Path) -> bytes:
-    """Returns the file's contents, or b"" if it cannot be read."""
-    try:
-        return file.read_bytes()
-    except OSError:
-        return b""
-
-
 def fail(path: Path) -> None:
     path.mkdir(parents=True, exist_ok=True)
     path.rename(_aside(path))

@@ -12,11 +12,11 @@ import signal
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.base import NodeTraits
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
-from pytest_kcontroller.cluster.nodes.disk import NodeDisk
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.infra.jvm.java import UTF_8, find_java
@@ -47,8 +47,8 @@ class KafkaNode(SupervisedNode):
     def __init__(
         self, settings: BrokerSettings, machine: Machine, run: Path, on_exit: Callable[[int, int], None]
     ) -> None:
-        disk = NodeDisk(machine.node, settings.directory / "logs", settings.log_dirs, _partition_directories)
-        super().__init__(machine, disk, run, on_exit, start_s=START_S)
+        super().__init__(machine, run, on_exit, start_s=START_S)
+        self.data, self.log_dirs = settings.directory / "logs", log_dir_names(settings.log_dirs)
         self._settings = settings
 
     @property
@@ -58,10 +58,9 @@ class KafkaNode(SupervisedNode):
     def _prepare(self) -> None:
         self._settings.write()
 
-
-def _partition_directories(log_dir: Path) -> list[str]:
-    names = sorted(path.name for path in log_dir.iterdir()) if log_dir.is_dir() else []
-    return [name for name in names if name.rpartition("-")[2].isdigit()]
+    def partitions(self, log_dir: Path) -> list[str]:
+        names = sorted(path.name for path in log_dir.iterdir()) if log_dir.is_dir() else []
+        return [name for name in names if name.rpartition("-")[2].isdigit()]
 
 
 class KafkaNodes(NodeKind[KafkaNode]):

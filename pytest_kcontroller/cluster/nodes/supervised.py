@@ -11,9 +11,9 @@ from pathlib import Path
 
 import psutil
 
+from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.network.child import Child
-from pytest_kcontroller.cluster.nodes.disk import NodeDisk
 from pytest_kcontroller.cluster.usage_errors import already_running, not_running
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.deadline import Deadline
@@ -37,10 +37,10 @@ class SupervisedNode(ABC):
     shutdown_signal = signal.SIGINT
     """Stops the node at the end of a run. SIGINT skips controlled shutdown, because no node is left to take over."""
 
-    def __init__(
-        self, machine: Machine, disk: NodeDisk, run: Path, on_exit: Callable[[int, int], None], *, start_s: float
-    ) -> None:
-        self.node, self.machine, self.disk = machine.node, machine, disk
+    def __init__(self, machine: Machine, run: Path, on_exit: Callable[[int, int], None], *, start_s: float) -> None:
+        self.node, self.machine = machine.node, machine
+        self.data, self.log_dirs = machine.work, log_dir_names(1)
+        """The node's disk, and the names of the log directories in it."""
         self._run, self._on_exit, self._start_s = run, on_exit, start_s
         self._process: Child | None = None
         self._watch: asyncio.Task[None] | None = None
@@ -57,6 +57,10 @@ class SupervisedNode(ABC):
     @abstractmethod
     def _prepare(self) -> None:
         """Writes the files that the next process reads."""
+
+    def partitions(self, log_dir: Path) -> list[str]:
+        """Returns the partitions that are stored in a log directory."""
+        return []
 
     @property
     def alive(self) -> bool:

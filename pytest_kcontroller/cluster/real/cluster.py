@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from functools import partial
 from pathlib import Path
 from typing import Any, Self, TypeVar
 
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, gather_all
-from pytest_kcontroller.cluster.capabilities import BROKERS, SIZED_DISKS, Clients, Disks, ZooKeeperBytes
+from pytest_kcontroller.cluster.capabilities import BROKERS, SIZED_DISKS, Clients, ZooKeeperBytes
 from pytest_kcontroller.cluster.contract import LinkState, NodeSession
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, started
 from pytest_kcontroller.cluster.hosts.local import LocalHost
@@ -17,11 +17,12 @@ from pytest_kcontroller.cluster.monitor import FailureMonitor
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.builtin import BuiltinNodes
+from pytest_kcontroller.cluster.nodes.disks import NodeDisks
 from pytest_kcontroller.cluster.nodes.program.kind import ProgramNodes
 from pytest_kcontroller.cluster.nodes.supervised import KILL_S, SupervisedNode
 from pytest_kcontroller.cluster.real.zookeepers import ZooKeeperServers
 from pytest_kcontroller.cluster.usage_errors import session_to_close
-from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.end_session import close_session
@@ -252,10 +253,10 @@ class RealCluster(BaseCluster):
         return self._kind.session_timeout_ms
 
     def session(self, node: int) -> NodeSession | None:
-        return self.host.relays.session(node) if self.process(node).alive else None
+        return self.host.relays.link(node).current if self.process(node).alive else None
 
     def sessions(self, node: int) -> tuple[NodeSession, ...]:
-        return self.host.relays.sessions(self.process(node).node)
+        return self.host.relays.link(self.process(node).node).all
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
         session = session_to_close(node, self.session(node), self.sessions(node), session_id)
@@ -286,27 +287,3 @@ class Endpoints(Clients, ZooKeeperBytes):
 
     def zookeeper_route(self, node: int) -> tuple[Transport, Address]:
         return SocketTransport(), self._host.links.to_zookeeper(node)[0]
-
-
-class NodeDisks(Disks):
-    def __init__(self, nodes: Mapping[int, SupervisedNode]) -> None:
-        self._nodes = nodes
-
-    def files(self, node: int) -> Mapping[str, int]:
-        return self._nodes[node].disk.files()
-
-    def wipe(self, node: int) -> None:
-        process = self._nodes[node]
-        if process.alive:
-            raise UsageError(f"node {node} is running, so its disk cannot be wiped", hint="kill it first")
-        process.machine.free_disk()
-        process.disk.wipe()
-
-    def log_dirs_of(self, node: int) -> Mapping[str, Collection[str]]:
-        return self._nodes[node].disk.log_dirs()
-
-    def fail_log_dir(self, node: int, name: str) -> None:
-        self._nodes[node].disk.fail_log_dir(name)
-
-    def repair_log_dir(self, node: int, name: str) -> None:
-        self._nodes[node].disk.repair_log_dir(name)

@@ -37,6 +37,7 @@ class SimCluster(BaseCluster):
 
     capabilities = support.SIMULATED
     _nodes: NodeTable[SimNode]
+    _admin: ZkSession
 
     def __init__(
         self,
@@ -50,8 +51,7 @@ class SimCluster(BaseCluster):
         super().__init__(settings, directory, plugins)
         self._world, self._on_exit = world, on_exit
         self._nodes = NodeTable()
-        self._connector: SimConnector | None = None
-        self._admin: ZkSession | None = None
+        self._connector = SimConnector(world.zookeeper, loop, timeout_ms=TIMEOUT_MS)
         self.control, self.disks = SimControl(self._nodes), SimDisks(self._nodes, settings.log_dirs)
         self.crash_points = SimCrashPoints(world, self._nodes)
         self._providers = (self.control, self.disks, self.crash_points, SimFaults(world, self._nodes))
@@ -72,7 +72,6 @@ class SimCluster(BaseCluster):
     ) -> Self:
         """`loop` is the calling simulated process. Raises StartError if a node exits or does not register in time."""
         cluster = cls(world, settings, directory, on_exit, loop, plugins)
-        cluster._connector = SimConnector(world.zookeeper, loop, timeout_ms=TIMEOUT_MS)
         await cluster.renew_admin()
         for node in range(settings.nodes):
             cluster._start_node(node)
@@ -95,23 +94,21 @@ class SimCluster(BaseCluster):
         try:
             await self.wait_until(f"node {node} is registered", check, timeout_s=limit_s)
         except EnvironmentFailure as error:
-            raise self._start_error(node, str(error), start_us) from None
-        if not self._nodes[node].alive:
-            raise self._start_error(node, f"it exited with status {self._nodes[node].status}", start_us)
-
-    def _start_error(self, node: int, phase: str, start_us: int) -> StartError:
+            phase = str(error)
+        else:
+            if self._nodes[node].alive:
+                return
+            phase = f"it exited with status {self._nodes[node].status}"
         seconds = (self._world.clock.now_us() - start_us) / 1e6
         log = self.directory / "logs" / f"node-{node}.log"
         hint = "run the same seed again to reproduce it"
-        return StartError(f"node {node}", phase=phase, seconds=seconds, log=log, command="", hint=hint)
+        raise StartError(f"node {node}", phase=phase, seconds=seconds, log=log, command="", hint=hint)
 
     @property
     def admin(self) -> ZkSession:
-        assert self._admin is not None
         return self._admin
 
     async def renew_admin(self) -> None:
-        assert self._connector is not None
         self._admin = await self._connector.open(lambda event: None)
 
     # --- processes
@@ -158,20 +155,23 @@ class SimCluster(BaseCluster):
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         if ZOOKEEPER in (source, target):
-            self._nodes[_link_node(source, target)].impair_zookeeper(toxic)
+            self._link_node(source, target).impair_zookeeper(toxic)
         else:
             self._link(source, target).impair(toxic)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         if ZOOKEEPER in (source, target):
-            self._nodes[_link_node(source, target)].restore_zookeeper(toxic)
+            self._link_node(source, target).restore_zookeeper(toxic)
         else:
             self._link(source, target).restore(toxic)
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
         if ZOOKEEPER in (source, target):
-            return LinkState(toxics=self._world.zookeeper.link(_machine(str(_link_node(source, target)))).toxics)
+            return LinkState(toxics=self._link_node(source, target).zookeeper_link.toxics)
         return LinkState(toxics=self._link(source, target).toxics)
+
+    def _link_node(self, source: str, target: str) -> SimNode:
+        return self._nodes[int(source if target == ZOOKEEPER else target)]
 
     def _link(self, source: str, target: str) -> Link:
         return self._world.network.link(_machine(source), _machine(target))
@@ -191,7 +191,7 @@ class SimCluster(BaseCluster):
 
     async def reset(self, source: str, target: str, plane: str) -> None:
         if ZOOKEEPER in (source, target):
-            self._world.zookeeper.link(_machine(str(_link_node(source, target)))).reset()
+            self._link_node(source, target).zookeeper_link.reset()
         else:
             link = self._link(source, target)
             link.disable()
@@ -220,11 +220,6 @@ class SimCluster(BaseCluster):
         for node in self._nodes.values():
             if node.alive:
                 node.kill()
-
-
-def _link_node(source: str, target: str) -> int:
-    """Returns the node at one end of a link to ZooKeeper."""
-    return int(source if target == ZOOKEEPER else target)
 
 
 def _machine(end: str) -> str:

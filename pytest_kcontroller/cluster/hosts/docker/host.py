@@ -12,7 +12,7 @@ from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, sta
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
-from pytest_kcontroller.cluster.hosts.docker.network import PYTHON, ContainerLinks, ContainerNetwork
+from pytest_kcontroller.cluster.hosts.docker.network import PEER_RELAYS, PYTHON, ContainerLinks, ContainerNetwork
 from pytest_kcontroller.cluster.hosts.local import short_temp_dir
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
@@ -96,7 +96,8 @@ class DockerHost(Host):
         return self._machines[node]
 
     async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> Child:
-        return await self.network.spawn_peer_relays(name, arguments, log)
+        spec = self.network.spec("peer-relays", PEER_RELAYS, command=(PYTHON, "-m", *arguments))
+        return await SupervisedContainer.start(name, spec, log=log)
 
     def providers(self) -> Sequence[object]:
         return (ContainerFaults(self.network, self._machines),)

@@ -56,7 +56,7 @@ def node_image(plugins: Sequence[str]) -> str:
 
     Raises UsageError, or EnvironmentFailure if there is no engine or the build fails.
     """
-    layers = [("others", with_compiled(dependency_files(plugins))), ("ours", with_compiled(own_files()))]
+    layers = [("dependencies", with_compiled(dependency_files(plugins))), ("own", with_compiled(own_files()))]
     with engine() as client:
         name = image_name(client, layers)
         if not mark_used(client, name):
@@ -108,17 +108,14 @@ def _base_id(client: Any) -> str:
 
 def _dockerfile() -> str:
     """Puts the rarely changing steps first, so that the engine can reuse their layers."""
-    return "\n".join(
-        [
-            f"FROM {base()}",
-            f"RUN {json.dumps(['python3', '-c', _SAME_PYTHON])}",
-            f"LABEL {LABEL}=",
-            f"ENV PYTHONPATH={INSTALL_DIR} PYTHONUNBUFFERED=1",
-            f"COPY others {INSTALL_DIR}",
-            f"COPY ours {INSTALL_DIR}",
-            f"RUN {json.dumps(['python3', '-c', _COMPILE])}",
-            "",
-        ]
+    return (
+        f"FROM {base()}\n"
+        f"RUN {json.dumps(['python3', '-c', _SAME_PYTHON])}\n"
+        f"LABEL {LABEL}=\n"
+        f"ENV PYTHONPATH={INSTALL_DIR} PYTHONUNBUFFERED=1\n"
+        f"COPY dependencies {INSTALL_DIR}\n"
+        f"COPY own {INSTALL_DIR}\n"
+        f"RUN {json.dumps(['python3', '-c', _COMPILE])}\n"
     )
 
 

@@ -10,8 +10,9 @@ from __future__ import annotations
 import os
 import secrets
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+from typing import Any
 
 from pytest_kcontroller.cluster.network.links import Link, Links
 from pytest_kcontroller.errors import NotOnThisBackend
@@ -77,17 +78,17 @@ class ContainerNetwork:
     """Removed if the harness dies."""
     directory: Path
 
-    def spec(self, role: str, address: int, **overrides: object) -> ContainerSpec:
-        """Returns the spec of a container in this network that runs as the current user."""
-        values: dict[str, object] = {
-            "name": f"kcontroller-{role}-{session_id()}-{secrets.token_hex(4)}",
-            "image": self.image,
-            "network": self.bridge.name,
-            "ip": self.bridge.address(address),
-            "user": f"{os.getuid()}:{os.getgid()}",
-            "cleanup": (str(self.work),),
-        }
-        return ContainerSpec(**{**values, **overrides})  # type: ignore[arg-type]
+    def spec(self, role: str, address: int, **fields: Any) -> ContainerSpec:
+        """Returns the spec of a container in this network that runs the node image as the current user."""
+        return ContainerSpec(
+            name=f"kcontroller-{role}-{session_id()}-{secrets.token_hex(4)}",
+            image=self.image,
+            network=self.bridge.name,
+            ip=self.bridge.address(address),
+            user=f"{os.getuid()}:{os.getgid()}",
+            cleanup=(str(self.work),),
+            **fields,
+        )
 
     def zookeeper_addresses(self, count: int) -> Sequence[NetworkAddress]:
         return [NetworkAddress(self.bridge.name, self.bridge.address(ZOOKEEPERS + number)) for number in range(count)]
@@ -102,39 +103,17 @@ class ContainerNetwork:
         spec = self.spec("relays", RELAYS, command=command, volumes={str(self.work): str(self.work)}, disks=disks)
         return await SupervisedContainer.start(name, spec, log=log)
 
-    async def spawn_peer_relays(self, name: str, arguments: Sequence[str], log: Path) -> SupervisedContainer:
-        spec = self.spec("peer-relays", PEER_RELAYS, command=(PYTHON, "-m", *arguments))
-        return await SupervisedContainer.start(name, spec, log=log)
-
     async def start_proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
         """Returns the proxy container and the URL of its API. Raises StartError."""
         choice, log = proxy_server_choice(), self.directory / "logs" / "toxiproxy.log"
-        server: dict[str, object] = {
-            "command": (
-                PYTHON,
-                "-m",
-                TOXIPROXY,
-                "--host",
-                ALL_INTERFACES,
-                "--port",
-                str(API_PORT),
-                "--seed",
-                str(seed),
-            ),
-        }
-        if choice.kind == "container":
-            server = {
-                "image": choice.location,
-                "image_option": OPTION,
-                "command": ("-host", ALL_INTERFACES, "-port", str(API_PORT)),
-            }
+        ports = tuple(CLIENT_PORTS + node for node in range(self.published))
+        options = ("--host", ALL_INTERFACES, "--port", str(API_PORT), "--seed", str(seed))
         spec = self.spec(
-            "proxies",
-            PROXIES,
-            port=API_PORT,
-            more_ports=tuple(CLIENT_PORTS + node for node in range(self.published)),
-            **server,
+            "proxies", PROXIES, port=API_PORT, more_ports=ports, command=(PYTHON, "-m", TOXIPROXY, *options)
         )
+        if choice.kind == "container":
+            command = ("-host", ALL_INTERFACES, "-port", str(API_PORT))
+            spec = replace(spec, image=choice.location, image_option=OPTION, command=command)
         process = await SupervisedContainer.start("the proxies", spec, log=log)
         return process, await wait_ready(process, process.pid, process.container.address, log, spec.shell_command)
 

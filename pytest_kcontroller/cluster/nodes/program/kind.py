@@ -180,7 +180,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
             owner = await self._cluster.read(lambda session: ephemeral_owner(session, path))
         except NoNodeError:
             return f"znode {path} does not exist; {await self._cluster.describe_znodes(path)}"
-        if must_own and owner and owner not in [each.session_id for each in self._host.relays.open_sessions(node)]:
+        if must_own and owner and owner not in [each.session_id for each in self._host.relays.link(node).open]:
             return f"{path} belongs to another session ({owner:#x})"
         return None
 

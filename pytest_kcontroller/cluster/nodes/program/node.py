@@ -8,7 +8,6 @@ from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.network.child import Child
-from pytest_kcontroller.cluster.nodes.disk import NodeDisk
 from pytest_kcontroller.cluster.nodes.program.output import Output, Search, written_last
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.cluster.program import Program, substitute
@@ -31,7 +30,7 @@ class ProgramNode(SupervisedNode):
         on_exit: Callable[[int, int], None],
         output: Output,
     ) -> None:
-        super().__init__(machine, NodeDisk(machine.node, machine.work), run, on_exit, start_s=program.ready_s)
+        super().__init__(machine, run, on_exit, start_s=program.ready_s)
         self._program, self._output = program, output
         self.values = values
         """The placeholder values for the next start."""

@@ -134,10 +134,5 @@ async def run(routes: Sequence[str]) -> None:
     await stop.wait()
 
 
-def main(*routes: str) -> int:
-    asyncio.run(run(routes))
-    return 0
-
-
 if __name__ == "__main__":
-    sys.exit(main(*sys.argv[1:]))
+    asyncio.run(run(sys.argv[1:]))
