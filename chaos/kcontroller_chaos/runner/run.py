@@ -1,4 +1,4 @@
-"""One run: a campaign and a seed become a run directory with a verdict. Nothing of it goes on afterwards."""
+"""Runs one seed of a campaign into a run directory and evaluates it. Nothing keeps running afterwards."""
 
 from __future__ import annotations
 
@@ -35,30 +35,34 @@ from pytest_kcontroller.runtime.plugin_guard import run_in_thread
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.seams import MutantDoesNotApplyError, check_applies
 
-NODE = "pytest_kcontroller.node.main"
-"""Imports all that mutants replace."""
-JUDGE_S = 5.0
-"""Who has been interrupted waits so long for the verdict, which a plugin's invariant may keep waiting."""
+NODE_MODULE = "pytest_kcontroller.node.main"
+"""Importing this module registers every seam that a mutant can replace."""
+EVALUATION_GRACE_S = 5.0
+"""How long an interrupted run waits for its verdict, which a plugin's invariant can delay."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """What the command line says besides files and seeds."""
+    """The options of a run that do not come from the campaign file."""
 
     out: Path = Path("runs")
+    """The parent of the run directories."""
     mutant: str | None = None
+    """The name of a known bug to reintroduce."""
     noop_fault: str | None = None
-    """KIND or KIND:MODE, or several of them with commas between."""
+    """Faults to skip injecting: KIND or KIND:MODE, comma-separated."""
     selectors: Mapping[str, Any] = field(default_factory=dict)
+    """Election reason -> leader selector. Overrides the campaign's."""
     assignment: str | None = None
+    """The replica assignment strategy. Overrides the campaign's."""
     plugins: tuple[str, ...] = ()
+    """The names of plugin modules to import."""
     zookeeper_image: str | None = None
-    """As in ClusterSettings."""
+    """If set, ZooKeeper runs in a container from this image."""
     backend: str = backends.DEFAULT
-    """A name of the registry (kcontroller_chaos.backends)."""
 
     def noop_in(self, campaign: Campaign) -> str | None:
-        """`noop_fault`, by the names that the faults have in this campaign."""
+        """Returns `noop_fault` with former fault names translated to those that this campaign uses."""
         return current_noop(self.noop_fault, campaign.text, campaign.fault_names)
 
 
@@ -68,49 +72,39 @@ class RunResult:
     verdict: str
     seconds: float
     details: Mapping[str, Any]
-    """verdicts.json; empty if the cluster did not start."""
+    """The contents of verdicts.json. Empty if the cluster failed before anything was violated."""
     error: str = ""
-    plugins: tuple[str, ...] = ()
-    """The modules that a replay must find."""
-
-    @property
-    def expected(self) -> tuple[str, ...]:
-        """Why each of its violations is known; empty if anything else is wrong."""
-        return tuple(self.details.get("expected", ()))
-
-    @property
-    def unexpected(self) -> str:
-        """The verdict without the violations that are known."""
-        return str(self.details.get("unexpected", self.verdict))
 
     @property
     def status(self) -> int:
-        """As an exit status: a known failure counts as held."""
-        return exit_code(self.unexpected)
+        """The run's exit code. An `[[expected]]` failure counts as held."""
+        return exit_code(self.details.get("unexpected", self.verdict))
 
 
-def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSettings:
-    """Everything that can be wrong before something starts. `place`: the file that says the options; empty: they are typed.
-    Raises UsageError."""
+def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSettings:
+    """Validates a campaign with its options and returns the cluster settings. Raises UsageError.
+
+    Errors name `source` as the file that the options came from, or the command-line flags if it is empty.
+    """
     backend = backends.backend(options.backend)
     backend.check_has(campaign.needs, where=str(campaign.file))
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
-        _check_none_of_ours(options, place)
+        _check_program_options(options, source)
     plugins = load_plugins((*options.plugins, MUTANTS))
-    _check_mutant(plugins, options.mutant, f"{place}: `mutant`" if place else "--mutant")
-    plugins.selectors_for(options.selectors, where=f"{place}: selectors" if place else "--selector")
+    _check_mutant(plugins, options.mutant, f"{source}: `mutant`" if source else "--mutant")
+    plugins.selectors_for(options.selectors, where=f"{source}: selectors" if source else "--selector")
     if options.assignment is not None:
-        plugins.assignments.make(options.assignment, where=f"{place}: `assignment`" if place else "--assignment")
+        plugins.assignments.make(options.assignment, where=f"{source}: `assignment`" if source else "--assignment")
     if (noop := options.noop_in(campaign)) is not None:
-        _check_noop(campaign, noop, f"{place}: `noop_fault`" if place else "--noop-fault")
+        _check_noop(campaign, noop, f"{source}: `noop_fault`" if source else "--noop-fault")
     # Last, so that an error in the input is reported on a machine that lacks the backend too.
     try:
         backend.load().check(options.zookeeper_image)
-    except NotOnThisBackend as wrong:
-        if not place:
+    except NotOnThisBackend as error:
+        if not source:
             raise
-        raise NotOnThisBackend(wrong.what, where=f"{place}: `zookeeper_image`") from None
+        raise NotOnThisBackend(error.what, where=f"{source}: `zookeeper_image`") from None
     return ClusterSettings(
         nodes=campaign.cluster.nodes,
         log_dirs=campaign.cluster.log_dirs,
@@ -128,27 +122,25 @@ def check(campaign: Campaign, options: Options, place: str = "") -> ClusterSetti
     )
 
 
-def _check_none_of_ours(options: Options, place: str) -> None:
-    """What programs cannot be told. Raises UsageError; a run has the assignment and the selectors that are the defaults."""
-    typed = {} if place else {"assignment": options.assignment, "selector": options.selectors}
-    for name, value in {"mutant": options.mutant, **typed}.items():
+def _check_program_options(options: Options, source: str) -> None:
+    """Rejects options that only built-in nodes support. A run.json always records default selectors and assignment."""
+    flags = {} if source else {"assignment": options.assignment, "selector": options.selectors}
+    for name, value in {"mutant": options.mutant, **flags}.items():
         if value:
-            where = f"{place}: `{name}`" if place else f"--{name}"
-            raise UsageError(
-                "is for nodes of ours, and [system] has programs of yours", where=where, hint="leave it out"
-            )
+            where = f"{source}: `{name}`" if source else f"--{name}"
+            raise UsageError("needs built-in nodes, but [system] runs your own program", where=where, hint="remove it")
 
 
 def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
-    """That it replaces what there is in a node, which need not be one of this process. Raises UsageError."""
+    """Raises UsageError unless the mutant's seams exist. The nodes may run in other processes, so this checks early."""
     mutant = plugins.mutant(name, where=where)
     if mutant is None:
         return
-    importlib.import_module(NODE)
+    importlib.import_module(NODE_MODULE)
     try:
         check_applies(mutant)
-    except MutantDoesNotApplyError as stale:
-        raise UsageError(str(stale), where=where, hint="the code has moved on: mend the mutant") from None
+    except MutantDoesNotApplyError as error:
+        raise UsageError(str(error), where=where, hint="update the mutant to match the current code") from None
 
 
 def _check_noop(campaign: Campaign, noops: str, where: str) -> None:
@@ -157,15 +149,15 @@ def _check_noop(campaign: Campaign, noops: str, where: str) -> None:
         if noop in names:
             continue
         known = noop.partition(":")[0] in campaign.catalogue.kinds
-        what = f"{campaign.file} has no fault {noop!r}" if known else f"there is no fault {noop!r}"
+        problem = f"{campaign.file} has no fault {noop!r}" if known else f"unknown fault {noop!r}"
         hint = ", ".join(sorted(names))
-        raise UsageError(what, where=where, hint=f"it has: {hint}")
+        raise UsageError(problem, where=where, hint=f"the campaign has: {hint}")
 
 
 async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Schedule | None = None) -> RunResult:
-    """Plays the campaign's schedule for this seed, or the given one, and judges.
+    """Runs `schedule`, or the one generated from the seed, and evaluates the history.
 
-    Cancelled, it heals, stops everything and leaves a readable run with the verdict `unknown`.
+    If cancelled, it heals and stops the cluster, and leaves a readable run with the verdict `unknown`.
     """
     settings = replace(check(campaign, options), seed=seed)
     schedule = schedule or draw(campaign, seed)
@@ -177,30 +169,30 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     async def work(run: Run) -> None:
         await play_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
-    def judged() -> Verdicts:
-        """What was proven stands, however the run ended."""
+    def evaluate() -> Verdicts:
+        """A violation in the history stands, however the run ended."""
         details = evaluate_run(directory.path, invariants)
         directory.end(start.wall_ns + clock.now_us() * 1000, details["overall"])
         return details
 
-    patience_s = scale_timeout(JUDGE_S)
+    grace_s = scale_timeout(EVALUATION_GRACE_S)
     try:
         await backend.execute(settings, directory, work, scale_timeout(campaign.duration_s + campaign.overtime_s))
     except asyncio.CancelledError:
-        await run_in_thread(judged, grace_s=patience_s)  # unknown, unless a violation was proven before
+        await run_in_thread(evaluate, grace_s=grace_s)  # unknown, unless a violation was proven before
         raise
-    except EnvironmentFailure as failed:
-        details = await run_in_thread(judged, grace_s=patience_s)  # environment, unless a violation was proven before
-        shown: Mapping[str, Any] = {} if details["overall"] == ENVIRONMENT else details
-        return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, shown, str(failed), options.plugins)
-    details = await run_in_thread(judged, grace_s=patience_s)
-    return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details, plugins=options.plugins)
+    except EnvironmentFailure as error:
+        details = await run_in_thread(evaluate, grace_s=grace_s)  # environment, unless a violation was proven before
+        reported: Mapping[str, Any] = {} if details["overall"] == ENVIRONMENT else details
+        return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, reported, str(error))
+    details = await run_in_thread(evaluate, grace_s=grace_s)
+    return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details)
 
 
 def _new_directory(
     campaign: Campaign, schedule: Schedule, settings: ClusterSettings, options: Options, start: RunStart
 ) -> RunDirectory:
-    """With all that is known before the run begins."""
+    """Creates the run directory with run.json, the campaign and the schedule."""
     backend = backends.backend(options.backend).load()
     directory = RunDirectory.create(
         options.out,
@@ -235,16 +227,16 @@ def _new_directory(
 async def play_schedule(
     run: Run, schedule: Schedule, noop: str | None, duration_s: float, awaited: tuple[ZnodeInvariant, ...] = ()
 ) -> None:
-    """On a run that is open; `noop`, `duration_s` and `awaited` as in Engine."""
+    """Runs a schedule on a started cluster. See `Engine` for `noop`, `duration_s` and `awaited`."""
     engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s=duration_s, awaited=awaited)
     await engine.run(schedule)
 
 
 @cache
 def _commit() -> str | None:
-    """The commit of the checkout that this runs in."""
+    """Returns the git commit of the working directory, or None outside a checkout."""
     try:
-        printed = subprocess.run(["git", "rev-parse", "HEAD"], capture_output=True, text=True, timeout=5, check=False)
+        result = subprocess.run(["git", "rev-parse", "HEAD"], capture_output=True, text=True, timeout=5, check=False)
     except (OSError, subprocess.TimeoutExpired):
         return None
-    return printed.stdout.strip() or None if printed.returncode == 0 else None
+    return result.stdout.strip() or None if result.returncode == 0 else None

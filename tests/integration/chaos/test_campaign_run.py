@@ -1,4 +1,4 @@
-"""`kcontroller campaign run`, as a person runs it: real ZooKeeper, real nodes, real proxies."""
+"""`kcontroller campaign run` with real ZooKeeper, nodes and proxies."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import
 
 
 def campaign(*arguments: object, out: Path) -> subprocess.CompletedProcess[str]:
-    command = ["campaign", "run", *map(str, arguments), "--out", out.name]  # relative, as people type it
+    command = ["campaign", "run", *map(str, arguments), "--out", out.name]  # a relative path, as users pass it
     return run_kcontroller(*command, timeout=scaled(120), cwd=out.parent)
 
 
@@ -43,7 +43,7 @@ def fencing(run: Path) -> str:
 
 
 @pytest.mark.slow
-def test_smoke_holds_and_every_fault_was_seen(tmp_path: Path) -> None:
+def test_smoke_holds_and_every_fault_is_observed(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "smoke.toml", "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     value = verdicts(only_run(tmp_path))
@@ -57,13 +57,13 @@ def test_smoke_holds_and_every_fault_was_seen(tmp_path: Path) -> None:
 def test_a_deposed_controller_is_fenced(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, out=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
-    said = fencing(only_run(tmp_path))
-    assert "refused -103 epoch 1 after 2" in said
-    assert "ACCEPTED" not in said
+    output = fencing(only_run(tmp_path))
+    assert "refused -103 epoch 1 after 2" in output
+    assert "ACCEPTED" not in output
 
 
 @pytest.mark.slow
-def test_without_the_fence_the_witness_names_the_write(tmp_path: Path) -> None:
+def test_witness_names_the_unfenced_write(tmp_path: Path) -> None:
     done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, "--mutant", "KAFKA-6082", out=tmp_path)
     assert done.returncode == 1, done.stdout + done.stderr
     run = only_run(tmp_path)
@@ -72,7 +72,7 @@ def test_without_the_fence_the_witness_names_the_write(tmp_path: Path) -> None:
     assert witness["path"].startswith("/brokers/topics/late/partitions/")
     assert (witness["epoch"], witness["newest_epoch"]) == (1, 2)
     accepted = [line.split()[0] for line in fencing(run).splitlines() if "ACCEPTED" in line]
-    assert witness["zxid"] in accepted, "the reader that knows nothing of ours sees the same write"
+    assert witness["zxid"] in accepted, "an independent log reader finds the same write"
     assert witness["zxid"] in done.stdout
 
 
@@ -81,8 +81,8 @@ def test_without_the_fence_the_witness_names_the_write(tmp_path: Path) -> None:
     ("fault", "backend"),
     [("session_expiry:natural", "process"), ("session_expiry:server", "sim"), ("kill", "sim"), ("pause", "sim")],
 )
-def test_a_fault_that_does_not_happen_is_noticed(fault: str, backend: str, tmp_path: Path) -> None:
-    """That none of them is seen by itself in a real cluster: test_every_fault_for_real.py."""
+def test_noop_fault_is_detected(fault: str, backend: str, tmp_path: Path) -> None:
+    """test_every_fault_for_real.py covers the same for every fault on a real cluster."""
     options = ("--seeds", 1, "--noop-fault", fault, "--backend", backend)
     done = campaign(CAMPAIGNS / "smoke.toml", *options, out=tmp_path)
     assert done.returncode == 6, done.stdout + done.stderr
@@ -91,7 +91,7 @@ def test_a_fault_that_does_not_happen_is_noticed(fault: str, backend: str, tmp_p
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("arguments", "says"),
+    ("arguments", "message"),
     [
         (["nowhere.toml"], "nowhere.toml"),
         ([CAMPAIGNS / "smoke.toml", "--mutant", "KAFKA-6083"], "KAFKA-6082"),
@@ -100,10 +100,10 @@ def test_a_fault_that_does_not_happen_is_noticed(fault: str, backend: str, tmp_p
         ([CAMPAIGNS / "smoke.toml", "--assignment", "stripes"], "striped"),
     ],
 )
-def test_what_is_wrong_is_said_before_anything_starts(arguments: list[object], says: str, tmp_path: Path) -> None:
+def test_rejects_invalid_input_before_starting(arguments: list[object], message: str, tmp_path: Path) -> None:
     done = campaign(*arguments, out=tmp_path / "runs")
     assert done.returncode == 2
-    assert says in done.stderr
+    assert message in done.stderr
     assert "Traceback" not in done.stderr
     assert not (tmp_path / "runs").exists()
 
@@ -111,12 +111,12 @@ def test_what_is_wrong_is_said_before_anything_starts(arguments: list[object], s
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGKILL])
 @pytest.mark.usefixtures("hangups")
-def test_a_signal_leaves_a_readable_run_and_nothing_else(number: signal.Signals, tmp_path: Path) -> None:
-    """Ctrl-C, SIGTERM and a closed terminal heal first; after SIGKILL the supervisors end what is left."""
+def test_signal_leaves_a_readable_run_and_no_processes(number: signal.Signals, tmp_path: Path) -> None:
+    """Ctrl-C, SIGTERM and SIGHUP heal first. After SIGKILL, the supervisors kill the remaining processes."""
     command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
-        told = "*/*/history/engine.jsonl"
-        while_it_runs(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(told)))
+        pattern = "*/*/history/engine.jsonl"
+        while_it_runs(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)))
         children = psutil.Process(process.pid).children(recursive=True)
         os.kill(process.pid, number)
         process.communicate(timeout=scaled(60))
@@ -124,11 +124,11 @@ def test_a_signal_leaves_a_readable_run_and_nothing_else(number: signal.Signals,
     healed = "fault.healed" in (only_run(tmp_path) / "history" / "engine.jsonl").read_text()
     assert healed == (number != signal.SIGKILL)
     assert json.loads((only_run(tmp_path) / "run.json").read_text())["verdict"] == "unknown"
-    gone, alive = psutil.wait_procs(children, timeout=scaled(10))
-    assert len(gone) >= 5
+    exited, alive = psutil.wait_procs(children, timeout=scaled(10))
+    assert len(exited) >= 5
     assert not alive
-    judged = (only_run(tmp_path) / "verdicts.json").exists()
-    assert judged == (number != signal.SIGKILL)
+    evaluated = (only_run(tmp_path) / "verdicts.json").exists()
+    assert evaluated == (number != signal.SIGKILL)
     witness = evaluate_run(only_run(tmp_path))
     assert witness["overall"] == "unknown"
     by_name = {entry["name"]: entry["verdict"] for entry in witness["invariants"]}
@@ -145,10 +145,10 @@ class Crasher(OfflineSelector):
     name = "crasher"
     def select(self, partition, reason):
         try:
-            if partition.topic == "orders":  # not when it is tried at the start
+            if partition.topic == "orders":  # not during the preflight check
                 Path(__file__).with_name("crashed").touch(exist_ok=False)
                 os._exit(3)
-        except FileExistsError:  # one node of all, so that the others, and who is started again, live
+        except FileExistsError:  # crash only once, so the other nodes and restarts survive
             pass
         return super().select(partition, reason)
 
@@ -177,7 +177,7 @@ duration_s = 6
 
 
 @pytest.mark.slow
-def test_a_node_that_ends_by_itself_is_not_held(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_crash_is_a_violation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "crasher_plugin.py").write_text(CRASHER)
     (tmp_path / "crash.toml").write_text(CRASH)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
@@ -189,7 +189,7 @@ def test_a_node_that_ends_by_itself_is_not_held(tmp_path: Path, monkeypatch: pyt
 
 
 @pytest.mark.slow
-def test_a_fault_whose_trigger_never_comes_is_named(tmp_path: Path) -> None:
+def test_reports_trigger_that_never_fires(tmp_path: Path) -> None:
     never = (
         '[campaign]\nname = "never"\nduration_s = 1\nseeds = "1"\n[[faults]]\nkind = "kill"\nwhen = "epoch.changed"\n'
     )
@@ -199,7 +199,7 @@ def test_a_fault_whose_trigger_never_comes_is_named(tmp_path: Path) -> None:
     assert "epoch.changed" in done.stdout
 
 
-def test_without_java_nothing_begins(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_missing_java_is_a_usage_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KCONTROLLER_JAVA", "/nonexistent")
     done = campaign(CAMPAIGNS / "smoke.toml", out=tmp_path / "runs")
     assert done.returncode == 2

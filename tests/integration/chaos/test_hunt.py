@@ -1,4 +1,4 @@
-"""`kcontroller hunt`: processes play seeds; what does not hold is played again, kept and explained."""
+"""`kcontroller hunt`: workers simulate seeds, and failing runs are rerun, kept and explained."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Broken(Fault):
 def kcontroller_faults():
     return [Broken]
 """
-DRAWN = """
+GENERATED = """
 [campaign]
 name = "broken"
 duration_s = 8
@@ -74,7 +74,7 @@ duration_s = 8
 faults = ["broken"]
 every_s = [0.1, 1]
 """
-WRITTEN = """
+EXPLICIT = """
 [campaign]
 name = "broken"
 duration_s = 3
@@ -95,7 +95,7 @@ target = "controller"
 when = "epoch.changed"
 """
 
-FIRST_OTHERWISE = """
+FAILS_FIRST_TIME = """
 import os
 import signal
 import sys
@@ -107,18 +107,18 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.hookspecs import hookimpl
 
-PLAYED = Path(__file__).with_suffix(".played")
+COUNTER = Path(__file__).with_suffix(".played")
 
 @dataclass(frozen=True, kw_only=True)
 class Otherwise(Fault):
     kind = "otherwise"
 
     async def inject(self, on):
-        with PLAYED.open("a") as plays:
-            plays.write("x")
-        if PLAYED.stat().st_size == 1:
+        with COUNTER.open("a") as counter:
+            counter.write("x")
+        if COUNTER.stat().st_size == 1:
             raise EnvironmentFailure("not the first time")
-        if os.environ["INTERRUPTED"] and Path(sys.argv[0]).name != "_worker.py":
+        if os.environ["INTERRUPTED"] and Path(sys.argv[0]).name != "worker.py":
             os.kill(os.getpid(), signal.SIGINT)
 
     async def observe(self, on):
@@ -155,16 +155,16 @@ from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.hookspecs import hookimpl
 
-PLAYED = Path(__file__).with_suffix(".played")
+COUNTER = Path(__file__).with_suffix(".played")
 
 @dataclass(frozen=True, kw_only=True)
 class Blocks(Fault):
     kind = "blocks"
 
     async def inject(self, on):
-        with PLAYED.open("a") as plays:
-            plays.write("x")
-        if PLAYED.stat().st_size == 3:
+        with COUNTER.open("a") as counter:
+            counter.write("x")
+        if COUNTER.stat().st_size == 3:
             threading.Event().wait()
         raise EnvironmentFailure("not here")
 
@@ -182,11 +182,11 @@ def command(out: Path, *arguments: object) -> list[str]:
 
 
 def hunt(out: Path, *arguments: object) -> subprocess.CompletedProcess[str]:
-    surroundings = {**os.environ, "PYTHONPATH": os.pathsep.join([str(out), os.environ.get("PYTHONPATH", "")])}
-    return run_kcontroller("hunt", *arguments, "--out", out, timeout=scaled(120), env=surroundings)
+    env = {**os.environ, "PYTHONPATH": os.pathsep.join([str(out), os.environ.get("PYTHONPATH", "")])}
+    return run_kcontroller("hunt", *arguments, "--out", out, timeout=scaled(120), env=env)
 
 
-def test_a_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
+def test_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "zombie.toml", "--mutant", "KAFKA-6082", "--from-seed", 7)
     assert done.returncode == 1, done.stdout + done.stderr
     (run,) = tmp_path.glob("zombie/*")
@@ -195,13 +195,13 @@ def test_a_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
     lines = done.stdout.splitlines()
     assert f"zombie seed 7: violated  {run}" in lines
     assert any(line.startswith("    no-stale-epoch-write: ") for line in lines)
-    assert f"    again: kcontroller replay {run}" in lines
-    assert re.fullmatch(r"mutant KAFKA-6082: found; what it changes ran: store.fence \d+", lines[-2])
+    assert f"    to reproduce: kcontroller replay {run}" in lines
+    assert re.fullmatch(r"mutant KAFKA-6082: found \(calls in all runs: store.fence \d+\)", lines[-2])
     on = f"more seeds: kcontroller hunt {CAMPAIGNS / 'zombie.toml'} --from-seed 8 --mutant KAFKA-6082"
     assert lines[-1] == on
 
 
-def test_runs_that_hold_are_counted_and_not_kept(tmp_path: Path) -> None:
+def test_passing_runs_are_counted_but_not_kept(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--max-runs", 5, "--mutant", "KAFKA-6082", "--jobs", 2)
     assert done.returncode == 0, done.stdout + done.stderr
     assert list(tmp_path.iterdir()) == []
@@ -216,7 +216,7 @@ def test_runs_that_hold_are_counted_and_not_kept(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_mutant_that_no_run_reaches_is_not_called_a_survivor(tmp_path: Path) -> None:
+def test_unreached_mutant_is_not_a_survivor(tmp_path: Path) -> None:
     (tmp_path / "my_mutants.py").write_text(UNREACHED)
     done = hunt(
         tmp_path,
@@ -234,36 +234,34 @@ def test_a_mutant_that_no_run_reaches_is_not_called_a_survivor(tmp_path: Path) -
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("campaign", "exits", "status", "said"),
+    ("campaign", "exits", "status", "output"),
     [
         (
-            DRAWN,
+            GENERATED,
             7,
             2,
-            "cannot be generated: ZeroDivisionError('of mine')\n  -> the same again: kcontroller campaign run ",
+            "cannot be generated: ZeroDivisionError('of mine')\n  -> to reproduce: kcontroller campaign run ",
         ),
         (
-            WRITTEN,
+            EXPLICIT,
             7,
             3,
-            "ended with status 7 after 0 of 200 runs; last lines of its output:\n    my last words",
+            "seed 1: the worker process exited with status 7; last lines of its output:\n    my last words",
         ),
-        (WRITTEN, 0, 3, "a process that plays runs ended with status 0 after 0 of 200 runs; last lines"),
+        (EXPLICIT, 0, 3, "the worker process exited with status 0; last lines"),
     ],
 )
-def test_what_breaks_a_run_is_said_and_fails_the_hunt(
-    tmp_path: Path, campaign: str, exits: int, status: int, said: str
-) -> None:
+def test_error_in_a_run_fails_the_hunt(tmp_path: Path, campaign: str, exits: int, status: int, output: str) -> None:
     (tmp_path / "broken.py").write_text(BROKEN.replace("_exit(7)", f"_exit({exits})"))
     (tmp_path / "broken.toml").write_text(campaign)
     done = hunt(tmp_path, tmp_path / "broken.toml", "--plugin", "broken")
     assert done.returncode == status, done.stdout + done.stderr
-    assert said in done.stderr
-    assert campaign is WRITTEN or "--seeds 1 --backend sim --plugin broken" in done.stderr
+    assert output in done.stderr
+    assert "--seeds 1 --backend sim --plugin broken" in done.stderr
 
 
 @pytest.mark.slow
-def test_runs_whose_faults_are_not_applied_are_kept_and_end_the_hunt(tmp_path: Path) -> None:
+def test_ten_environment_failures_stop_the_hunt(tmp_path: Path) -> None:
     (tmp_path / "waits.toml").write_text(NEVER_APPLIED)
     done = hunt(tmp_path, tmp_path / "waits.toml")
     assert done.returncode == 6, done.stdout + done.stderr
@@ -274,37 +272,36 @@ def test_runs_whose_faults_are_not_applied_are_kept_and_end_the_hunt(tmp_path: P
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("interrupted", "status", "told"),
+    ("interrupted", "status", "expected"),
     [
         ("", 3, ("otherwise seed 2: violated  ", "more seeds: ")),
-        ("yes", 130, ("otherwise seed 2: violated, and it could",)),
+        ("yes", 130, ("otherwise seed 2: violated, but no run directory",)),
     ],
 )
-def test_a_run_that_comes_out_otherwise_does_not_hide_what_was_found(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, interrupted: str, status: int, told: tuple[str, ...]
+def test_nondeterministic_run_does_not_hide_the_violation(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, interrupted: str, status: int, expected: tuple[str, ...]
 ) -> None:
-    """Seed 1 is environment when it is played first, only. What is to be kept is played by the command itself."""
+    """Seed 1 is *environment* only in its first run. Reruns execute in the command's own process."""
     monkeypatch.setenv("INTERRUPTED", interrupted)
-    (tmp_path / "otherwise.py").write_text(FIRST_OTHERWISE)
-    (tmp_path / "otherwise.toml").write_text(WRITTEN.replace("broken", "otherwise"))
+    (tmp_path / "otherwise.py").write_text(FAILS_FIRST_TIME)
+    (tmp_path / "otherwise.toml").write_text(EXPLICIT.replace("broken", "otherwise"))
     done = hunt(tmp_path, tmp_path / "otherwise.toml", "--plugin", "otherwise")
     assert done.returncode == status, done.stdout + done.stderr
-    for text in told:
+    for text in expected:
         assert f"\n{text}" in done.stdout, done.stdout
     if not interrupted:
-        assert "    it was environment before, and did not come out the same again\n" in done.stdout
-        assert "seed 1 came out as environment, and played again as violated" in done.stderr
+        assert "seed 1 is not deterministic: it was environment in the hunt, and violated" in done.stderr
         assert len(list(tmp_path.glob("otherwise/*"))) == 2
 
 
-def test_a_hunt_in_which_no_run_ended_has_found_nothing_out(tmp_path: Path) -> None:
+def test_hunt_without_a_finished_run_exits_5(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--max-seconds", 0)
     assert done.returncode == 5, done.stdout + done.stderr
-    assert "no run ended in 0 s" in done.stdout
+    assert "no run finished within 0 s" in done.stdout
 
 
 @pytest.mark.slow
-def test_after_the_last_seed_a_hunt_ends(tmp_path: Path) -> None:
+def test_hunt_stops_at_the_largest_seed(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--from-seed", MAX_SEED - 1, "--max-runs", 5)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "2 schedules, " in done.stdout
@@ -312,7 +309,7 @@ def test_after_the_last_seed_a_hunt_ends(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("option", ["--jobs", "--max-runs", "--max-seconds"])
-def test_bad_numbers_are_said(tmp_path: Path, option: str) -> None:
+def test_rejects_negative_limits(tmp_path: Path, option: str) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", option, "-1")
     assert done.returncode == 2
     assert f"{option}: -1 is too small" in done.stderr
@@ -320,22 +317,22 @@ def test_bad_numbers_are_said(tmp_path: Path, option: str) -> None:
 
 @pytest.fixture
 def hunting(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[bytes], list[psutil.Process], int]]:
-    """A hunt that goes on, its two processes, and what it says: on a terminal each second, else only each tenth."""
+    """A running hunt, its two workers, and its terminal, where progress appears every second."""
     arguments = (CAMPAIGNS / "smoke.toml", "--jobs", 2, "--max-seconds", scaled(60))
-    ours, theirs = pty.openpty()
-    surroundings = {**os.environ, "TERM": "xterm"}
-    with subprocess.Popen(command(tmp_path, *arguments), stdout=theirs, env=surroundings) as process:
-        os.close(theirs)
-        said = ""
-        while not re.search(r"[1-9]\d* schedule", said):
-            said += os.read(ours, 4096).decode()
-        yield process, psutil.Process(process.pid).children(recursive=True), ours
+    master, slave = pty.openpty()
+    env = {**os.environ, "TERM": "xterm"}
+    with subprocess.Popen(command(tmp_path, *arguments), stdout=slave, env=env) as process:
+        os.close(slave)
+        output = ""
+        while not re.search(r"[1-9]\d* schedule", output):
+            output += os.read(master, 4096).decode()
+        yield process, psutil.Process(process.pid).children(recursive=True), master
         process.kill()
-    os.close(ours)
+    os.close(master)
 
 
 @pytest.mark.slow
-def test_no_process_outlives_a_hunt_that_is_killed(
+def test_no_worker_outlives_a_killed_hunt(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int],
 ) -> None:
     process, workers, _ = hunting
@@ -347,7 +344,7 @@ def test_no_process_outlives_a_hunt_that_is_killed(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_it_can_be_ended_and_says_how_far_it_came(
+def test_signal_stops_the_hunt_and_prints_totals(
     hunting: tuple[subprocess.Popen[bytes], list[psutil.Process], int], number: signal.Signals
 ) -> None:
     process, workers, terminal = hunting
@@ -355,45 +352,45 @@ def test_it_can_be_ended_and_says_how_far_it_came(
     assert process.wait(scaled(10)) == 130
     _, alive = psutil.wait_procs(workers, timeout=scaled(10))
     assert not alive
-    assert re.search(r"schedules?, .* times real time\r\n", rest(terminal)), "the last line, which is whole"
+    assert re.search(r"schedules?, .* times real time\r\n", read_remaining(terminal)), "the last line is complete"
 
 
 @pytest.mark.slow
-def test_what_did_not_hold_is_said_when_a_hunt_is_interrupted(tmp_path: Path) -> None:
+def test_interrupted_hunt_reports_its_failures(tmp_path: Path) -> None:
     (tmp_path / "blocks.py").write_text(BLOCKS_THIRD)
-    (tmp_path / "blocks.toml").write_text(WRITTEN.replace("broken", "blocks"))
-    ours, theirs = pty.openpty()
-    surroundings = {**os.environ, "TERM": "xterm", "PYTHONPATH": str(tmp_path)}
+    (tmp_path / "blocks.toml").write_text(EXPLICIT.replace("broken", "blocks"))
+    master, slave = pty.openpty()
+    env = {**os.environ, "TERM": "xterm", "PYTHONPATH": str(tmp_path)}
     arguments = command(tmp_path, tmp_path / "blocks.toml", "--plugin", "blocks", "--max-seconds", scaled(60))
-    with subprocess.Popen(arguments, stdout=theirs, stderr=theirs, env=surroundings) as process:
-        os.close(theirs)
-        said = ""
-        while "2 schedules" not in said:
-            said += os.read(ours, 4096).decode()
+    with subprocess.Popen(arguments, stdout=slave, stderr=slave, env=env) as process:
+        os.close(slave)
+        output = ""
+        while "2 schedules" not in output:
+            output += os.read(master, 4096).decode()
         process.send_signal(signal.SIGINT)
         assert process.wait(scaled(10)) == 130
-    said = rest(ours)
-    os.close(ours)
+    output = read_remaining(master)
+    os.close(master)
     for seed in (1, 2):
-        assert f"blocks seed {seed}: environment, and it could not be kept\r\n" in said, said
-        assert f"blocks.toml --seeds {seed} --backend sim" in said
+        assert f"blocks seed {seed}: environment, but no run directory was saved\r\n" in output, output
+        assert f"blocks.toml --seeds {seed} --backend sim" in output
 
 
-def rest(terminal: int) -> str:
-    """What is left to be read once nobody has it open: in pieces, of which the first need not be all."""
-    said = b""
-    with contextlib.suppress(OSError):  # how Linux says that it is the end
+def read_remaining(terminal: int) -> str:
+    """Reads the remaining output after the terminal's other end was closed."""
+    output = b""
+    with contextlib.suppress(OSError):  # Linux signals the end with EIO
         while piece := os.read(terminal, 1 << 16):
-            said += piece
-    return said.decode()
+            output += piece
+    return output.decode()
 
 
 @pytest.mark.slow
-def test_what_was_found_is_said_where_it_cannot_be_kept(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_violation_is_reported_even_if_it_cannot_be_saved(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     (tmp_path / "runs").write_text("no folder")
     zombie = str(CAMPAIGNS / "zombie.toml")
     assert main(["hunt", zombie, "--mutant", "KAFKA-6082", "--from-seed", "7", "--out", str(tmp_path / "runs")]) == 2
-    said = capsys.readouterr()
-    assert "zombie seed 7: violated, and it could not be kept" in said.out
-    assert "--seeds 7 --backend sim --mutant KAFKA-6082" in said.out
-    assert "cannot create a run directory" in said.err
+    output = capsys.readouterr()
+    assert "zombie seed 7: violated, but no run directory was saved" in output.out
+    assert "--seeds 7 --backend sim --mutant KAFKA-6082" in output.out
+    assert "cannot create a run directory" in output.err

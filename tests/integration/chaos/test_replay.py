@@ -1,4 +1,4 @@
-"""`kcontroller replay`, sharding and budgets of `campaign run`: real runs."""
+"""`kcontroller replay`, and the sharding and time limit of `campaign run`."""
 
 from __future__ import annotations
 
@@ -32,11 +32,11 @@ def test_a_violated_run_is_replayed_from_its_directory_alone(tmp_path: Path) -> 
     first = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, "--mutant", "KAFKA-6082", cwd=tmp_path)
     assert first.returncode == 1, first.stdout + first.stderr
     (run,) = (tmp_path / "runs").glob("*/*")
-    assert f"again: kcontroller replay {run.relative_to(tmp_path)}" in first.stdout
+    assert f"to reproduce: kcontroller replay {run.relative_to(tmp_path)}" in first.stdout
     (tmp_path / "zombie.toml").unlink()
     again = kcontroller("replay", run.relative_to(tmp_path), "--out", "again", cwd=tmp_path)
     assert again.returncode == 1, again.stdout + again.stderr
-    assert "the verdict came back 1 of 1 times: violated" in again.stdout
+    assert "the verdict reproduced 1 of 1 times: violated" in again.stdout
     assert "witness: " in again.stdout
     assert "no-stale-epoch-write" in again.stdout
     (replay,) = (tmp_path / "again").glob("*/*")
@@ -44,12 +44,12 @@ def test_a_violated_run_is_replayed_from_its_directory_alone(tmp_path: Path) -> 
     assert json.loads((replay / "run.json").read_text())["campaign"]["file"] == "zombie.toml"
 
 
-def test_a_replay_in_simulated_time_has_the_history_of_the_run_byte_for_byte(tmp_path: Path) -> None:
+def test_simulated_replay_has_an_identical_history(tmp_path: Path) -> None:
     smoke = CAMPAIGNS / "smoke.toml"
     assert kcontroller("campaign", "run", smoke, "--seeds", 2, *SIM, cwd=tmp_path).returncode == 0
     (run,) = (tmp_path / "runs").glob("*/*")
     again = kcontroller("replay", run, "--times", 2, "--out", "again", cwd=tmp_path)
-    assert "the verdict came back 2 of 2 times: held" in again.stdout
+    assert "the verdict reproduced 2 of 2 times: held" in again.stdout
     assert "the first decision that differs" not in again.stdout
     replays = list((tmp_path / "again").glob("*/*"))
     assert len(replays) == 2
@@ -60,7 +60,7 @@ def test_a_replay_in_simulated_time_has_the_history_of_the_run_byte_for_byte(tmp
 
 
 @pytest.mark.slow
-def test_replay_plays_the_schedule_of_the_run_and_not_what_its_campaign_gives_today(tmp_path: Path) -> None:
+def test_replay_uses_the_stored_schedule(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(QUIET + '[[faults]]\nid = "f"\nkind = "pause"\nduration_s = 0.1\nat_s = 0.5\n')
     assert kcontroller("campaign", "run", "c.toml", "--seeds", 1, *SIM, cwd=tmp_path).returncode == 0
     (run,) = (tmp_path / "runs").glob("*/*")
@@ -73,25 +73,25 @@ def test_replay_plays_the_schedule_of_the_run_and_not_what_its_campaign_gives_to
 
 
 @pytest.mark.slow
-def test_a_schedule_that_lost_lines_is_noticed(tmp_path: Path) -> None:
+def test_warns_about_a_changed_schedule(tmp_path: Path) -> None:
     pause = '[[faults]]\nkind = "pause"\nduration_s = 0.1\nat_s = {}\n'
     (tmp_path / "c.toml").write_text(QUIET + pause.format(0.5) + pause.format(0.9))
     assert kcontroller("campaign", "run", "c.toml", "--seeds", 1, *SIM, cwd=tmp_path).returncode == 0
     (run,) = (tmp_path / "runs").glob("*/*")
-    changed = "is not the schedule that was played: "
+    changed = "changed since the run: "
     assert changed not in kcontroller("replay", run, "--out", "same", cwd=tmp_path).stderr
     first, second = (run / "schedule.jsonl").read_text().splitlines(keepends=True)
     older = first.replace(',"parameters":{}', "") + second
     assert older != first + second
     (run / "schedule.jsonl").write_text(older)
-    facts = json.loads((run / "run.json").read_text())
-    played = {"actions": 2, "sha256": hashlib.sha256(older.encode()).hexdigest()}
-    (run / "run.json").write_text(json.dumps({**facts, "schedule": played}))
+    metadata = json.loads((run / "run.json").read_text())
+    recorded = {"actions": 2, "sha256": hashlib.sha256(older.encode()).hexdigest()}
+    (run / "run.json").write_text(json.dumps({**metadata, "schedule": recorded}))
     assert changed not in kcontroller("replay", run, "--out", "same", cwd=tmp_path).stderr
     (run / "schedule.jsonl").write_text(first)
     assert f"{changed}it has 1 actions, the run had 2" in kcontroller("replay", run, cwd=tmp_path).stderr
     (run / "schedule.jsonl").write_text(first + second.replace("fault-1", "fault-9"))
-    assert f"{changed}its actions are others" in kcontroller("replay", run, cwd=tmp_path).stderr
+    assert f"{changed}its actions differ" in kcontroller("replay", run, cwd=tmp_path).stderr
 
 
 @pytest.mark.parametrize(
@@ -99,16 +99,16 @@ def test_a_schedule_that_lost_lines_is_noticed(tmp_path: Path) -> None:
     [
         ("", ["none.toml"], "none.toml: cannot be read"),
         ("", ["."], "it has no run.json"),
-        ("", [".", "--seed", "1"], "a run has its seed"),
-        ("", [".", "--backend", "sim"], "a run has its backend"),
-        ("", [".", "--plugin", "odd"], "--plugin: a run has its plugins"),
+        ("", [".", "--seed", "1"], "a run directory records its own seed"),
+        ("", [".", "--backend", "sim"], "a run directory records its own backend"),
+        ("", [".", "--plugin", "odd"], "--plugin: a run directory records its own plugins"),
         ("", ["c.toml", "--times", "0"], "--times: 0 is too small"),
         ("{}", ["."], "this run has no campaign.toml"),
         ("{", ["."], "run.json: cannot be read"),
         ("[]", ["."], "run.json: is not a JSON object"),
     ],
 )
-def test_what_cannot_be_replayed_is_said(tmp_path: Path, prepare: str, arguments: list[str], message: str) -> None:
+def test_rejects_what_cannot_be_replayed(tmp_path: Path, prepare: str, arguments: list[str], message: str) -> None:
     (tmp_path / "c.toml").write_text(QUIET)
     if prepare:
         (tmp_path / "run.json").write_text(prepare)
@@ -119,7 +119,7 @@ def test_what_cannot_be_replayed_is_said(tmp_path: Path, prepare: str, arguments
 
 
 @pytest.mark.slow
-def test_a_campaign_file_with_crash_points_is_played_in_simulated_time(tmp_path: Path) -> None:
+def test_campaign_with_crash_points_replays_in_simulation(tmp_path: Path) -> None:
     done = kcontroller("replay", CAMPAIGNS / "explore.toml", "--seed", 3, cwd=tmp_path)
     assert done.returncode == 0, done.stdout + done.stderr
     (run,) = (tmp_path / "runs").glob("explore/*-seed-3/run.json")
@@ -148,9 +148,7 @@ def kcontroller_faults():
 
 
 @pytest.mark.slow
-def test_a_campaign_file_with_a_plugins_fault_is_played_with_the_plugin(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_campaign_file_needs_its_plugin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "odd.py").write_text(ODD)
     (tmp_path / "c.toml").write_text(QUIET + '[[faults]]\nkind = "odd"\nat_s = 0.5\n')
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
@@ -160,10 +158,10 @@ def test_a_campaign_file_with_a_plugins_fault_is_played_with_the_plugin(
     assert done.returncode == 0, done.stdout + done.stderr
     (run,) = (tmp_path / "runs").glob("*/*")
     again = kcontroller("replay", run, cwd=tmp_path)
-    assert "the verdict came back 1 of 1 times: held" in again.stdout, again.stderr
+    assert "the verdict reproduced 1 of 1 times: held" in again.stdout, again.stderr
 
 
-def test_a_run_that_lacks_what_a_replay_needs_is_said(tmp_path: Path) -> None:
+def test_reports_missing_run_metadata(tmp_path: Path) -> None:
     (tmp_path / "campaign.toml").write_text(QUIET)
     (tmp_path / "run.json").write_text('{"campaign": {"file": "c.toml"}}')
     done = kcontroller("replay", ".", cwd=tmp_path)
@@ -172,7 +170,7 @@ def test_a_run_that_lacks_what_a_replay_needs_is_said(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_shards_share_all_runs_and_a_budget_stops_early(tmp_path: Path) -> None:
+def test_shards_partition_the_runs_and_max_seconds_stops_early(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(QUIET)
     for shard, seeds in (("1/3", ["1", "4"]), ("3/3", ["3"])):
         done = kcontroller("campaign", "run", "c.toml", *SIM, "--shard", shard, "--out", shard[0], cwd=tmp_path)

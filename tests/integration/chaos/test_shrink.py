@@ -1,4 +1,4 @@
-"""`kcontroller shrink`: a run with more than it needs, in simulated time and on real nodes."""
+"""`kcontroller shrink`: removes unnecessary actions from a run, in simulation and on real nodes."""
 
 from __future__ import annotations
 
@@ -55,47 +55,47 @@ kind = "admin"
 action = "add_node"
 at_s = 0.8
 
-[[invariants]]                       # a node that joins registers itself, and another one is the controller: always violated
+[[invariants]]                       # always violated: the new node registers itself and is not the controller
 kind = "only_owner_writes"
 path = "/controller"
 written_path = "/brokers/ids/1"
 """
 
 
-def test_what_a_run_does_not_need_is_left_out_and_what_is_left_is_a_campaign(tmp_path: Path) -> None:
+def test_removes_unneeded_actions_and_writes_a_campaign(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[int, str]:
         done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path)
         return done.returncode, done.stdout + done.stderr
 
     (tmp_path / "zombie.toml").write_text(ZOMBIE.read_text() + MORE)
     mutant = ("--backend", "sim", "--mutant", "KAFKA-6082")
-    status, said = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, *mutant)
-    assert status == 1, said
+    status, output = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, *mutant)
+    assert status == 1, output
     (run,) = (tmp_path / "runs").glob("*/*")
-    status, said = kcontroller("shrink", run, "--out", "small", "-o", "small.toml")
-    assert status == 0, said
-    assert "6 faults and actions, which violate no-stale-epoch-write" in said
-    assert "4 of 6 violate it" in said
-    assert "to play it: kcontroller campaign run small.toml --seeds 3 --backend sim --mutant KAFKA-6082\n" in said
+    status, output = kcontroller("shrink", run, "--out", "small", "-o", "small.toml")
+    assert status == 0, output
+    assert "6 faults and actions, which violate no-stale-epoch-write" in output
+    assert "4 of 6 violate it" in output
+    assert "to run it: kcontroller campaign run small.toml --seeds 3 --backend sim --mutant KAFKA-6082\n" in output
     (small,) = (tmp_path / "small").glob("*/*")
     for left in (small / "schedule.jsonl", tmp_path / "small.toml"):
         assert "depose" in left.read_text() and "for-nothing" not in left.read_text()
-    status, said = kcontroller("campaign", "run", "small.toml", *mutant)
-    assert status == 1 and "no-stale-epoch-write" in said, said
+    status, output = kcontroller("campaign", "run", "small.toml", *mutant)
+    assert status == 1 and "no-stale-epoch-write" in output, output
 
-    for output, trouble in (
-        ("small.toml", "is there already"),
-        ("none/small.toml", "none: there is no such directory"),
+    for target, message in (
+        ("small.toml", "already exists"),
+        ("none/small.toml", "none: no such directory"),
         (f"{'x' * 300}.toml", "cannot be written: File name too long"),
     ):
-        status, said = kcontroller("shrink", run, "-o", output)
-        assert status == 2 and trouble in said, said
-        assert "faults and actions" not in said, "nothing is played before"
+        status, output = kcontroller("shrink", run, "-o", target)
+        assert status == 2 and message in output, output
+        assert "faults and actions" not in output, "the file is checked before any run"
 
-    facts = json.loads((run / "run.json").read_text())
-    (run / "run.json").write_text(json.dumps({**facts, "mutant": None}))
-    status, said = kcontroller("shrink", run, "-o", "nothing.toml")
-    assert status == 4 and "the violation did not come back" in said, said
+    metadata = json.loads((run / "run.json").read_text())
+    (run / "run.json").write_text(json.dumps({**metadata, "mutant": None}))
+    status, output = kcontroller("shrink", run, "-o", "nothing.toml")
+    assert status == 4 and "the violation did not reproduce" in output, output
     assert not (tmp_path / "nothing.toml").exists()
 
 
@@ -120,34 +120,34 @@ def kcontroller_leader_selectors():
 
 
 @pytest.mark.slow
-def test_the_line_that_plays_what_is_left_names_what_is_not_in_the_file(tmp_path: Path) -> None:
-    """A table of the file has no form on the command line, and the file has it."""
+def test_suggested_command_has_the_options_that_the_file_lacks(tmp_path: Path) -> None:
+    """A selector with options has no command-line form, so it must stay in the file."""
 
     def kcontroller(*arguments: object) -> tuple[int, str]:
-        surroundings = {**os.environ, "PYTHONPATH": str(tmp_path)}
-        done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path, env=surroundings)
+        env = {**os.environ, "PYTHONPATH": str(tmp_path)}
+        done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path, env=env)
         return done.returncode, done.stdout + done.stderr
 
     (tmp_path / "heavy.py").write_text(HEAVY)
     table = 'selectors = { preferred = { name = "heavy", weight = 2 } }'
     (tmp_path / "zombie.toml").write_text(ZOMBIE.read_text().replace("nodes = 3\n", f"nodes = 3\n{table}\n"))
-    given = ("--backend", "sim", "--mutant", "KAFKA-6082", "--selector", "offline=noop", "--plugin", "heavy")
-    status, said = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, *given)
-    assert status == 1, said
+    flags = ("--backend", "sim", "--mutant", "KAFKA-6082", "--selector", "offline=noop", "--plugin", "heavy")
+    status, output = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, *flags)
+    assert status == 1, output
     (run,) = (tmp_path / "runs").glob("*/*")
-    status, said = kcontroller("shrink", run, "--out", "small", "-o", "small.toml")
-    assert status == 0, said
-    (line,) = (line.partition("to play it: ")[2] for line in said.splitlines() if "to play it: " in line)
-    assert line == f"kcontroller campaign run small.toml --seeds 3 {shlex.join(given)}"
-    status, said = kcontroller(*shlex.split(line)[1:])
-    assert status == 1 and "no-stale-epoch-write" in said, said
+    status, output = kcontroller("shrink", run, "--out", "small", "-o", "small.toml")
+    assert status == 0, output
+    (line,) = (line.partition("to run it: ")[2] for line in output.splitlines() if "to run it: " in line)
+    assert line == f"kcontroller campaign run small.toml --seeds 3 {shlex.join(flags)}"
+    status, output = kcontroller(*shlex.split(line)[1:])
+    assert status == 1 and "no-stale-epoch-write" in output, output
 
-    facts = json.loads((run / "run.json").read_text())
-    edited = {**facts["selectors"], "reassigned": {"name": "heavy", "weight": 3}}
-    (run / "run.json").write_text(json.dumps({**facts, "selectors": edited}))
-    status, said = kcontroller("shrink", run, "--out", "small", "-o", "edited.toml")
-    assert status == 0 and "to play it" not in said, said
-    assert "no option says the table of 'heavy' that its run had: write it into [cluster] of the file\n" in said
+    metadata = json.loads((run / "run.json").read_text())
+    edited = {**metadata["selectors"], "reassigned": {"name": "heavy", "weight": 3}}
+    (run / "run.json").write_text(json.dumps({**metadata, "selectors": edited}))
+    status, output = kcontroller("shrink", run, "--out", "small", "-o", "edited.toml")
+    assert status == 0 and "to run it" not in output, output
+    assert "the run's options for 'heavy' have no flag: add them to [cluster] in the file\n" in output
 
 
 FADING = """
@@ -158,21 +158,21 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
 
-PLAYED = Path(__file__).with_suffix(".played")
+COUNTER = Path(__file__).with_suffix(".played")
 
 @dataclass(frozen=True, kw_only=True)
 class Fading(Fault):
     kind = "fading"
 
     async def inject(self, on):
-        with PLAYED.open("a") as plays:
-            plays.write("x")
+        with COUNTER.open("a") as counter:
+            counter.write("x")
 
     async def observe(self, on):
         return {}
 
 class Faded(Invariant):
-    \"\"\"More than three runs have been played.\"\"\"
+    \"\"\"More than three runs have happened.\"\"\"
 
     name = "faded"
     kind = SAFETY
@@ -180,7 +180,7 @@ class Faded(Invariant):
     source = "a test"
 
     def check(self, history):
-        if any(event["kind"] == "fault.observed" for event in history.events) and PLAYED.stat().st_size <= 3:
+        if any(event["kind"] == "fault.observed" for event in history.events) and COUNTER.stat().st_size <= 3:
             return Verdict.violated(1, seen="few", where="here", witness={"it": "is"})
         return Verdict.of(1)
 
@@ -196,15 +196,19 @@ def kcontroller_invariants():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("most", "plays", "said"),
-    [(1, 4, "with 1 seed faded"), (4, 5, "with 2 seeds faded"), (500, 24, "with 21 seeds faded")],
+    ("max_runs", "runs", "expected"),
+    [
+        (1, 4, "faded was not violated in 1 seed"),
+        (4, 5, "faded was not violated in 2 seeds"),
+        (500, 24, "faded was not violated in 21 seeds"),
+    ],
 )
-def test_after_its_limits_the_file_is_played_once(tmp_path: Path, most: int, plays: int, said: str) -> None:
-    """It is violated by the run, by its schedule once more, and by the run that is kept; by the file with no seed."""
+def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: int, runs: int, expected: str) -> None:
+    """The original, its first rerun and the kept run violate the invariant. The exported file never does."""
 
     def kcontroller(*arguments: object) -> tuple[int, str]:
-        surroundings = {**os.environ, "PYTHONPATH": str(tmp_path)}
-        done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path, env=surroundings)
+        env = {**os.environ, "PYTHONPATH": str(tmp_path)}
+        done = run_kcontroller(*arguments, timeout=scaled(120), cwd=tmp_path, env=env)
         return done.returncode, done.stdout + done.stderr
 
     (tmp_path / "fading.py").write_text(FADING)
@@ -215,14 +219,14 @@ def test_after_its_limits_the_file_is_played_once(tmp_path: Path, most: int, pla
     )
     assert status == 1, output
     (run,) = (tmp_path / "runs").glob("*/*")
-    status, output = kcontroller("shrink", run, "--max-runs", most)
-    assert status == 0 and said in output, output
-    assert (f"not violated (--max-runs {most})" in output) == (most < 500), output
-    assert (tmp_path / "fading.played").stat().st_size == plays
+    status, output = kcontroller("shrink", run, "--max-runs", max_runs)
+    assert status == 0 and expected in output, output
+    assert (f" (--max-runs {max_runs})" in output.splitlines()[-1]) == (max_runs < 500), output
+    assert (tmp_path / "fading.played").stat().st_size == runs
 
 
 @pytest.mark.slow
-def test_on_real_nodes_what_violates_nothing_is_played_more_than_once(tmp_path: Path) -> None:
+def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[dict[str, Any], str]:
         done = run_kcontroller(*arguments, "--json", timeout=scaled(300), cwd=tmp_path)
         value: dict[str, Any] = json.loads(done.stdout)
@@ -231,18 +235,18 @@ def test_on_real_nodes_what_violates_nothing_is_played_more_than_once(tmp_path: 
         return value, done.stderr
 
     (tmp_path / "joins.toml").write_text(JOINS)
-    value, said = kcontroller("campaign", "run", "joins.toml", "--seeds", 1)
-    assert value["status"] == 1, said
-    value, said = kcontroller("shrink", value["runs"][0]["directory"], "--plays", 2, "-o", "small.toml")
-    assert value["status"] == 0, said
+    value, output = kcontroller("campaign", "run", "joins.toml", "--seeds", 1)
+    assert value["status"] == 1, output
+    value, output = kcontroller("shrink", value["runs"][0]["directory"], "--plays", 2, "-o", "small.toml")
+    assert value["status"] == 0, output
     untested, violated = ["unknown", "unknown"], ["violated"]
     assert [(one["actions"], one["verdicts"]) for one in value["tried"]] == [
         (2, violated),
         (1, violated),
         (0, untested),
     ]
-    assert "1 of 2 violate it, in play 1 of 2, after 2 runs  runs/joins/" in said
-    assert "0 of 2 do not, in 2 plays (unknown, unknown), after 4 runs\n" in said
+    assert "1 of 2 violate it, on try 1 of 2, after 2 runs  runs/joins/" in output
+    assert "0 of 2 do not violate it in 2 runs (unknown, unknown), after 4 runs\n" in output
     assert [action["kind"] for action in value["left"]] == ["add_node"]
     assert [entry["name"] for entry in value["run"]["violated"]] == [value["invariant"]]
     played = (tmp_path / value["run"]["directory"] / "schedule.jsonl").read_text()

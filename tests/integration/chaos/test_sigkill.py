@@ -1,4 +1,4 @@
-"""`kill -9` of a running pytest leaves no process and no temporary directory of ours."""
+"""`kill -9` of a running pytest leaves none of the plugin's processes or temporary directories."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ USES = {
     "kcluster": "kcluster.wait_for_controller()",
 }
 PROCESSES = {"zookeeper": 2, "kcluster": 4}
-"""At least so many of ours run then: each child and its supervisor; for kcluster three nodes and their ZooKeeper."""
+"""The minimum number of running processes: each child and its supervisor, or three nodes and ZooKeeper for kcluster."""
 
 TEST = """
 import pathlib, time
@@ -33,16 +33,16 @@ def test_it({fixture}):
 """
 
 
-def wait(what: str, check: Callable[[], object], limit_s: float) -> None:
-    deadline = time.monotonic() + scaled(limit_s)  # noqa: TID251  # the time of the test itself
+def wait(what: str, check: Callable[[], object], timeout_s: float) -> None:
+    deadline = time.monotonic() + scaled(timeout_s)  # noqa: TID251  # the time of the test itself
     while check():
         if time.monotonic() > deadline:  # noqa: TID251
-            pytest.fail(f"not within {scaled(limit_s):g} s: {what}: {check()}")
+            pytest.fail(f"not within {scaled(timeout_s):g} s: {what}: {check()}")
         time.sleep(0.05)  # noqa: TID251
 
 
-def ours(mark: str) -> list[str]:
-    """Living processes with `mark` in their environment (they inherit it from the killed pytest)."""
+def marked_processes(mark: str) -> list[str]:
+    """Returns the running processes that inherited `mark` in their environment from the killed pytest."""
     found = []
     for process in psutil.process_iter():
         try:
@@ -62,8 +62,8 @@ def test_kill_9_of_pytest_leaves_nothing(tmp_path: Path, fixture: str) -> None:
     temporary = tmp_path / "temporary"
     temporary.mkdir()
     mark = uuid.uuid4().hex
-    surroundings = {**os.environ, "KC_TEST_MARK": mark, "TMPDIR": str(temporary)}
-    surroundings = {name: value for name, value in surroundings.items() if not name.startswith("PYTEST_")}
+    env = {**os.environ, "KC_TEST_MARK": mark, "TMPDIR": str(temporary)}
+    env = {name: value for name, value in env.items() if not name.startswith("PYTEST_")}
     command = [
         sys.executable,
         "-m",
@@ -74,16 +74,16 @@ def test_kill_9_of_pytest_leaves_nothing(tmp_path: Path, fixture: str) -> None:
         f"--basetemp={tmp_path / 'base'}",
     ]
     log = (tmp_path / "pytest.log").open("w")
-    running = subprocess.Popen(command, cwd=tmp_path, env=surroundings, stdout=log, stderr=subprocess.STDOUT)
+    running = subprocess.Popen(command, cwd=tmp_path, env=env, stdout=log, stderr=subprocess.STDOUT)
     try:
         wait(f"{fixture} is up", lambda: not _up(running, tmp_path), 60)
-        before = ours(mark)
+        before = marked_processes(mark)
         assert len(before) > PROCESSES[fixture], before
     finally:
         running.send_signal(signal.SIGKILL)
         running.wait()
         log.close()
-    wait("every process ends", lambda: ours(mark), 15)
+    wait("every process ends", lambda: marked_processes(mark), 15)
     wait("every temporary directory goes", lambda: sorted(temporary.iterdir()), 15)
     wait("ZooKeeper's data go", lambda: sorted((tmp_path / "base").rglob("version-2")), 15)
 

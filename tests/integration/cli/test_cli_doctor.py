@@ -1,4 +1,4 @@
-"""`kcontroller doctor` really looks: what is taken away is missing, with the way to get it."""
+"""`kcontroller doctor` reports each dependency that is removed as missing, with a way to fix it."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ import pytest
 import kcontroller_chaos
 import kcontroller_plugins
 import pytest_kcontroller
-from pytest_kcontroller.cli._probes import MISSING, PROBES, _safely
+from pytest_kcontroller.cli.environment.probes import MISSING, PROBES, _safely
 from pytest_kcontroller.errors import install_hint
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
@@ -49,13 +49,13 @@ def findings(done: subprocess.CompletedProcess[str]) -> dict[str, dict[str, Any]
     return {finding["name"]: finding for finding in json.loads(done.stdout)["findings"]}
 
 
-def test_here_everything_can_run_that_the_tests_need() -> None:
+def test_this_machine_is_ready() -> None:
     done = doctor("--json")
-    said = json.loads(done.stdout)
+    document = json.loads(done.stdout)
     assert done.returncode == 0, done.stdout + done.stderr
-    assert said["ready"]
+    assert document["ready"]
     assert list(findings(done)) == list(PROBES)
-    assert {feature["name"] for feature in said["features"] if feature["ready"]} >= CLUSTER
+    assert {feature["name"] for feature in document["features"] if feature["ready"]} >= CLUSTER
     text = doctor()
     assert text.returncode == 0
     assert text.stdout.endswith("Fixtures and campaigns can run here.\n")
@@ -64,7 +64,7 @@ def test_here_everything_can_run_that_the_tests_need() -> None:
 
 
 @pytest.mark.parametrize(
-    ("variable", "value", "finding", "says", "how"),
+    ("variable", "value", "finding", "message", "how"),
     [
         ("KCONTROLLER_JAVA", "/nonexistent", "java", "KCONTROLLER_JAVA=/nonexistent does not exist", "unset it"),
         ("KCONTROLLER_ZOOKEEPER_HOME", "/nonexistent", "zookeeper", "contains no zookeeper-*.jar", "unset it"),
@@ -80,40 +80,38 @@ def test_here_everything_can_run_that_the_tests_need() -> None:
             "KCONTROLLER_TOXIPROXY",
             "path",
             "proxies",
-            "toxiproxy-server is not on the path",
+            "toxiproxy-server is not on PATH",
             "set $KCONTROLLER_TOXIPROXY to",
         ),
     ],
 )
-def test_what_a_cluster_cannot_do_without_is_status_6(
-    variable: str, value: str, finding: str, says: str, how: str
-) -> None:
+def test_missing_cluster_dependency_exits_6(variable: str, value: str, finding: str, message: str, how: str) -> None:
     done = doctor("--json", **{variable: value})
     assert done.returncode == 6
     found = findings(done)[finding]
     assert found["status"] == "missing"
-    assert says in found["found"]
+    assert message in found["found"]
     assert how in found["how"]
     lacking = {f["name"] for f in json.loads(done.stdout)["features"] if finding in f["lacks"]}
     assert lacking >= CLUSTER
     text = doctor(**{variable: value})
     assert text.returncode == 6
-    assert re.search(rf"^  not yet  campaigns +it lacks: {finding}$", text.stdout, re.MULTILINE)
+    assert re.search(rf"^  not yet  campaigns +missing: {finding}$", text.stdout, re.MULTILINE)
     assert text.stdout.endswith("cannot run here yet.\n")
 
 
-def test_too_few_descriptors_are_named_with_the_command() -> None:
+def test_low_descriptor_limit_suggests_ulimit() -> None:
     def limit() -> None:
         resource.setrlimit(resource.RLIMIT_NOFILE, (100, 100))
 
     done = doctor("--json", limit=limit)
     assert done.returncode == 6
     found = findings(done)["descriptors"]
-    assert found["found"].startswith("100 for a process")
+    assert found["found"].startswith("100 per process")
     assert found["how"] == "ulimit -n 4096"
 
 
-def test_without_an_engine_the_rest_can_run() -> None:
+def test_docker_engine_is_optional() -> None:
     done = doctor("--json", DOCKER_HOST="unix:///nonexistent.sock")
     found = findings(done)["docker engine"]
     assert found["status"] == "missing"
@@ -123,7 +121,7 @@ def test_without_an_engine_the_rest_can_run() -> None:
     assert container["lacks"] == ["docker engine"]
 
 
-def test_a_broken_plugin_is_found(tmp_path: Path) -> None:
+def test_reports_a_broken_plugin(tmp_path: Path) -> None:
     metadata = tmp_path / "team_selectors-1.0.dist-info"
     metadata.mkdir()
     (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: team-selectors\nVersion: 1.0\n")
@@ -135,8 +133,8 @@ def test_a_broken_plugin_is_found(tmp_path: Path) -> None:
     assert found["how"] == "kcontroller plugins list"
 
 
-def test_without_the_extras_each_is_named(tmp_path: Path) -> None:
-    """A Python that has only what the bare installation has: no site-packages, links to those packages."""
+def test_names_each_missing_extra(tmp_path: Path) -> None:
+    """Runs a Python without site-packages that sees only the packages of a bare installation."""
     for package in (pluggy, psutil, pytest_kcontroller, kcontroller_plugins, kcontroller_chaos):
         folder = Path(str(package.__file__)).parent
         (tmp_path / folder.name).symlink_to(folder)
@@ -152,7 +150,7 @@ def test_without_the_extras_each_is_named(tmp_path: Path) -> None:
         assert found[name]["how"] == install_hint(extra)
 
 
-def test_a_probe_that_fails_is_a_finding() -> None:
+def test_probe_that_raises_becomes_a_finding() -> None:
     def fails(name: str) -> Any:
         raise ZeroDivisionError("oops")
 

@@ -1,4 +1,4 @@
-"""`--json`: stdout is one document of docs/cli.schema.json, and what a person would read is on stderr."""
+"""With `--json`, stdout is one document of docs/cli.schema.json, and all other output goes to stderr."""
 
 from __future__ import annotations
 
@@ -28,21 +28,21 @@ def document(*arguments: object, folder: Path) -> dict[str, Any]:
 
 
 @pytest.fixture(scope="module")
-def played(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any]]:
+def first_failure(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, dict[str, Any]]:
     """A campaign of five seeds that stops after the first failure."""
     folder = tmp_path_factory.mktemp("json")
     options = ("--backend", "sim", "--mutant", "KAFKA-6082", "--fail-fast")
     return folder, document("campaign", "run", ZOMBIE, *options, folder=folder)
 
 
-def test_the_schema_is_one() -> None:
+def test_schema_is_valid() -> None:
     jsonschema.Draft202012Validator.check_schema(SCHEMA)
     with pytest.raises(jsonschema.ValidationError):
         jsonschema.validate({"schema": 1, "command": "hunt", "status": 0}, SCHEMA)
 
 
-def test_a_campaign_says_what_became_of_each_run(played: tuple[Path, dict[str, Any]]) -> None:
-    _, value = played
+def test_campaign_run_describes_each_run(first_failure: tuple[Path, dict[str, Any]]) -> None:
+    _, value = first_failure
     assert (value["status"], value["planned"], value["stopped"]) == (1, 5, "--fail-fast")
     (run,) = value["runs"]
     assert (run["verdict"], run["parts"]["injected"]["count"], run["parts"]["operations"]["of"]) == ("violated", 3, 1)
@@ -57,13 +57,13 @@ def test_a_campaign_says_what_became_of_each_run(played: tuple[Path, dict[str, A
 
 BROKEN = """
 import json
-from kcontroller_chaos.runner import runner
+from kcontroller_chaos.runner import run as runner
 from pytest_kcontroller.hookspecs import hookimpl
 
-judge = runner.evaluate_run
+evaluate = runner.evaluate_run
 
 def broken(run, *rest):
-    return 1 / (json.loads((run / "run.json").read_text())["seed"] - 2) and judge(run, *rest)
+    return 1 / (json.loads((run / "run.json").read_text())["seed"] - 2) and evaluate(run, *rest)
 
 runner.evaluate_run = broken
 
@@ -74,8 +74,8 @@ def kcontroller_mutants():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("jobs", "seeds"), [(1, [1]), (2, [1, 3])], ids=["one by one", "two at a time"])
-def test_runs_that_ended_are_told_when_another_shows_a_bug(
+@pytest.mark.parametrize(("jobs", "seeds"), [(1, [1]), (3, [1, 3])], ids=["sequential", "parallel"])
+def test_finished_runs_are_reported_when_another_raises(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, jobs: int, seeds: list[int]
 ) -> None:
     (tmp_path / "kct_broken.py").write_text(BROKEN)
@@ -87,14 +87,14 @@ def test_runs_that_ended_are_told_when_another_shows_a_bug(
 
 
 @pytest.mark.slow
-def test_a_replay_says_how_often_the_verdict_came_back(played: tuple[Path, dict[str, Any]]) -> None:
-    folder, value = played
+def test_replay_counts_reproductions(first_failure: tuple[Path, dict[str, Any]]) -> None:
+    folder, value = first_failure
     again = document("replay", value["runs"][0]["directory"], "--times", 2, folder=folder)
     assert (again["came_back"], again["original"]["verdict"], again["differences"]) == (2, "violated", [])
 
 
 @pytest.mark.slow
-def test_a_hunt_says_what_it_found_and_how_to_go_on(tmp_path: Path) -> None:
+def test_hunt_reports_its_finding_and_next_seed(tmp_path: Path) -> None:
     value = document("hunt", ZOMBIE, "--mutant", "KAFKA-6082", "--from-seed", 7, folder=tmp_path)
     assert (value["status"], value["counted"], value["next_seed"]) == (1, {"violated": 1}, 8)
     assert value["mutant"]["fate"] == "found"
@@ -102,14 +102,14 @@ def test_a_hunt_says_what_it_found_and_how_to_go_on(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-def test_a_report_of_nothing_is_a_document_too(tmp_path: Path) -> None:
+def test_report_without_runs_prints_a_document(tmp_path: Path) -> None:
     value = document("report", tmp_path, folder=tmp_path)
     assert (value["status"], value["runs"]) == (5, 0)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("jobs", [1, 2])
-def test_a_violation_decides_the_status_whatever_fails_after_it(
+def test_violation_sets_the_status_despite_a_later_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, jobs: int
 ) -> None:
     (tmp_path / "kct_broken.py").write_text(BROKEN)
@@ -135,7 +135,7 @@ def kcontroller_mutants():
 
 
 @pytest.mark.slow
-def test_a_plugins_child_spoils_no_document_and_its_thread_keeps_nobody_from_ending(
+def test_plugin_child_and_thread_neither_corrupt_json_nor_block_exit(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "kct_unruly.py").write_text(UNRULY)

@@ -1,4 +1,4 @@
-"""A command whose stdout or stderr is closed, or is not read any more, ends as it would end otherwise."""
+"""Closed or unread standard streams do not change a command's exit status."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ operations_ok = 0
 
 @pytest.mark.slow
 @pytest.mark.parametrize("closed", [">&-", "<&- >&- 2>&-"])
-def test_a_run_is_played_and_judged_with_closed_streams(closed: str, tmp_path: Path) -> None:
+def test_run_completes_with_closed_streams(closed: str, tmp_path: Path) -> None:
     (tmp_path / "quiet.toml").write_text(QUIET)
     command = [sys.executable, "-c", PROGRAM, "campaign", "run", "quiet.toml", "--backend", "sim"]
     shell = ["sh", "-c", f'exec "$@" {closed}', "sh", *command]
-    ended = subprocess.run(shell, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=scaled(60))
-    assert (ended.returncode, ended.stderr) == (0, "")
+    result = subprocess.run(shell, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=scaled(60))
+    assert (result.returncode, result.stderr) == (0, "")
     assert len(list((tmp_path / "runs").glob("quiet/*/verdicts.json"))) == 1
 
 
 @pytest.mark.parametrize("closed", ["<&-", "<&- >&- 2>&-"])
-def test_a_child_of_a_command_gets_all_standard_streams(closed: str, tmp_path: Path) -> None:
+def test_child_process_gets_all_standard_streams(closed: str, tmp_path: Path) -> None:
     """`kcontroller report <&-` could not start Java, because another file had become descriptor 0."""
     child = "import os; [os.fstat(descriptor) for descriptor in (0, 1, 2)]"
     plugin = f"import subprocess, sys\nsubprocess.run([sys.executable, '-c', {child!r}], check=True)\n"
@@ -54,27 +54,27 @@ def test_a_child_of_a_command_gets_all_standard_streams(closed: str, tmp_path: P
     (tmp_path / "starts_a_child.py").write_text(plugin)
     command = ["env", "PYTHONPATH=.", sys.executable, "-c", PROGRAM, "faults", "--plugin", "starts_a_child"]
     shell = ["sh", "-c", f'exec "$@" {closed}', "sh", *command]
-    ended = subprocess.run(shell, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=scaled(60))
-    assert (ended.returncode, ended.stderr) == (0, "")
+    result = subprocess.run(shell, cwd=tmp_path, capture_output=True, text=True, check=False, timeout=scaled(60))
+    assert (result.returncode, result.stderr) == (0, "")
 
 
 @pytest.mark.slow
-def test_a_mistake_keeps_its_status_when_nobody_reads_what_is_said_of_it() -> None:
+def test_usage_error_keeps_its_status_with_a_broken_stderr() -> None:
     reader, writer = os.pipe()
     os.close(reader)
     command = [sys.executable, "-c", PROGRAM, "faults", "no_such"]
-    ended = subprocess.run(command, stderr=writer, check=False, timeout=scaled(60))
+    result = subprocess.run(command, stderr=writer, check=False, timeout=scaled(60))
     os.close(writer)
-    assert ended.returncode == 2
+    assert result.returncode == 2
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("hangups")
 def test_a_closed_terminal_interrupts_a_run(tmp_path: Path) -> None:
-    """Nothing can be said any more, not even that the line of its progress is over."""
+    """Every write fails afterwards, including the one that clears the progress line."""
     (tmp_path / "long.toml").write_text(QUIET.replace("duration_s = 1", "duration_s = 20000"))
     command = [sys.executable, "-c", PROGRAM, "campaign", "run", "long.toml", "--backend", "sim"]
-    ours, its = pty.openpty()
+    master, its = pty.openpty()
 
     def take_terminal() -> None:
         fcntl.ioctl(its, termios.TIOCSCTTY, 0)
@@ -90,8 +90,8 @@ def test_a_closed_terminal_interrupts_a_run(tmp_path: Path) -> None:
         preexec_fn=take_terminal,
     ) as ran:
         os.close(its)
-        said = b""
-        while b"[1/1]" not in said:
-            said += os.read(ours, 1000)
-        os.close(ours)
+        output = b""
+        while b"[1/1]" not in output:
+            output += os.read(master, 1000)
+        os.close(master)
         assert ran.wait(scaled(60)) == 130

@@ -1,4 +1,4 @@
-"""A run as a whole has a limit: who still goes on is named."""
+"""A run has an overall timeout, and its error names the unfinished actions."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ async def forever(ended: list[str]) -> None:
         ended.append("it has cleaned up")
 
 
-def test_what_is_still_played_is_named_and_ended() -> None:
+def test_timeout_names_and_cancels_unfinished_actions() -> None:
     ended: list[str] = []
     with pytest.raises(EnvironmentFailure, match=r"did not end within 1 s: still running: action pause-1\n"):
         asyncio.run(_run_with_limit(1, work(ended)))
     assert ended == ["it has cleaned up"]
 
 
-def test_a_failure_in_time_is_what_it_is() -> None:
+def test_timeout_error_of_the_work_passes_through() -> None:
     async def fail() -> None:
         raise TimeoutError("its own")
 

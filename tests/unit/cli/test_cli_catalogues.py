@@ -1,4 +1,4 @@
-"""`kcontroller faults|invariants|selectors|assignments`: complete, from the code's own declarations, each example tried."""
+"""The catalogue commands list everything that the code declares, and their examples work."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ from pytest_kcontroller.plugin.manager import load_plugins
 from tests.tools.stored_runs import CURRENT
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 9\n[[topics]]\nname = "orders"\n'
-STOCK = load_catalogue(installed=False)
+BUILTIN = load_catalogue(installed=False)
 NAMES = {
-    "faults": tuple(STOCK.kinds),
-    "invariants": tuple(one.name for one in STOCK.invariants),
+    "faults": tuple(BUILTIN.kinds),
+    "invariants": tuple(one.name for one in BUILTIN.invariants),
     "mutants": tuple(mutant.name for mutant in kcontroller_mutants()),
     "selectors": load_plugins(installed=False).selectors.names,
     "assignments": load_plugins(installed=False).assignments.names,
@@ -63,12 +63,12 @@ def kcontroller_leader_selectors():
 
 def entries(capsys: pytest.CaptureFixture[str], *arguments: str) -> dict[str, dict[str, Any]]:
     assert main([*arguments, "--json"]) == 0
-    said = json.loads(capsys.readouterr().out)
-    return {entry["name"]: entry for entry in said[arguments[0]]}
+    output = json.loads(capsys.readouterr().out)
+    return {entry["name"]: entry for entry in output[arguments[0]]}
 
 
 @pytest.mark.parametrize("command", NAMES)
-def test_everything_is_listed_with_a_sentence_and_an_example(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_entry_has_a_description_and_an_example(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     listed = entries(capsys, command)
     assert set(NAMES[command]) <= listed.keys()
     for name in NAMES[command]:
@@ -82,7 +82,7 @@ def test_everything_is_listed_with_a_sentence_and_an_example(command: str, capsy
 
 
 @pytest.mark.parametrize("command", NAMES)
-def test_one_is_shown_alone(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_name_argument_shows_one_entry(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     first, *others = NAMES[command]
     assert list(entries(capsys, command, first)) == [first]
     assert main([command, first]) == 0
@@ -92,16 +92,16 @@ def test_one_is_shown_alone(command: str, capsys: pytest.CaptureFixture[str]) ->
 
 
 @pytest.mark.parametrize("command", NAMES)
-def test_an_unknown_name_gets_the_nearest(command: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_unknown_name_suggests_the_nearest(command: str, capsys: pytest.CaptureFixture[str]) -> None:
     known = NAMES[command][0]
     assert main([command, f"{known}x"]) == 2
-    said = capsys.readouterr()
-    assert f"there is no '{known}x' among the {command}" in said.err
-    assert f"did you mean `{known}`?" in said.err
-    assert said.out == ""
+    output = capsys.readouterr()
+    assert f"there is no '{known}x' among the {command}" in output.err
+    assert f"did you mean `{known}`?" in output.err
+    assert output.out == ""
 
 
-def test_the_example_of_a_fault_is_part_of_a_valid_campaign(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_fault_examples_are_valid_campaign_fragments(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     for name, entry in entries(capsys, "faults").items():
         campaign = campaign_of(entry, tmp_path)
         first_supporting(campaign).check_has(campaign.needs)
@@ -109,7 +109,7 @@ def test_the_example_of_a_fault_is_part_of_a_valid_campaign(tmp_path: Path, caps
 
 
 @pytest.mark.parametrize("command", ["selectors", "assignments"])
-def test_an_example_is_part_of_a_valid_campaign(
+def test_plugin_examples_are_valid_campaign_fragments(
     command: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for name, entry in entries(capsys, command).items():
@@ -124,23 +124,23 @@ def campaign_of(entry: dict[str, Any], directory: Path) -> Campaign:
 
 
 @pytest.mark.parametrize("name", NAMES["invariants"])
-def test_an_invariants_example_runs(
+def test_invariant_example_runs(
     name: str, tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     history = tmp_path / "runs" / "smoke" / "RUN-ID" / "history"
     shutil.copytree(CURRENT, history.parent)
     monkeypatch.chdir(tmp_path)
-    seen: dict[str, Any] = {}
-    exec(entries(capsys, "invariants", name)[name]["example"], seen)
-    verdict = seen["verdict"]
+    namespace: dict[str, Any] = {}
+    exec(entries(capsys, "invariants", name)[name]["example"], namespace)
+    verdict = namespace["verdict"]
     assert isinstance(verdict, Verdict)
-    (judged,) = [entry for entry in check_all(seen["read_history"](history)) if entry["name"] == name]
-    assert verdict.entry(name, judged["kind"], judged["expected"]) == judged
+    (checked,) = [entry for entry in check_all(namespace["read_history"](history)) if entry["name"] == name]
+    assert verdict.entry(name, checked["kind"], checked["expected"]) == checked
     assert verdict.verdict in (("violated",) if name == "dead-leave-isr-at-failover" else ("held", "never exercised"))
 
 
-def test_a_fault_is_shown_with_all_its_modes_and_keys(capsys: pytest.CaptureFixture[str]) -> None:
-    for name, fault in STOCK.kinds.items():
+def test_fault_lists_all_modes_and_keys(capsys: pytest.CaptureFixture[str]) -> None:
+    for name, fault in BUILTIN.kinds.items():
         assert tuple(fault.mode_help) == fault.modes
         entry = entries(capsys, "faults", name)[name]
         own = {key.name for key in fault.keys}
@@ -154,20 +154,20 @@ def test_a_fault_is_shown_with_all_its_modes_and_keys(capsys: pytest.CaptureFixt
             assert f"\n    {label} " in text
 
 
-def test_an_invariant_says_its_kind_and_source(capsys: pytest.CaptureFixture[str]) -> None:
+def test_invariant_lists_kind_and_source(capsys: pytest.CaptureFixture[str]) -> None:
     listed = entries(capsys, "invariants")
     assert {entry["kind"] for entry in listed.values()} == {"safety", "liveness"}
     assert "KAFKA-6082" in listed["no-stale-epoch-write"]["source"]
     assert all(entry["source"] and entry["expected"] for entry in listed.values())
 
 
-def test_a_stock_selector_says_for_what_it_is_the_default(capsys: pytest.CaptureFixture[str]) -> None:
+def test_builtin_selector_lists_its_default_reason(capsys: pytest.CaptureFixture[str]) -> None:
     defaults = {name: entry["default_of"] for name, entry in entries(capsys, "selectors").items()}
     assert defaults["controlled-shutdown"] == "controlled_shutdown"
     assert defaults["noop"] is None
 
 
-def test_a_plugin_of_ones_own_is_listed_with_its_options(
+def test_user_plugin_is_listed_with_its_options(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     (tmp_path / "sticky_plugin.py").write_text(PLUGIN)
@@ -182,16 +182,16 @@ def test_a_plugin_of_ones_own_is_listed_with_its_options(
     assert "no docstring" in silent["what"]
     assert silent["options"] == []
     assert main(["selectors", "rack-sticky", "--plugin", "sticky_plugin"]) == 0
-    assert "limit (must be given), weight (default 0.3)" in capsys.readouterr().out
+    assert "limit (required), weight (default 0.3)" in capsys.readouterr().out
 
 
-def test_a_plugin_that_is_not_there_is_one_message(capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_plugin_is_a_usage_error(capsys: pytest.CaptureFixture[str]) -> None:
     for command in ("selectors", "assignments"):
         assert main([command, "--plugin", "no_such_plugin"]) == 2
         assert "the plugin no_such_plugin cannot be imported" in capsys.readouterr().err
 
 
-def test_the_example_of_a_plugins_mutant_names_the_plugin(
+def test_example_of_a_plugin_mutant_includes_the_plugin(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     lines = (
@@ -209,6 +209,6 @@ def test_the_example_of_a_plugins_mutant_names_the_plugin(
     assert "explore.toml --mutant KAFKA-7235" in capsys.readouterr().out
 
 
-def test_an_invariant_is_found_by_the_name_that_a_verdict_gives_it(capsys: pytest.CaptureFixture[str]) -> None:
+def test_invariant_is_found_by_its_name_in_a_verdict(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["invariants", "one-believer(/my/leader)"]) == 0
     assert capsys.readouterr().out.startswith("one_owner\n")

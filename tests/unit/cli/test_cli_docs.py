@@ -1,4 +1,4 @@
-"""docs/cli.md has every command, with an example, its statuses, and every key of a view."""
+"""docs/cli.md documents every command with an example and its exit statuses, and every key of a view file."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ PAGE = (DOCS / "cli.md").read_text()
 
 
 def names(parser: argparse.ArgumentParser) -> Iterator[str]:
-    below = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
-    if not below:
+    subparsers = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
+    if not subparsers:
         yield parser.prog.removeprefix("kcontroller ")
-    for action in below:
+    for action in subparsers:
         for child in action.choices.values():
             yield from names(child)
 
@@ -28,7 +28,7 @@ def names(parser: argparse.ArgumentParser) -> Iterator[str]:
 COMMANDS = sorted(names(cli._parser(cli._commands())))
 
 
-def test_every_command_has_a_section_and_no_other() -> None:
+def test_sections_match_the_commands() -> None:
     assert sorted(re.findall(r"^## `(.+)`$", PAGE, re.MULTILINE)) == COMMANDS
 
 

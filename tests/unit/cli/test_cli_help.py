@@ -1,4 +1,4 @@
-"""Every screen of `--help`: each command is explained by examples that the command itself accepts, and by its statuses."""
+"""Each command's `--help` has examples that it accepts, and lists its exit statuses."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import re
 import shlex
 from collections.abc import Iterator
 from pathlib import Path
-from types import SimpleNamespace
 
 import pytest
 
@@ -22,10 +21,10 @@ ROOT = Path(__file__).parents[3]
 
 def leaves(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
     """The parsers that have no subcommands."""
-    below = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
-    if not below:
+    subparsers = [action for action in parser._actions if isinstance(action, argparse._SubParsersAction)]
+    if not subparsers:
         yield parser
-    for action in below:
+    for action in subparsers:
         for child in action.choices.values():
             yield from leaves(child)
 
@@ -35,19 +34,19 @@ COMMANDS = {parser.prog: parser for parser in leaves(PARSER)}
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_examples_of_the_help_are_accepted(name: str) -> None:
+def test_help_examples_parse(name: str) -> None:
     text = COMMANDS[name].format_help()
     examples = re.findall(r"^  (kcontroller .*)$", text, re.MULTILINE)
     assert examples, text
     assert all(example.startswith(f"{name} ") or example == name for example in examples), examples
     for example in examples:
-        PARSER.parse_args(shlex.split(example, comments=True)[1:])  # SystemExit: argparse refuses it
+        PARSER.parse_args(shlex.split(example, comments=True)[1:])  # raises SystemExit if argparse rejects it
     assert re.search(r"^exit status: \d", text, re.MULTILINE), text
 
 
 @pytest.mark.parametrize("name", ["campaign run", "campaign plan", "hunt", "replay"])
-def test_what_an_example_says_of_a_campaign_file_can_be_played(name: str) -> None:
-    """Each of these examples is typed in a checkout, where these files are."""
+def test_help_examples_use_a_supported_backend(name: str) -> None:
+    """The examples assume a checkout, which has these campaign files."""
     text = COMMANDS[f"kcontroller {name}"].format_help()
     for example in re.findall(r"^  (kcontroller .*)$", text, re.MULTILINE):
         arguments = PARSER.parse_args(shlex.split(example, comments=True)[1:])
@@ -66,26 +65,20 @@ def test_help_fits_a_terminal(name: str, monkeypatch: pytest.MonkeyPatch) -> Non
     assert [line for line in COMMANDS[name].format_help().splitlines() if len(line) > 118] == []
 
 
-def test_the_overview_names_every_command_once_with_its_line() -> None:
+def test_overview_lists_every_command_once() -> None:
     commands = cli._commands()
     overview = PARSER.format_help()
     for name, module in commands.items():
         assert overview.count(f"\n  {name:<14}{module.HELP}\n") == 1
-    assert [name for names in cli.GROUPS.values() for name in names if name not in commands] == []
-
-
-def test_a_command_without_a_group_is_in_the_last_one() -> None:
-    commands = {"new": SimpleNamespace(HELP="tries", add_arguments=lambda parser: None)}
-    assert "Single parts and cleaning up:\n  new           tries\n" in cli._parser(commands).format_help()  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("words", ["campaign run a.toml", "replay a.toml", "hunt a.toml", "report runs"])
 @pytest.mark.parametrize("option", ["-o", "--out"])
-def test_where_it_writes_is_said_alike(words: str, option: str) -> None:
+def test_output_option_is_the_same_for_every_command(words: str, option: str) -> None:
     assert str(PARSER.parse_args([*words.split(), option, "there"]).out) == "there"
 
 
-def test_the_version_is_said(capsys: pytest.CaptureFixture[str]) -> None:
+def test_prints_the_version(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         cli.main(["--version"])
     assert ended.value.code == 0

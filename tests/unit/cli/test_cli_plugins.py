@@ -1,4 +1,4 @@
-"""`kcontroller plugins list`: every plugin is listed, and what is wrong with a broken one."""
+"""`kcontroller plugins list` lists every plugin and diagnoses broken ones."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ SMOKE = str(Path(__file__).parents[3] / "chaos/campaigns/smoke.toml")
 
 @pytest.fixture
 def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Write:
-    """Makes a module that can be imported by this name."""
+    """Returns a function that writes an importable module."""
     monkeypatch.syspath_prepend(str(tmp_path))
 
     def make(name: str, text: str) -> str:
@@ -47,39 +47,39 @@ def write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Write:
 
 
 def listed(capsys: pytest.CaptureFixture[str], *modules: str) -> tuple[int, dict[str, Any]]:
-    given = [argument for module in modules for argument in ("--plugin", module)]
-    status = main(["plugins", "list", "--json", *given])
-    said = json.loads(capsys.readouterr().out)
-    assert said["broken"] == sum(bool(plugin["problem"]) for plugin in said["plugins"])
-    return status, {plugin["name"]: plugin for plugin in said["plugins"]}
+    flags = [argument for module in modules for argument in ("--plugin", module)]
+    status = main(["plugins", "list", "--json", *flags])
+    output = json.loads(capsys.readouterr().out)
+    assert output["broken"] == sum(bool(plugin["problem"]) for plugin in output["plugins"])
+    return status, {plugin["name"]: plugin for plugin in output["plugins"]}
 
 
-def test_stock_plugins_are_listed_with_their_offers(capsys: pytest.CaptureFixture[str]) -> None:
+def test_builtin_plugins_are_listed_with_what_they_provide(capsys: pytest.CaptureFixture[str]) -> None:
     status, found = listed(capsys)
     assert status == 0
     offered = sorted(offer["name"] for p in found.values() for offer in p["offers"] if p["origin"] == "stock")
-    stock, chaos = load_plugins(["kcontroller_chaos.mutants"], installed=False), load_catalogue(installed=False)
-    names = (*stock.selectors.names, *stock.assignments.names, *stock.mutants.names)
+    builtin, chaos = load_plugins(["kcontroller_chaos.mutants"], installed=False), load_catalogue(installed=False)
+    names = (*builtin.selectors.names, *builtin.assignments.names, *builtin.mutants.names)
     assert offered == sorted((*names, *chaos.kinds, *(one.name for one in chaos.invariants)))
 
 
 @pytest.mark.parametrize("command", [["plugins", "list"], ["selectors"], ["campaign", "plan", SMOKE]])
-def test_json_is_alone_on_stdout_whatever_a_plugin_prints(
+def test_plugin_output_does_not_corrupt_json(
     write: Write, capsys: pytest.CaptureFixture[str], command: list[str]
 ) -> None:
     loud = write("kct_loud", GOOD.replace("    return [", "    print('hook!')\n    return [") + "\nprint('import!')\n")
     assert main([*command, "--json", "--plugin", loud]) == 0
-    said = capsys.readouterr()
-    assert json.loads(said.out)
-    assert "hook!" in said.err
+    output = capsys.readouterr()
+    assert json.loads(output.out)
+    assert "hook!" in output.err
 
 
-def test_what_a_plugin_is_called_does_not_steer_the_terminal(write: Write, capsys: pytest.CaptureFixture[str]) -> None:
+def test_control_characters_in_names_are_escaped(write: Write, capsys: pytest.CaptureFixture[str]) -> None:
     module = write("kct_escape", GOOD.replace('name = "mine"', 'name = "mi\\x1b[31mne"'))
     assert main(["plugins", "list", "--plugin", module]) == 0
-    said = capsys.readouterr().out
-    assert "leader selector mi\\x1b[31mne" in said
-    assert "\x1b" not in said
+    output = capsys.readouterr().out
+    assert "leader selector mi\\x1b[31mne" in output
+    assert "\x1b" not in output
 
 
 def test_a_good_plugin_is_listed_with_its_hook(write: Write, capsys: pytest.CaptureFixture[str]) -> None:
@@ -126,10 +126,10 @@ def test_a_broken_plugin_is_named_and_the_others_are_listed(
     assert problem in found[name]["problem"]
     assert found["kct_fine"]["problem"] == ""
     assert main(["plugins", "list", "--plugin", name]) == 2
-    said = capsys.readouterr().out
-    assert f"{name}\n    found as  option\n" in said
-    assert "    BROKEN " in said
-    assert said.endswith(" plugins, 1 broken\n")
+    output = capsys.readouterr().out
+    assert f"{name}\n    found as  option\n" in output
+    assert "    BROKEN " in output
+    assert output.endswith(" plugins, 1 broken\n")
 
 
 def install(folder: Path, name: str, entry_points: str) -> None:
@@ -139,7 +139,7 @@ def install(folder: Path, name: str, entry_points: str) -> None:
     (metadata / "entry_points.txt").write_text(f"[kcontroller]\n{entry_points}")
 
 
-def test_two_distributions_may_call_their_plugins_the_same(
+def test_two_distributions_can_use_the_same_entry_point_name(
     write: Write, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     write("kct_ours", GOOD)

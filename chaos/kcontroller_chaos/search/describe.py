@@ -1,0 +1,187 @@
+"""Text about runs, shared by the command line and pytest: summary lines, failure causes and commands to reproduce."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.checking import SAFETY, Outcome
+from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
+from kcontroller_chaos.evaluation.outcome import reported_verdict
+from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
+from pytest_kcontroller.plugin.manager import shell_command
+
+GENERATED_ID_PREFIX = "drawn-"
+MISSING_FAILURE = "expected failure did not occur"
+
+
+def verdict_text(run: RunSummary) -> str:
+    """Returns the verdict, and mentions `[[expected]]` failures."""
+    any_known = any(entry.get("known") for entry in run.details.get("invariants", ()))
+    if not any_known or run.unexpected == Outcome.VIOLATED:
+        return run.verdict
+    return "violated, as expected" + (f", and {run.unexpected}" if run.unexpected != Outcome.HELD else "")
+
+
+def summary_line(run: RunSummary, verdict: str | None = None) -> str:
+    """Returns `smoke seed 1: held in 0.4 s, 3 of 4 faults applied  DIRECTORY`. `verdict` replaces the verdict's text."""
+    verdict = verdict or verdict_text(run)
+    timing = "error after" if run.unexpected == Outcome.ENVIRONMENT else "in"
+    items = [f"{run.spec.name}: {verdict} {timing} {run.seconds:.1f} s"]
+    for name, label in (("injected", "faults applied"), ("operations", "operations succeeded")):
+        if (part := run.details.get("parts", {}).get(name, {})).get("of"):
+            items.append(f"{part['count']} of {part['of']} {label}")
+    return f"{', '.join(items)}  {run.directory}"
+
+
+def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = False) -> list[str]:
+    """Explains a run, with control characters escaped. `only_run` adds what `batch_lines` reports for several runs."""
+    details = run.details
+    lines = [run.error] if run.error else []
+    lines += [f"{place}: ignored an incomplete line from a killed process" for place in details.get("cut", ())]
+    lines += details.get("notes", ())
+    if details:
+        parts, invariants = _part_lines(run), _invariant_lines(run)
+        lines += [*parts, *invariants] if run.unexpected == Outcome.ENVIRONMENT else [*invariants, *parts]
+        if details["parts"].get("operations", {}).get("verdict") != Outcome.UNKNOWN:  # else already reported
+            # Generated operations are often rejected, which is normal.
+            operations = details.get("operations", ())
+            listed = [one for one in operations if verbose or not one["id"].startswith(GENERATED_ID_PREFIX)]
+            lines += [f"operations: {text}" for text in describe_unsuccessful(listed)]
+    lines += [f"[[expected]] entry has expired: {reason}" for reason in details.get("lapsed", ())]
+    if verbose and details:
+        lines += _coverage_lines(run)
+    if verbose or only_run:
+        lines += [f"{MISSING_FAILURE}: {text}" for text in details.get("did_not_come", ())]
+    if run.verdict != Outcome.HELD and details:
+        lines.append(f"to reproduce: {replay_command(run)}")
+    return [printable_lines(line) for line in lines]
+
+
+def _by_importance(run: RunSummary) -> list[Mapping[str, Any]]:
+    """New violations before known ones, and safety before liveness, which often fails as a consequence."""
+    return sorted(run.details.get("invariants", ()), key=lambda one: (bool(one.get("known")), one["kind"] != SAFETY))
+
+
+def _invariant_lines(run: RunSummary) -> Iterator[str]:
+    for entry in _by_importance(run):
+        if entry["verdict"] == Outcome.VIOLATED:
+            known = f" (known: {entry['known']})" if entry.get("known") else ""
+            yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected {entry['expected']}"
+            if entry["witness"]:
+                yield f"witness: {format_value(entry['witness'])}"
+        elif entry["verdict"] == Outcome.UNKNOWN:
+            yield f"{entry['name']}: unknown: {entry['seen']}"
+
+
+def _part_lines(run: RunSummary) -> Iterator[str]:
+    """Reports the failed parts of the verdict, unless the run's error or an invariant already gives the reason."""
+    error = run.error.partition("\n")[0]
+    unknown_invariant = any(entry["verdict"] == Outcome.UNKNOWN for entry in run.details["invariants"])
+    for name, part in run.details["parts"].items():
+        if part["verdict"] == Outcome.ENVIRONMENT and not (error and part["detail"].endswith(f": {error}")):
+            yield f"not {name}: {part['detail']}"
+        elif part["verdict"] == Outcome.UNKNOWN and not (name == "invariants" and unknown_invariant):
+            yield f"unknown: {part['detail']}"
+
+
+def _coverage_lines(run: RunSummary) -> Iterator[str]:
+    details = run.details
+    counts = [f"{name} {part['count']} of {part['of']}" for name, part in details["parts"].items()]
+    yield f"checked: {', '.join(counts)}; {details['transactions']} transactions"
+    skipped = Counter(fault["why"] for fault in details["faults"] if fault["status"] == "skipped")
+    yield from (f"{text} ({count} times)" if count > 1 else text for text, count in skipped.most_common())
+    for entry in details.get("invariants", ()):
+        if entry["verdict"] == Outcome.HELD and entry["seen"]:
+            yield f"{entry['name']}: {entry['seen']}"
+    notes = never_exercised_notes(run)
+    if names := [name for name in run.never_exercised if not any(name in note for note in notes)]:
+        yield f"{Outcome.NEVER_EXERCISED}: {', '.join(names)}"
+
+
+def never_exercised_notes(run: RunSummary) -> list[str]:
+    """Returns the notes that explain why requested invariants had nothing to check."""
+    return [note for note in run.details.get("notes", ()) if note.startswith(Outcome.NEVER_EXERCISED)]
+
+
+def failure_cause(run: RunSummary) -> str:
+    """Returns why a failing run failed: the violated invariants, or the reason for its verdict."""
+    entries = _by_importance(run)
+    if run.unexpected == Outcome.VIOLATED:
+        return ", ".join(one["name"] for one in entries if one["verdict"] == Outcome.VIOLATED and not one.get("known"))
+    reasons = [part["detail"] for part in run.details.get("parts", {}).values() if part["verdict"] == run.unexpected]
+    if not reasons and run.unexpected != Outcome.ENVIRONMENT:
+        reasons = [f"{one['name']}: {one['seen']}" for one in entries if one["verdict"] == Outcome.UNKNOWN]
+    return "; ".join(reasons) or run.error.partition("\n")[0] or "the run did not finish"
+
+
+def failure_key(run: RunSummary) -> tuple[Outcome, str]:
+    """Equal for runs that failed alike. Numbers are ignored, except in invariant names, which can contain paths."""
+    cause = failure_cause(run)
+    return run.unexpected, cause if run.unexpected == Outcome.VIOLATED else without_numbers(cause)
+
+
+def failure_groups(runs: Sequence[RunSummary]) -> list[list[RunSummary]]:
+    """Groups the failing runs by cause, in order of first occurrence."""
+    groups: dict[tuple[Outcome, str], list[RunSummary]] = {}
+    for run in runs:
+        if run.exit_code:
+            groups.setdefault(failure_key(run), []).append(run)
+    return list(groups.values())
+
+
+def verdict_counts(runs: Sequence[RunSummary]) -> dict[str, int]:
+    """Counts runs by verdict. If a run has another problem besides an expected violation, that problem counts."""
+    return dict(sorted(Counter(reported_verdict(run.verdict, run.unexpected) for run in runs).items()))
+
+
+def totals_line(runs: Sequence[RunSummary]) -> str:
+    """Returns `20 runs: 17 held, 3 violated`."""
+    counts = ", ".join(f"{count} {verdict}" for verdict, count in verdict_counts(runs).items())
+    expected = sum(1 for run in runs if run.expected)
+    return f"{len(runs)} runs: {counts}{f' ({expected} expected)' if expected else ''}"
+
+
+def never_exercised(runs: Sequence[RunSummary]) -> list[str]:
+    """Returns the invariants that had nothing to check in any of the runs."""
+    each = [run.never_exercised for run in runs if run.details.get("invariants")]
+    return [name for name in each[0] if all(name in names for names in each)] if each else []
+
+
+def batch_lines(runs: Sequence[RunSummary]) -> Iterator[str]:
+    """Summarises several runs: invariants never exercised, expected failures that did not occur, and failure causes."""
+    if names := never_exercised(runs):
+        yield f"never exercised in any run: {', '.join(names)}"
+    for text, count in Counter(text for run in runs for text in run.details.get("did_not_come", ())).items():
+        yield f"{MISSING_FAILURE} in {count} of {len(runs)} runs: {text}"
+    for group in failure_groups(runs):
+        yield printable_lines(f"{group[0].unexpected} in {len(group)} of {len(runs)} runs: {failure_cause(group[0])}")
+
+
+def command_line(spec: RunSpec, *words: str) -> str:
+    """Returns a shell command line, preceded by the environment variables that the spec's backend and plugins need."""
+    return shell_command(words, spec.plugins, {**backends.backend(spec.backend).version_environment, **spec.env})
+
+
+def replay_command(run: RunSummary) -> str:
+    return shell_command(["kcontroller", "replay", str(run.directory)], run.spec.plugins)
+
+
+def run_command(spec: RunSpec, seeds: Sequence[int] = ()) -> str:
+    """Returns the command that runs the spec's campaign file with `seeds`, or with the spec's own seed."""
+    backend = [] if spec.backend == backends.DEFAULT else ["--backend", spec.backend]
+    seed_list = ",".join(map(str, seeds or [spec.seed]))
+    return command_line(spec, "kcontroller", "campaign", "run", spec.file, "--seeds", seed_list, *backend, *flags(spec))
+
+
+def flags(spec: RunSpec) -> list[str]:
+    """Returns the spec's options, except the backend, as command-line arguments."""
+    options = [("mutant", spec.mutant), ("noop-fault", spec.noop_fault), ("assignment", spec.assignment)]
+    options += [("selector", f"{reason}={name}") for reason, name in spec.selectors.items()]
+    options += [("plugin", module) for module in spec.plugins]
+    if spec.zookeeper_image:
+        options += [("zookeeper", "container"), ("zookeeper-image", spec.zookeeper_image)]
+    return [word for name, value in options if value for word in (f"--{name}", str(value))]

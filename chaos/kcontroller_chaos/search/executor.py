@@ -1,0 +1,211 @@
+"""The executor interface, and its implementation with worker processes on this machine."""
+
+from __future__ import annotations
+
+import json
+import os
+import selectors
+import signal
+import subprocess
+import sys
+import tempfile
+from collections.abc import Generator, Iterable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import Protocol, Self
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.search.describe import run_command
+from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, KControllerError, UsageError
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.plugin.manager import child_environment
+
+EXIT_TIMEOUT_S = 30.0
+"""How long a worker may take to heal its cluster and exit before it is killed."""
+OUTPUT_BYTES = 64 * 1024
+OUTPUT_LINES = 20
+
+
+class Executor(Protocol):
+    """Executes runs somewhere. Implement this to distribute `run`, `replay`, `hunt` and `shrink`."""
+
+    def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
+        """Yields one summary for each spec, in the order in which the runs finish.
+
+        `specs` may be endless, and is read only as capacity becomes free. Closing the generator, or reaching
+        `timeout_s`, abandons the runs in progress. If a run raises, no more are started, and the exception follows the
+        summaries of the runs in progress.
+        """
+        ...
+
+
+class LocalExecutor:
+    """Executes up to `jobs` runs at a time in worker processes. Use it as a context manager, or call `close`.
+
+    Workers start on demand, are reused for simulated runs, and die with this process. A run that raises becomes a
+    UsageError, EnvironmentFailure or KControllerError that names the run.
+    """
+
+    def __init__(self, jobs: int = 1) -> None:
+        if jobs < 1:
+            raise UsageError(f"jobs must be at least 1, not {jobs}")
+        self.jobs = jobs
+        self._idle: list[_Worker] = []
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stops the idle workers. The executor starts new ones if it is used again."""
+        idle, self._idle = self._idle, []
+        _stop(idle)
+
+    def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
+        """See `Executor.run`. An abandoned run heals its cluster and keeps its directory, with the verdict *unknown*."""
+        pending, context, elapsed_s = iter(specs), _context(), stopwatch()
+        if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
+            self.close()
+        busy: list[_Worker] = []
+        errors: list[KControllerError] = []
+        try:
+            while timeout_s is None or elapsed_s() < timeout_s:
+                while not errors and len(busy) < self.jobs and (spec := next(pending, None)) is not None:
+                    busy.append(self._idle.pop() if self._idle else _Worker(context))
+                    busy[-1].submit(spec)
+                if not busy:
+                    break
+                # Waiting in slices keeps a huge or infinite timeout within what poll() accepts.
+                wait_s = None if timeout_s is None else min(3600, timeout_s - elapsed_s())
+                for worker in _finished(busy, wait_s):
+                    result = worker.result()
+                    busy.remove(worker)
+                    if isinstance(result, RunSummary) and _is_clean(result):
+                        self._idle.append(worker)
+                    else:
+                        _stop([worker])
+                    if isinstance(result, RunSummary):
+                        yield result
+                    else:
+                        errors.append(result)
+        finally:
+            _stop(busy)
+        if errors:
+            raise errors[0]
+
+
+def run(spec: RunSpec, seeds: Iterable[int] | None = None, *, executor: Executor | None = None) -> list[RunSummary]:
+    """Runs the spec once for each seed, or once with its own seed. Returns the summaries, sorted by seed.
+
+    A violation is a result, not an exception. Raises UsageError if the spec is invalid.
+    """
+    specs = [spec] if seeds is None else (replace(spec, seed=seed) for seed in seeds)
+    with or_default(executor) as chosen:
+        return sorted(chosen.run(specs), key=lambda summary: summary.spec.seed)
+
+
+@contextmanager
+def or_default(executor: Executor | None) -> Iterator[Executor]:
+    """Yields `executor`, or a temporary `LocalExecutor` if it is None."""
+    with LocalExecutor() as default:
+        yield default if executor is None else executor
+
+
+def _is_clean(summary: RunSummary) -> bool:
+    """Whether the worker can be reused. A real cluster, or a simulation that timed out, can leave threads behind."""
+    return summary.spec.simulated and not summary.error and summary.unexpected != Outcome.ENVIRONMENT
+
+
+def _context() -> tuple[Path, dict[str, str]]:
+    """The working directory and environment for a worker. One that was started with others is not reused."""
+    env = {**os.environ, **child_environment(), VARIABLE: session_id()}
+    env.pop("PYTEST_CURRENT_TEST", None)  # changes with every test
+    return Path.cwd(), env
+
+
+def _finished(workers: list[_Worker], timeout_s: float | None) -> list[_Worker]:
+    with selectors.PollSelector() as selector:
+        for worker in workers:
+            selector.register(worker.responses, selectors.EVENT_READ, worker)
+        return [key.data for key, _ in selector.select(timeout_s)]
+
+
+def _stop(workers: list[_Worker]) -> None:
+    """Lets the workers exit in parallel, then kills whatever is left, even if a second Ctrl-C ends the wait."""
+    with ExitStack() as stack:
+        for worker in workers:
+            stack.callback(worker.kill)
+            worker.request_exit()
+        for worker in workers:
+            with suppress(subprocess.TimeoutExpired):
+                worker.process.wait(scaled(EXIT_TIMEOUT_S))
+
+
+class _Worker:
+    """One worker process; worker.py describes the protocol."""
+
+    def __init__(self, context: tuple[Path, dict[str, str]]) -> None:
+        self.context = context
+        self._spec: RunSpec | None = None
+        self._output = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115 - closed by kill()
+        self.process = subprocess.Popen(
+            [sys.executable, "-u", "-m", "kcontroller_chaos.search.worker"],
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._output,
+            cwd=context[0],
+            env=context[1],
+            start_new_session=True,  # Ctrl-C on the terminal reaches only the parent
+        )
+        assert self.process.stdin is not None and self.process.stdout is not None
+        self._requests, self.responses = self.process.stdin, self.process.stdout
+
+    def submit(self, spec: RunSpec) -> None:
+        self._spec = spec
+        self._output.truncate(0)
+        self._send(spec.to_json())
+
+    def result(self) -> RunSummary | KControllerError:
+        """Reads the response to the submitted spec."""
+        line = self.responses.readline().decode()
+        spec, self._spec = self._spec, None
+        assert spec is not None
+        if line.endswith("\n"):
+            code, _, payload = line.partition(" ")
+            if int(code) == ExitCode.OK:
+                return replace(RunSummary.from_json(payload), output=self._printed())
+            known = {kind.exit_status: kind for kind in (UsageError, EnvironmentFailure)}
+            kind, message = known.get(int(code), KControllerError), json.loads(payload)
+        else:  # a plugin may have called os._exit(), with any status
+            kind, message = KControllerError, f"the worker process exited with status {self.process.wait()}"
+            if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
+                message += "\n    ".join(["; last lines of its output:", *lines])
+        hint = f"\n  -> to reproduce: {run_command(spec)}" if spec.schedule is None else ""
+        return kind(f"{spec.name}: {message}{hint}")
+
+    def request_exit(self) -> None:
+        if self._spec is None:
+            self._send("")
+        else:  # a run without a directory has nothing to heal or save
+            self.process.send_signal(signal.SIGINT if self._spec.keep else signal.SIGKILL)
+
+    def kill(self) -> None:
+        with suppress(ProcessLookupError, PermissionError):
+            os.killpg(self.process.pid, signal.SIGKILL)
+        with self._output, suppress(BrokenPipeError), self.process:
+            pass  # leaving the block closes the files and reaps the process
+
+    def _send(self, line: str) -> None:
+        with suppress(BrokenPipeError):  # result() reports the dead worker
+            self._requests.write(f"{line}\n".encode())
+            self._requests.flush()
+
+    def _printed(self) -> str:
+        start = max(0, os.fstat(self._output.fileno()).st_size - OUTPUT_BYTES)
+        return os.pread(self._output.fileno(), OUTPUT_BYTES, start).decode(errors="replace")

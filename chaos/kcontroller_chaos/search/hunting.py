@@ -1,0 +1,174 @@
+"""Hunting: simulates new seeds in memory until one violates an invariant, then reruns the failures to disk."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from typing import cast
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.coverage import untested_reason
+from kcontroller_chaos.evaluation.documents import Verdicts
+from kcontroller_chaos.evaluation.outcome import worst_exit_code
+from kcontroller_chaos.search.executor import Executor, or_default
+from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.errors import ExitCode, KControllerError
+from pytest_kcontroller.model.text import without_numbers
+from pytest_kcontroller.runtime.plugin_guard import TIMED_OUT
+from pytest_kcontroller.runtime.rng import MAX_SEED
+
+MAX_FAILURES = 10
+"""A hunt stops after this many failing runs without a violation: more would only repeat them."""
+KNOWN, NOTHING_TESTED = "known", "nothing tested"
+
+
+@dataclass(slots=True)
+class Hunt:
+    """A hunt and its results so far. `hunt` calls `search` and then `keep_failures`."""
+
+    spec: RunSpec
+    """The campaign, its options and the first seed."""
+    counts: Counter[str] = field(default_factory=Counter)
+    """Runs by verdict. `known` counts `[[expected]]` failures, and `nothing tested` runs below their thresholds."""
+    failures: list[RunSummary] = field(default_factory=list)
+    """The runs that did not hold, with the violation first. They have no run directory."""
+    kept: list[RunSummary] = field(default_factory=list)
+    """The reruns of `failures`, with run directories."""
+    untested: dict[str, tuple[str, int]] = field(default_factory=dict)
+    """For each kind of reason why a run tested nothing: the first such message, and the number of runs."""
+    seconds: float = 0
+    """How long the search took, in real time."""
+    simulated_us: int = 0
+    """The simulated time of all runs."""
+    mutant_calls: Counter[str] = field(default_factory=Counter)
+    """How often the mutant's code ran in all runs, by seam."""
+    mutant_reached: int = 0
+    """The number of runs in which the mutant's code ran."""
+    _seeds: set[int] = field(default_factory=set, init=False, repr=False)
+
+    @property
+    def runs(self) -> int:
+        """The number of seeds that have finished."""
+        return len(self._seeds)
+
+    @property
+    def violation(self) -> RunSummary | None:
+        """The run that violated an invariant, if any. It has a run directory once `keep_failures` has finished."""
+        return next((run for run in (*self.kept, *self.failures) if run.unexpected == Outcome.VIOLATED), None)
+
+    @property
+    def next_seed(self) -> int:
+        """The first seed that has not run, where another hunt can continue. It wraps to 0 after the largest seed."""
+        seed = next(seed for seed in range(self.spec.seed, self.spec.seed + self.runs + 1) if seed not in self._seeds)
+        return seed if seed <= MAX_SEED else 0
+
+    @property
+    def mutant_fate(self) -> str | None:
+        """`found`, `survived`, `not reached`, or `not it` if the violation happened without the mutant's code."""
+        if self.spec.mutant is None:
+            return None
+        if self.failures and self.failures[0].unexpected == Outcome.VIOLATED:
+            return "found" if any(self.failures[0].mutant_calls.values()) else "not it"
+        return "survived" if self.mutant_reached else "not reached"
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit status of `kcontroller hunt`. It is `UNKNOWN` if no run tested anything."""
+        codes = [run.exit_code for run in self.failures]
+        if self.counts[Outcome.HELD] or self.counts[KNOWN]:
+            codes.append(ExitCode.OK)
+        elif self.counts[NOTHING_TESTED]:
+            codes.append(ExitCode.UNKNOWN)
+        return worst_exit_code(codes)
+
+    def search(
+        self,
+        executor: Executor,
+        *,
+        max_seconds: float | None,
+        max_runs: int | None,
+        on_run: Callable[[RunSummary], object] = lambda run: None,
+    ) -> None:
+        """Runs seeds until one violates an invariant, ten have failed otherwise, or a limit is reached."""
+        end = MAX_SEED + 1 if max_runs is None else min(self.spec.seed + max_runs, MAX_SEED + 1)
+        specs = (replace(self.spec, seed=seed, keep=False) for seed in range(self.spec.seed, end))
+        elapsed_s = stopwatch()
+        try:
+            with closing(executor.run(specs, timeout_s=max_seconds)) as runs:
+                for run in runs:
+                    self._count(run)
+                    on_run(run)
+                    if run.unexpected == Outcome.VIOLATED or len(self.failures) == MAX_FAILURES:
+                        return
+        finally:
+            self.seconds = elapsed_s()
+
+    def _count(self, run: RunSummary) -> None:
+        self._seeds.add(run.spec.seed)
+        self.simulated_us += run.simulated_us
+        self.mutant_calls.update(run.mutant_calls)
+        self.mutant_reached += any(run.mutant_calls.values())
+        if reason := untested_reason(cast(Verdicts, run.details)):
+            self.counts[NOTHING_TESTED] += 1
+            first, count = self.untested.get(without_numbers(reason), (reason, 0))
+            self.untested[without_numbers(reason)] = first, count + 1
+        elif run.unexpected == Outcome.HELD:
+            self.counts[run.verdict if run.verdict == Outcome.HELD else KNOWN] += 1
+        else:
+            self.counts[run.unexpected] += 1
+            # The violation goes first, so that a problem with another rerun cannot hide it.
+            self.failures.insert(0 if run.unexpected == Outcome.VIOLATED else len(self.failures), run)
+
+    def keep_failures(self, executor: Executor) -> Iterator[RunSummary]:
+        """Reruns each failure with a run directory, and yields the rerun.
+
+        After trying all of them, raises KControllerError if one could not be written or gave a different result.
+        """
+        errors: list[KControllerError] = []
+        for failure in self.failures:
+            try:
+                (rerun,) = executor.run([replace(failure.spec, keep=True)])
+            except KControllerError as error:
+                errors.append(error)
+                continue
+            self.kept.append(rerun)
+            yield rerun
+            if rerun.verdict != failure.verdict or (rerun.details and fingerprint(rerun) != fingerprint(failure)):
+                problem = f"seed {failure.spec.seed} is not deterministic: it was {failure.verdict} in the hunt"
+                hint = "please report this bug, with the campaign file"
+                errors.append(
+                    KControllerError(f"{problem}, and {rerun.verdict} with other details in the rerun\n  -> {hint}")
+                )
+        if errors:
+            raise errors[0]
+
+
+def hunt(
+    spec: RunSpec,
+    *,
+    max_seconds: float | None = 60,
+    max_runs: int | None = None,
+    executor: Executor | None = None,
+    on_run: Callable[[RunSummary], object] = lambda run: None,
+) -> Hunt:
+    """Simulates seeds from `spec.seed` upwards until one violates an invariant or a limit is reached.
+
+    The spec's backend is ignored. Only failing runs get a run directory. `on_run` is called for each finished seed.
+    """
+    result = Hunt(replace(spec, backend=backends.simulated().name))
+    with or_default(executor) as chosen:
+        result.search(chosen, max_seconds=max_seconds, max_runs=max_runs, on_run=on_run)
+        list(result.keep_failures(chosen))
+    return result
+
+
+def fingerprint(run: RunSummary) -> str:
+    """The results that two runs of one seed must share. If a plugin timed out, the details depend on the machine."""
+    timed_out = any(TIMED_OUT in str(entry["seen"]) for entry in run.details["invariants"])
+    keys = ("overall", *(() if timed_out else ("invariants", "elections", "recovery")))
+    return json.dumps([run.details[key] for key in keys], sort_keys=True)

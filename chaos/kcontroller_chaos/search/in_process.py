@@ -1,0 +1,119 @@
+"""Executes runs in the calling process. Worker processes use this too."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Generator, Iterable
+from dataclasses import asdict, replace
+from pathlib import Path
+
+from kcontroller_chaos.backends.run import Run
+from kcontroller_chaos.campaign.file import Campaign
+from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.catalogue.invariants import facts_of
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.coverage import Plan
+from kcontroller_chaos.evaluation.verdict import evaluate_history
+from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.history.rundir import utc_timestamp
+from kcontroller_chaos.runner.run import check, play_schedule, run_once
+from kcontroller_chaos.search.signals import run_interruptibly
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.infra.timing import scale_timeout
+from pytest_kcontroller.model.history import MutantCounts
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.runtime.real import RunStart
+
+
+class InProcessExecutor:
+    """Executes runs one at a time in the calling process, where a debugger or profiler can see them.
+
+    Plugins and mutants are loaded into this process. The calling thread must not be running an event loop. In the main
+    thread, Ctrl-C, SIGTERM and SIGHUP stop the run cleanly and raise KeyboardInterrupt.
+    """
+
+    def __init__(self) -> None:
+        self._runner: _Runner | None = None
+
+    def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
+        """See `Executor.run`. The timeout is only checked between runs, and exceptions propagate unchanged."""
+        elapsed_s = stopwatch()
+        for spec in specs:
+            if timeout_s is not None and elapsed_s() >= timeout_s:
+                return
+            template = replace(spec, seed=0, schedule=None)
+            with environment(spec.env):
+                if self._runner is None or self._runner.template != template:
+                    self._runner = _Runner(template) if spec.keep else _InMemoryRunner(template)
+                summary = self._runner.run(spec, schedule_of(spec, self._runner.campaign))
+            yield summary
+
+
+class _Runner:
+    """Runs specs that differ from `template` only in seed and schedule, so the campaign is parsed once."""
+
+    def __init__(self, template: RunSpec) -> None:
+        self.template = template
+        self.campaign: Campaign = template.load_campaign()
+
+    def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
+        result = run_interruptibly(run_once(self.campaign, spec.seed, spec, schedule))
+        return RunSummary(
+            spec=spec,
+            verdict=Outcome(result.verdict),
+            seconds=result.seconds,
+            directory=result.path,
+            details=result.details,
+            error=result.error,
+        )
+
+
+class _InMemoryRunner(_Runner):
+    """Simulates and evaluates a run without writing anything."""
+
+    def __init__(self, template: RunSpec) -> None:
+        from kcontroller_chaos.backends.sim import compat_mutants_of, mutant_of
+
+        super().__init__(template)
+        self._settings = check(self.campaign, template)
+        self._plugins = load_plugins(template.plugins)
+        self._mutant, self._compat_mutants = mutant_of(self._settings), compat_mutants_of(self._settings)
+        self._metadata = {
+            "thresholds": asdict(self.campaign.thresholds),
+            "expected": [asdict(one) for one in self.campaign.expected],
+            "invariants": facts_of(self.campaign.own_invariants),
+        }
+
+    def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
+        from kcontroller_chaos.backends.sim import Simulation, simulate_within
+
+        campaign, elapsed_s = self.campaign, stopwatch()
+
+        async def scenario(run: Run) -> None:
+            await play_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited)
+
+        settings, no_directory = replace(self._settings, seed=spec.seed), Path("(no run directory)")
+        simulation = Simulation(
+            settings,
+            no_directory,
+            scenario,
+            mutant=self._mutant,
+            compat_mutants=self._compat_mutants,
+            plugins=self._plugins,
+        )
+        work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
+        # Invariants must see the values that they would read from a file: lists for tuples, and string keys.
+        events = json.loads(json.dumps(raw_events))
+        metadata = self._metadata | {"started": utc_timestamp(RunStart.now().wall_ns), "schedule": schedule.facts}
+        plan = Plan.of([action.entry for action in schedule.actions], metadata)
+        details = evaluate_history(build_history(events), plan, campaign.invariants, run=metadata)
+        return RunSummary(
+            spec=spec,
+            verdict=Outcome(details["overall"]),
+            seconds=elapsed_s(),
+            details=details,
+            simulated_us=work.end_us if work else max((event["t_us"] for event in events), default=0),
+            callbacks=work.callbacks if work else 0,
+            mutant_calls=next((one["counts"] for one in reversed(events) if one["kind"] == MutantCounts.kind), {}),
+        )

@@ -1,0 +1,248 @@
+"""Replaying: turns a run directory back into a `RunSpec`, and compares a replay with the original."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, dataclass, replace
+from itertools import zip_longest
+from pathlib import Path
+from typing import Any, Self
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.outcome import reported_verdict
+from kcontroller_chaos.evaluation.verdict import select_recorded
+from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document
+from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT
+from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
+from kcontroller_chaos.search.executor import Executor, run
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text_files import read_bytes
+from pytest_kcontroller.runtime.rng import MAX_SEED
+
+_REQUIRED_KEYS: dict[str, tuple[type, ...]] = {
+    "schema": (int,),
+    "campaign": (dict,),
+    "seed": (int,),
+    "backend": (str,),
+    "mutant": (str, type(None)),
+    "noop_fault": (str, type(None)),
+    "selectors": (dict,),
+    "assignment": (str, dict),
+    "plugins": (list,),
+    "zookeeper_image": (str, type(None)),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class StoredRun:
+    """A run directory, loaded for replaying or shrinking."""
+
+    path: Path
+    spec: RunSpec
+    """Repeats the run with its stored campaign, schedule, options, invariants and thresholds."""
+    verdicts: Mapping[str, Any] | None
+    """The contents of verdicts.json, or None if the run has none."""
+    warnings: tuple[str, ...]
+    """Problems that do not prevent a replay, such as an edited schedule or a damaged history."""
+
+    @classmethod
+    def load(cls, path: str | Path, *, out: str | Path = "runs") -> Self:
+        """Reads a run directory. New runs go under `out`. Raises UsageError if it lacks anything that a replay needs."""
+        directory, warnings = RunDirectory.open(Path(path)), list[str]()
+        metadata, file = directory.read_run(), Path(path) / "run.json"
+        if not probe_path(directory.campaign):
+            hint = "run its campaign file instead: kcontroller replay FILE --seed N"
+            raise UsageError("this run has no campaign.toml", where=str(path), hint=hint)
+        _check_metadata(metadata, file)
+        spec = RunSpec(
+            env=_recorded_env(metadata, file),
+            campaign=read_bytes(directory.campaign).decode(errors="surrogateescape"),
+            file=str(directory.campaign),
+            program_directory=_program_directory(metadata, file, warnings),
+            plugins=metadata["plugins"],
+            out=Path(out),
+            **{
+                key: metadata[key]
+                for key in ("seed", "backend", "mutant", "noop_fault", "selectors", "zookeeper_image")
+            },
+        )
+        campaign = spec.load_campaign()
+        recorded = metadata["schedule"] if isinstance(metadata.get("schedule"), dict) else {}
+        schedule = Schedule.load(directory.schedule, campaign, spec.seed, str(recorded.get("no_room") or ""))
+        warnings += _schedule_warnings(directory.schedule, recorded, len(schedule.actions))
+        verdicts = _read_verdicts(Path(path) / "verdicts.json")
+        spec = replace(
+            spec,
+            file=str(metadata["campaign"]["file"]),
+            schedule=StoredSchedule(schedule.seed, tuple(one.entry for one in schedule.actions), schedule.no_room),
+            assignment=metadata["assignment"] if campaign.program is None else None,
+            invariants=tuple(one.name for one in select_recorded(directory, campaign.invariants)),
+            thresholds=_recorded_thresholds(asdict(campaign.thresholds), metadata.get("thresholds"), file),
+        )
+        return cls(Path(path), spec, verdicts, (*warnings, *_history_warnings(directory)))
+
+    @property
+    def verdict(self) -> Outcome | None:
+        """The stored verdict. If the run had another problem besides an expected violation, that problem counts."""
+        if self.verdicts is None:
+            return None
+        return Outcome(
+            reported_verdict(self.verdicts["overall"], self.verdicts.get("unexpected", self.verdicts["overall"]))
+        )
+
+    @property
+    def violated(self) -> tuple[str, ...]:
+        """The names of the invariants that the run violated."""
+        return invariants_with(Outcome.VIOLATED, self.verdicts or {})
+
+    def reproduced_by(self, replayed: RunSummary) -> bool:
+        """Whether a replay has the same verdict and shares a violation. On real nodes, other violations can differ."""
+        shares_violation = not self.violated or not set(self.violated).isdisjoint(replayed.violated)
+        return reported_verdict(replayed.verdict, replayed.unexpected) == self.verdict and shares_violation
+
+    def first_difference(self, replayed: RunSummary) -> str:
+        """Describes the first election or fault target in which a replay differs. Empty if there is none."""
+        if self.verdicts is None or not replayed.details:
+            return ""
+        for original, new in zip_longest(_decisions(self.verdicts), _decisions(replayed.details)):
+            if original is None or new is None:
+                where = "only in the replay" if original is None else "only in the original"
+                return f"the first decision that differs: {original or new}, {where}"
+            if original != new:
+                return f"the first decision that differs: {new}; in the original: {original}"
+        return ""
+
+    def comparison_lines(self, replays: Sequence[RunSummary]) -> Iterator[str]:
+        """Describes how often the verdict reproduced, and how each replay differs."""
+        if self.verdict is not None:
+            count, original = sum(map(self.reproduced_by, replays)), " ".join([self.verdict, *self.violated])
+            yield f"the verdict reproduced {count} of {len(replays)} times: {original}"
+        yield from (f"    {one.directory}: {text}" for one in replays if (text := self.first_difference(one)))
+
+
+def replay(path: str | Path, *, out: str | Path = "runs", executor: Executor | None = None) -> RunSummary:
+    """Runs the schedule of a run directory again, into a new directory under `out`. See `StoredRun` to compare."""
+    return run(StoredRun.load(path, out=out).spec, executor=executor)[0]
+
+
+def _check_metadata(metadata: Mapping[str, Any], file: Path) -> None:
+    for key, types in _REQUIRED_KEYS.items():
+        if key not in metadata:
+            raise UsageError(f"`{key}` is missing", where=str(file))
+        value = metadata[key]
+        if (
+            type(value) not in types
+            or (key == "campaign" and "file" not in value)
+            or (key == "seed" and not 0 <= value <= MAX_SEED)
+            or (key == "plugins" and not all(isinstance(module, str) for module in value))
+        ):
+            raise UsageError(f"`{key}` has the invalid value {json.dumps(value)}", where=str(file))
+    _check_schema(metadata["schema"], file)
+    if metadata["backend"] not in backends.NAMES:
+        hint = f"use one of {', '.join(backends.NAMES)}"
+        raise UsageError(f"unknown backend {metadata['backend']!r}", where=f"{file}: `backend`", hint=hint)
+
+
+def _check_schema(schema: object, file: Path) -> None:
+    if schema != SCHEMA:
+        raise UsageError(f"unsupported schema {json.dumps(schema)}", where=str(file))
+
+
+def _recorded_env(metadata: Mapping[str, Any], file: Path) -> dict[str, str]:
+    """Returns the variables that select the run's Kafka release or image. Raises UsageError if they are set otherwise."""
+    backend, versions, env = backends.backend(metadata["backend"]), metadata.get("versions"), dict[str, str]()
+    for name, variable in backend.version_variables.items():
+        where = f"{file}: `versions.{name}`"
+        recorded = versions.get(name) if isinstance(versions, dict) else None
+        if not isinstance(recorded, str):
+            raise UsageError("is missing", where=where)
+        if name in backend.default_version_patterns and re.fullmatch(backend.default_version_patterns[name], recorded):
+            continue
+        if (current := os.environ.get(variable) or recorded) != recorded:
+            hint = f"unset {variable}, or run the campaign file instead: kcontroller campaign run FILE"
+            raise UsageError(f"the run used {recorded}, but ${variable} is {current}", where=where, hint=hint)
+        env[variable] = recorded
+    return env
+
+
+def _recorded_thresholds(defaults: dict[str, int], recorded: object, file: Path) -> dict[str, int]:
+    values = defaults | recorded if isinstance(recorded, dict) else {}
+    if values.keys() != defaults.keys() or any(type(value) is not int for value in values.values()):
+        raise UsageError(f"`thresholds` has the invalid value {json.dumps(recorded)}", where=str(file))
+    return values
+
+
+def _program_directory(metadata: Mapping[str, Any], file: Path, warnings: list[str]) -> str:
+    """Returns where the `[system]` program ran, if that directory exists. The current one may hold other files."""
+    system = metadata.get("system")
+    directory = system.get("directory") if isinstance(system, Mapping) and not system.get("image") else None
+    if not isinstance(directory, str):
+        return ""
+    if Path(directory).is_dir():
+        return directory
+    hint = "using the campaign's `directory`, relative to the current directory"
+    warnings.append(f"{file}: the program ran in {directory}, which does not exist here\n  -> {hint}")
+    return ""
+
+
+def _schedule_warnings(file: Path, recorded: Mapping[str, Any], actions: int) -> list[str]:
+    """Warns if the schedule was edited, which is allowed. Raises UsageError if it lost all its lines."""
+    # Hash the file rather than the parsed actions, which gain keys when an older format is upgraded.
+    if not recorded or recorded.get("sha256") == hashlib.sha256(file.read_bytes()).hexdigest():
+        return []
+    original = recorded.get("actions")
+    if original and not actions:
+        raise UsageError(f"is empty, but the run had {original} actions", where=str(file), hint=SCHEDULE_HINT)
+    change = f"it has {actions} actions, the run had {original}" if actions != original else "its actions differ"
+    return [f"{file}: changed since the run: {change}\n  -> replaying the changed schedule; the verdict may differ"]
+
+
+def _history_warnings(directory: RunDirectory) -> list[str]:
+    hint = "\n  -> the stored history is damaged; a replay does not need it"
+    try:
+        read_history(directory.history)
+    except UsageError as error:
+        return [f"{error.where}: {error.what}{hint}"]
+    except OSError as error:
+        return [f"{error.filename}: cannot be read ({error.strerror}){hint}"]
+    return []
+
+
+def _read_verdicts(file: Path) -> Mapping[str, Any] | None:
+    if not probe_path(file):
+        return None
+    hint = "remove this file to replay the run without comparing verdicts"
+    try:
+        verdicts = read_document(file)
+        _check_schema(verdicts.get("schema"), file)
+        _decisions(verdicts)
+        overall, violated = Outcome(verdicts["overall"]), invariants_with(Outcome.VIOLATED, verdicts)
+        Outcome(verdicts.get("unexpected", overall))
+        if overall == Outcome.NEVER_EXERCISED or (overall == Outcome.VIOLATED and not violated):
+            raise ValueError
+    except NewerSchemaError:
+        raise
+    except UsageError as error:
+        raise UsageError(error.what, where=error.where, hint=hint) from None
+    except (KeyError, TypeError, ValueError, AttributeError):
+        raise UsageError("does not contain a valid verdict", where=str(file), hint=hint) from None
+    return verdicts
+
+
+def _decisions(verdicts: Mapping[str, Any]) -> list[str]:
+    """Describes each controller election and each fault's target, in time order."""
+    elections = enumerate(verdicts.get("elections", ()), start=1)
+    timed = [(one["elected_us"], f"node {one['node']} is controller {number}") for number, one in elections]
+    for fault in verdicts.get("faults", ()):
+        if fault["asked_us"] is not None:
+            target = "no node" if fault["node"] is None else f"node {fault['node']}"
+            timed.append((fault["asked_us"], f"{fault['id']} is on {target}"))
+    return [text for _, text in sorted(timed)]

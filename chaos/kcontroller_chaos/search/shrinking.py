@@ -1,0 +1,198 @@
+"""Shrinking: finds a minimal subset of a run's actions that still violates the same invariant.
+
+It uses delta debugging (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"). Each action has its
+own random stream, so removing one does not change the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any, TypeVar
+
+from kcontroller_chaos.campaign.toml_writer import campaign_text
+from kcontroller_chaos.checking import SAFETY, Outcome
+from kcontroller_chaos.search.describe import command_line
+from kcontroller_chaos.search.executor import Executor, or_default
+from kcontroller_chaos.search.replaying import StoredRun
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, schedule_of
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.errors import UsageError
+
+T = TypeVar("T")
+
+REAL_TRIES, REAL_MAX_SECONDS = 3, 1800.0
+"""Defaults for real nodes, where a run takes about ten seconds and is not deterministic."""
+EXPORT_SEEDS = 20
+
+
+@dataclass(frozen=True, slots=True)
+class Attempt:
+    """One candidate subset of the actions."""
+
+    actions: int
+    """The size of the subset."""
+    verdicts: tuple[Outcome, ...]
+    """The verdict of each run of the subset."""
+    violated: bool
+    """Whether the last of these runs violated the invariant."""
+
+
+class Shrink:
+    """The shrinking of one stored run, and its results so far. `shrink` calls `minimize` and then `export`.
+
+    A subset is rejected after `tries` runs without the violation. In simulation `tries` defaults to 1 and there is no
+    time limit; on real nodes the defaults are 3 and 1,800 s. Raises UsageError if the run violated nothing.
+    """
+
+    def __init__(
+        self, stored: StoredRun, *, tries: int | None = None, max_runs: int = 500, max_seconds: float | None = None
+    ) -> None:
+        self.spec: RunSpec = stored.spec
+        """The original run."""
+        self.invariant: str = _target_invariant(stored)
+        """The invariant that must stay violated."""
+        self.tries: int = tries or (1 if self.spec.simulated else REAL_TRIES)
+        self.attempts: list[Attempt] = []
+        self.runs: int = 0
+        """The number of runs that counted towards `max_runs`."""
+        self.stopped: str = ""
+        """The limit that ended `minimize` early, if any. A smaller schedule may then exist."""
+        self.schedule: StoredSchedule | None = None
+        """The minimal schedule, or None if the violation did not reproduce."""
+        self.run: RunSummary | None = None
+        """A violating run of the minimal schedule, with a run directory."""
+        self.exported: RunSpec | None = None
+        """A standalone campaign with the minimal schedule, and a seed with which it violates the invariant."""
+        self.export_error: str = ""
+        """Why `export` produced no campaign."""
+        self._max_runs, self._elapsed_s = max_runs, stopwatch()
+        self._max_seconds = REAL_MAX_SECONDS if max_seconds is None and not self.spec.simulated else max_seconds
+
+    def minimize(self, executor: Executor, on_attempt: Callable[[Attempt], object] = lambda attempt: None) -> None:
+        """Sets `schedule` and `run`, if the violation reproduces."""
+        original = self.spec.schedule
+        assert original is not None
+
+        def violates(actions: Sequence[Any]) -> bool:
+            candidate = replace(self.spec, schedule=replace(original, actions=tuple(actions)))
+            verdicts, violated = list[Outcome](), False
+            while not violated and len(verdicts) < self.tries:
+                self.stopped = self.stopped or self._limit_reached()
+                if self.stopped:
+                    break
+                run = self._execute(executor, candidate)
+                verdicts.append(run.verdict)
+                if (violated := self.invariant in run.violated) and run.directory is not None:
+                    self.run = run
+            if verdicts:
+                self.attempts.append(Attempt(len(actions), tuple(verdicts), violated))
+                on_attempt(self.attempts[-1])
+            return violated
+
+        if violates(original.actions):
+            self.schedule = replace(original, actions=tuple(ddmin(original.actions, violates)))
+            if self.run is None:
+                (self.run,) = executor.run([replace(self.spec, schedule=self.schedule)])
+
+    def export(self, executor: Executor, file: str = "shrunk.toml") -> None:
+        """Sets `exported` or `export_error`. `file` only labels the campaign: nothing is written there.
+
+        A seed shifts the times in a campaign, so the campaign is verified: at least once, even after a limit was reached,
+        and in simulation with up to 20 more seeds.
+        """
+        campaign = self.spec.load_campaign()
+        actions = schedule_of(replace(self.spec, schedule=self.schedule), campaign).actions
+        comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self.invariant}."
+        template = replace(
+            self.spec,
+            file=file,
+            schedule=None,
+            thresholds=None,
+            program_directory="" if campaign.program is None else str(campaign.program.description["directory"]),
+            # Keep only the options that the campaign itself does not contain.
+            assignment=None if self.spec.assignment == campaign.cluster.assignment else self.spec.assignment,
+            selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},
+        )
+        others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
+        tried, limit = list[int](), ""
+        try:
+            for seed in (seed for seed in (self.spec.seed, *others) for _ in range(self.tries)):
+                if tried and (limit := self._limit_reached()):
+                    break
+                tried.append(seed)
+                candidate = replace(template, campaign=campaign_text(campaign, actions, seed, comment), seed=seed)
+                candidate.load_campaign()
+                if self.invariant in self._execute(executor, candidate).violated:
+                    self.exported = candidate
+                    return
+        except UsageError as error:  # some schedules can only come from a generator
+            self.export_error = f"a campaign file cannot express this schedule: {error.what}"
+            return
+        count, unit = (len(set(tried)), "seed") if self.spec.simulated else (len(tried), "run")
+        self.export_error = (
+            f"no campaign file was written: seeds shift its times, and {self.invariant} was not violated "
+            f"in {count} {unit}{'' if count == 1 else 's'}{f' ({limit})' if limit else ''}"
+        )
+
+    def _execute(self, executor: Executor, spec: RunSpec) -> RunSummary:
+        (run,) = executor.run([replace(spec, keep=not spec.simulated)])
+        self.runs += 1
+        return run
+
+    def _limit_reached(self) -> str:
+        if self.runs >= self._max_runs:
+            return f"--max-runs {self._max_runs}"
+        expired = self._max_seconds is not None and self._elapsed_s() > self._max_seconds
+        return f"--max-seconds {self._max_seconds:g}" if expired else ""
+
+
+def shrink(
+    path: str | Path,
+    *,
+    out: str | Path = "runs",
+    tries: int | None = None,
+    max_runs: int = 500,
+    max_seconds: float | None = None,
+    executor: Executor | None = None,
+    on_attempt: Callable[[Attempt], object] = lambda attempt: None,
+) -> Shrink:
+    """Shrinks the run in the directory `path`. New run directories go under `out`. See `Shrink` for the limits."""
+    result = Shrink(StoredRun.load(path, out=out), tries=tries, max_runs=max_runs, max_seconds=max_seconds)
+    with or_default(executor) as chosen:
+        result.minimize(chosen, on_attempt)
+        if result.schedule is not None:
+            result.export(chosen)
+    return result
+
+
+def _target_invariant(stored: StoredRun) -> str:
+    """Prefers a safety violation: a liveness violation may be its consequence, or the environment's."""
+    if stored.verdict is None:
+        command = command_line(stored.spec, "kcontroller", "replay", str(stored.path))
+        hint = f"replay it first, and shrink the new run: {command}"
+        raise UsageError(
+            "this run has no verdicts.json, so its violation is unknown", where=str(stored.path), hint=hint
+        )
+    safety = {one.name for one in stored.spec.load_campaign().invariants if one.kind == SAFETY}
+    for name in sorted(stored.violated, key=lambda name: name not in safety):
+        if name in safety or stored.verdict == Outcome.VIOLATED:
+            return name
+    raise UsageError(f"the verdict is {stored.verdict}, so there is nothing to shrink", where=str(stored.path))
+
+
+def ddmin(items: Sequence[T], violates: Callable[[Sequence[T]], bool]) -> list[T]:
+    """Returns a subsequence that still violates, and from which no single item can be removed. `items` must violate."""
+    remaining, chunks = list(items), 2
+    while remaining:
+        size = -(-len(remaining) // chunks)
+        for start in range(0, len(remaining), size):
+            if violates(candidate := remaining[:start] + remaining[start + size :]):
+                remaining, chunks = candidate, max(2, min(chunks - 1, len(candidate)))
+                break
+        else:
+            if size == 1:
+                break
+            chunks = min(len(remaining), 2 * chunks)
+    return remaining

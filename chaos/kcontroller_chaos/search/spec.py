@@ -1,0 +1,231 @@
+"""The input and the output of one run. Both convert to and from JSON, so a run can execute on another machine."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass, field, fields, replace
+from functools import lru_cache
+from pathlib import Path
+from typing import Any, Self
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.file import Campaign, parse_campaign
+from kcontroller_chaos.campaign.ordering import during, follows
+from kcontroller_chaos.campaign.schedule import Schedule, draw
+from kcontroller_chaos.campaign.specs import Thresholds
+from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.outcome import exit_code
+from kcontroller_chaos.runner.run import Options, check
+from pytest_kcontroller.errors import ExitCode, UsageError
+from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
+from pytest_kcontroller.runtime.rng import MAX_SEED
+
+
+@dataclass(frozen=True, slots=True)
+class StoredSchedule:
+    """A schedule to run instead of the one that the campaign and seed would generate."""
+
+    seed: int
+    """The seed that chooses random targets."""
+    actions: tuple[Mapping[str, Any], ...]
+    """The faults and admin actions, in the format of schedule.jsonl."""
+    no_room: str = ""
+    """Why the generator placed no fault, if it placed none."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "actions", tuple(json.loads(json.dumps(self.actions))))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunSpec(Options):
+    """Everything that defines one run. Derive variants with `dataclasses.replace`.
+
+    It also has a field for each option of `kcontroller campaign run`: `backend`, `out`, `plugins`, `mutant`,
+    `selectors`, `assignment`, `noop_fault` and `zookeeper_image`.
+    """
+
+    campaign: str = field(repr=False)
+    """The text of the campaign file."""
+    file: str = "campaign.toml"
+    """The file name for messages and run.json. The file is never read."""
+    seed: int = 1
+    keep: bool = True
+    """Whether to write a run directory under `out`. Only simulated runs can do without one."""
+    schedule: StoredSchedule | None = field(default=None, repr=False)
+    invariants: tuple[str, ...] | None = field(default=None, repr=False)
+    """Limits the built-in and plugin invariants to these names. The campaign's `[[invariants]]` always apply."""
+    thresholds: Mapping[str, int] | None = None
+    """Replaces the campaign's `[thresholds]`."""
+    program_directory: str = ""
+    """Replaces `directory` of the campaign's `[system]`."""
+    env: Mapping[str, str] = field(default_factory=dict)
+    """Environment variables that are set during the run."""
+
+    def __post_init__(self) -> None:
+        if not 0 <= self.seed <= MAX_SEED:
+            raise UsageError(f"{self.seed} is not a valid seed", hint=f"use 0 to {MAX_SEED}")
+        if not self.keep and not self.simulated:
+            raise UsageError(f"backend {self.backend!r} always writes a run directory", hint="remove keep=False")
+        object.__setattr__(self, "out", Path(self.out))
+        object.__setattr__(self, "plugins", tuple(self.plugins))
+
+    @classmethod
+    def from_file(cls, path: str | Path, *, seed: int | None = None, **options: Any) -> Self:
+        """Reads a campaign file. `seed` defaults to the file's first seed, and `options` are other fields.
+
+        Raises UsageError if the file is unreadable or invalid.
+        """
+        # surrogateescape preserves the exact bytes, whose hash run.json records.
+        spec = cls(campaign=read_bytes(Path(path)).decode(errors="surrogateescape"), file=str(path), **options)
+        seeds = spec.load_campaign().seeds
+        return replace(spec, seed=seeds[0] if seed is None else seed)
+
+    @classmethod
+    def from_json(cls, text: str) -> Self:
+        """The inverse of `to_json`."""
+        values = json.loads(text)
+        if values["schedule"] is not None:
+            values["schedule"] = StoredSchedule(**values["schedule"])
+        if values["invariants"] is not None:
+            values["invariants"] = tuple(values["invariants"])
+        return cls(**values)
+
+    def to_json(self) -> str:
+        """Serialises the spec as one line, for a process that has the same version of this package."""
+        schedule = self.schedule and _values(self.schedule)
+        return json.dumps(_values(self) | {"out": str(self.out), "schedule": schedule})
+
+    @property
+    def campaign_name(self) -> str:
+        """The `name` in the campaign's `[campaign]` table."""
+        return _campaign_name(self.campaign, self.file)
+
+    @property
+    def name(self) -> str:
+        """The run's name in messages, such as `smoke seed 3`."""
+        return f"{self.campaign_name} seed {self.seed}"
+
+    @property
+    def simulated(self) -> bool:
+        """Whether the backend runs in simulated time."""
+        return backends.backend(self.backend).simulated
+
+    def load_campaign(self) -> Campaign:
+        """Imports the plugins and parses the campaign. Raises UsageError if either fails."""
+        data, catalogue = self.campaign.encode(errors="surrogateescape"), load_catalogue(self.plugins)
+        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory)
+        if self.invariants is not None:
+            selected = tuple(one for one in catalogue.invariants if one.name in self.invariants)
+            campaign = replace(campaign, catalogue=replace(catalogue, invariants=selected))
+        return campaign if self.thresholds is None else replace(campaign, thresholds=Thresholds(**self.thresholds))
+
+    def check(self, source: str = "") -> None:
+        """Raises UsageError if the run cannot start. `source` is the file that errors name as the options' origin."""
+        with environment(self.env):
+            check(self.load_campaign(), self, source)
+
+
+def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
+    """Returns the spec's stored schedule, or generates one from its seed."""
+    if (stored := spec.schedule) is None:
+        return draw(campaign, spec.seed)
+    actions = tuple(Action.of_entry(dict(entry), campaign.catalogue) for entry in stored.actions)
+    return Schedule(stored.seed, actions, campaign.topics, stored.no_room, follows(campaign), during(campaign))
+
+
+@contextmanager
+def environment(variables: Mapping[str, str]) -> Iterator[None]:
+    """Sets environment variables for the duration of the block."""
+    previous = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables:
+            os.environ.pop(name, None)
+        os.environ.update(previous)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RunSummary:
+    """The result of one run."""
+
+    spec: RunSpec
+    verdict: Outcome
+    """The overall verdict. An `[[expected]]` failure is still *violated* here."""
+    seconds: float = 0
+    """How long the run took, in real time."""
+    directory: Path | None = None
+    """The run directory, or None if the spec has `keep=False`."""
+    details: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    """The contents of verdicts.json. Empty if the cluster failed before anything was violated."""
+    error: str = ""
+    """The environment failure that stopped the run, if any."""
+    output: str = field(default="", repr=False)
+    """The end of what a worker process printed during the run."""
+    simulated_us: int = 0
+    """With `keep=False`: how much simulated time passed."""
+    callbacks: int = 0
+    """With `keep=False`: how many callbacks the simulator ran."""
+    mutant_calls: Mapping[str, int] = field(default_factory=dict)
+    """With `keep=False`: how often the mutant's code ran, by seam."""
+
+    @classmethod
+    def from_json(cls, text: str) -> Self:
+        """The inverse of `to_json`."""
+        values = json.loads(text)
+        values["spec"], values["verdict"] = RunSpec.from_json(values["spec"]), Outcome(values["verdict"])
+        return cls(**values | {"directory": values["directory"] and Path(values["directory"])})
+
+    def to_json(self) -> str:
+        """Serialises the summary as one line, for a process that has the same version of this package."""
+        directory = self.directory and str(self.directory)
+        return json.dumps(_values(self) | {"spec": self.spec.to_json(), "directory": directory})
+
+    @property
+    def unexpected(self) -> Outcome:
+        """The verdict without the `[[expected]]` failures."""
+        return Outcome(self.details.get("unexpected", self.verdict))
+
+    @property
+    def exit_code(self) -> ExitCode:
+        """The exit status of `kcontroller campaign run` for this run. An `[[expected]]` failure gives `OK`."""
+        return exit_code(self.unexpected)
+
+    @property
+    def expected(self) -> tuple[str, ...]:
+        """The reason of each `[[expected]]` failure that occurred. Empty if anything else is wrong."""
+        return tuple(self.details.get("expected", ()))
+
+    @property
+    def violated(self) -> tuple[str, ...]:
+        """The names of the violated invariants."""
+        return invariants_with(Outcome.VIOLATED, self.details)
+
+    @property
+    def never_exercised(self) -> tuple[str, ...]:
+        """The names of the invariants that had nothing to check."""
+        return invariants_with(Outcome.NEVER_EXERCISED, self.details)
+
+
+def invariants_with(verdict: Outcome, verdicts: Mapping[str, Any]) -> tuple[str, ...]:
+    """Returns the names of the invariants that have this verdict in a verdicts.json."""
+    return tuple(entry["name"] for entry in verdicts.get("invariants", ()) if entry["verdict"] == verdict)
+
+
+def _values(value: RunSpec | RunSummary | StoredSchedule) -> dict[str, Any]:
+    return {each.name: getattr(value, each.name) for each in fields(value)}
+
+
+@lru_cache(maxsize=32)
+def _campaign_name(text: str, file: str) -> str:
+    path = Path(file)
+    try:
+        return str(parse_toml(decode(text.encode(errors="surrogateescape"), path), path)["campaign"]["name"])
+    except (UsageError, KeyError, TypeError):  # load_campaign() reports the problem
+        return path.stem

@@ -1,0 +1,70 @@
+"""The worker process of `LocalExecutor`.
+
+It reads one `RunSpec` per line from stdin and writes one line for each to stdout: `0 SUMMARY`, or `EXIT_CODE MESSAGE`
+if the run raised. An empty line makes it exit. End of file means that the parent died, even by SIGKILL, and kills the
+worker's process group at once.
+"""
+
+from __future__ import annotations
+
+import gc
+import json
+import os
+import signal
+import sys
+import threading
+from queue import SimpleQueue
+from typing import BinaryIO
+
+from kcontroller_chaos.search.in_process import InProcessExecutor
+from kcontroller_chaos.search.spec import RunSpec
+from pytest_kcontroller.errors import ExitCode, KControllerError, write_failure
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.process_exit import exit_despite_threads
+
+GC_THRESHOLDS = (20_000, 50, 1_000)
+"""Simulations allocate many objects. With Python's default thresholds, collection takes about a seventh of the time."""
+
+
+def main() -> int:
+    # Move the protocol to private descriptors, so that plugins can use stdin and stdout.
+    stdin, responses = os.fdopen(os.dup(0), "rb"), os.fdopen(os.dup(1), "w", encoding="utf-8")
+    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
+    os.dup2(2, 1)
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # even if the parent was started with SIGINT ignored
+    requests = SimpleQueue[bytes]()
+    threading.Thread(target=_read_requests, args=(stdin, requests), daemon=True).start()
+    gc.freeze()
+    gc.set_threshold(*GC_THRESHOLDS)
+    executor = InProcessExecutor()
+    try:
+        while request := requests.get().strip():
+            try:
+                (summary,) = executor.run([RunSpec.from_json(request.decode())])
+                response = f"{ExitCode.OK} {summary.to_json()}"
+            except (Exception, SystemExit) as error:  # noqa: BLE001 - the parent raises it
+                response = error_response(error)
+            print(response, file=responses, flush=True)
+    except KeyboardInterrupt:
+        return ExitCode.INTERRUPTED
+    return ExitCode.OK
+
+
+def _read_requests(stdin: BinaryIO, requests: SimpleQueue[bytes]) -> None:
+    for line in stdin:
+        requests.put(line)
+    os.killpg(os.getpid(), signal.SIGKILL)
+
+
+def error_response(error: BaseException) -> str:
+    """Encodes an exception with the exit code that it would have caused in the parent."""
+    known = write_failure(error) or error
+    if isinstance(known, KControllerError):
+        return f"{known.exit_status} {json.dumps(str(known))}"
+    if isinstance(error, SystemExit):
+        return f"{ExitCode.USAGE} {json.dumps(f'a plugin called sys.exit({error.code!r})')}"
+    return f"{ExitCode.INTERNAL} {json.dumps(f'{type(error).__name__}: {safe_repr(error, str)}')}"
+
+
+if __name__ == "__main__":
+    sys.exit(exit_despite_threads(main()))

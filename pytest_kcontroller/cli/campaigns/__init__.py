@@ -1,0 +1,1 @@
+"""Commands that run campaigns and report on their runs."""

@@ -1,0 +1,160 @@
+"""Executes and prints the runs of `campaign run` and `replay`."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from kcontroller_chaos.evaluation.outcome import worst_exit_code
+from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, RunSpec, RunSummary, describe
+from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.cli.campaigns.documents import cause_document, run_document
+from pytest_kcontroller.cli.output.failures import print_error
+from pytest_kcontroller.cli.output.screen import Screen, duration
+from pytest_kcontroller.errors import ExitCode
+from pytest_kcontroller.model.text import printable
+
+STEP_SUMMARY = "GITHUB_STEP_SUMMARY"
+SUMMARY_ROWS = 200
+"""GitHub accepts 1 MiB per step, which holds this many rows of the maximum length."""
+
+
+@dataclass(slots=True)
+class Batch:
+    """A list of runs, the conditions for stopping early, and the results so far."""
+
+    specs: Sequence[RunSpec]
+    jobs: int = 1
+    max_seconds: float | None = None
+    fail_fast: bool = False
+    verbose: bool = False
+    runs: list[RunSummary] = field(default_factory=list)
+    stopped: str = ""
+    """Why the remaining runs were skipped, if any were."""
+    _first_with_cause: dict[object, str] = field(default_factory=dict)
+    _elapsed_s: Callable[[], float] = field(default_factory=stopwatch)
+    _last_finished_s: float = 0
+
+    def execute(self) -> ExitCode:
+        """Runs the batch and returns the worst exit code.
+
+        After a violation, an error is printed instead of raised. Otherwise CI would take the job for flaky and retry it.
+        """
+        screen = Screen(sys.stdout)
+        try:
+            self._run_all(screen)
+        except KeyboardInterrupt:
+            self.stopped = "interrupted"
+            raise
+        except Exception as error:
+            self.stopped = printable(str(error).partition("\n")[0])
+            if self.runs:
+                self._print_totals(screen)
+            if all(run.exit_code != ExitCode.VIOLATED for run in self.runs):
+                raise
+            print_error(error)
+        else:
+            self._print_totals(screen)
+        return worst_exit_code(run.exit_code for run in self.runs)
+
+    def _run_all(self, screen: Screen) -> None:
+        try:
+            with LocalExecutor(self.jobs) as workers, screen.progress(lambda: self.progress_line(self._elapsed_s())):
+                executor = InProcessExecutor() if self.jobs == 1 else workers
+                with closing(executor.run(self._until_stopped())) as runs:
+                    for run in runs:
+                        self.runs.append(run)
+                        self._last_finished_s = self._elapsed_s()
+                        self._print_run(screen, run)
+        finally:
+            order = {(spec.file, spec.seed): index for index, spec in enumerate(self.specs)}
+            self.runs.sort(key=lambda run: order[run.spec.file, run.spec.seed])
+
+    def _until_stopped(self) -> Iterator[RunSpec]:
+        for index, spec in enumerate(self.specs):
+            if self.fail_fast and self._first_with_cause:
+                self.stopped = "--fail-fast"
+            elif index and self.max_seconds is not None and self._elapsed_s() > self.max_seconds:
+                self.stopped = f"--max-seconds {self.max_seconds:g}"
+            if self.stopped:
+                return
+            yield spec
+
+    def progress_line(self, elapsed_s: float) -> str:
+        total = len(self.specs)
+        done = min(len(self.runs), total - 1)
+        line = f"[{done + 1}/{total}] {self.specs[done].name}: {max(0.0, elapsed_s - self._last_finished_s):.0f} s"
+        if done:
+            line += f", about {duration(max(0.0, self._last_finished_s / done * total - elapsed_s))} left"
+        return line
+
+    def _print_run(self, screen: Screen, run: RunSummary) -> None:
+        details = describe.detail_lines(run, verbose=self.verbose, only_run=len(self.specs) == 1)
+        if run.exit_code:
+            if (first := self._first_with_cause.get(describe.failure_key(run))) is None:
+                self._first_with_cause[describe.failure_key(run)] = run.spec.name
+            elif not self.verbose:
+                details = [f"same failure as {first}; to reproduce: {describe.replay_command(run)}"]
+        screen.print(describe.summary_line(run, screen.coloured(describe.verdict_text(run), run.unexpected)), details)
+
+    def _print_totals(self, screen: Screen) -> None:
+        if self.stopped:
+            screen.print(f"stopped after {len(self.runs)} of {len(self.specs)} runs: {self.stopped}")
+        if len(self.specs) > 1 and self.runs:
+            screen.print(f"{describe.totals_line(self.runs)}, in {duration(self._elapsed_s())}")
+            for line in describe.batch_lines(self.runs):
+                screen.print(line)
+        append_step_summary(self.runs, len(self.specs))
+
+    def failing_seeds(self) -> list[tuple[RunSpec, list[int]]]:
+        """Returns a spec and the failing seeds for each campaign file that has any."""
+        files: dict[str, tuple[RunSpec, set[int]]] = {}
+        for run in self.runs:
+            if run.exit_code:
+                files.setdefault(run.spec.file, (run.spec, set()))[1].add(run.spec.seed)
+        return [(spec, sorted(seeds)) for spec, seeds in files.values()]
+
+    def document(self) -> dict[str, Any]:
+        """Returns the `--json` fields that both commands have."""
+        return {
+            "planned": len(self.specs),
+            "stopped": self.stopped or None,
+            "verdicts": describe.verdict_counts(self.runs),
+            "runs": [run_document(run) for run in self.runs],
+            "causes": [cause_document(group) for group in describe.failure_groups(self.runs)],
+            "never_exercised": describe.never_exercised(self.runs),
+        }
+
+
+def append_step_summary(runs: Sequence[RunSummary], planned: int) -> None:
+    """In GitHub Actions, appends a table of verdicts to the job's summary page, failures first."""
+    if not (path := os.environ.get(STEP_SUMMARY)) or not runs:
+        return
+    lines = [
+        f"### kcontroller campaign run: {describe.totals_line(runs)}",
+        "",
+        "| run | verdict | why |",
+        "|---|---|---|",
+    ]
+    for run in sorted(runs, key=lambda run: run.exit_code == ExitCode.OK)[:SUMMARY_ROWS]:
+        cells = run.spec.name, describe.verdict_text(run), "; ".join(describe.detail_lines(run))
+        lines.append(f"| {' | '.join(map(_escape_markdown, cells))} |")
+    if len(runs) > SUMMARY_ROWS:
+        lines.append(f"\nand {len(runs) - SUMMARY_ROWS} more runs")
+    if planned > len(runs):
+        lines.append(f"\n{planned - len(runs)} more runs were planned but did not run")
+    try:
+        with Path(path).open("a", encoding="utf-8") as file:
+            file.write("\n".join(lines) + "\n\n")
+    except OSError as error:
+        print(f"kcontroller: {STEP_SUMMARY}: {path}: cannot be written ({error.strerror})", file=sys.stderr)
+
+
+def _escape_markdown(text: str) -> str:
+    line = printable(text.replace("\n", " "))
+    return "".join(f"\\{char}" if char in r"\`*_{}[]<>#|!~" else char for char in line)

@@ -1,0 +1,125 @@
+"""`kcontroller campaign run`: runs campaign files once per seed. The verb `plan` is in plan.py."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.compat.names import current_faults
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.campaigns import plan
+from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.errors import NotOnThisBackend, UsageError
+from pytest_kcontroller.model.text import int_or_none
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import RunSpec
+
+HELP = "run campaign files (run), or show the schedule of a seed (plan)"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
+    text = "run campaign files once per seed; the worst verdict sets the exit status"
+    parser = verbs.add_parser("run", help=text, description=text)
+    add = parser.add_argument
+    add("files", nargs="+", type=Path, metavar="FILE", help="campaign files (TOML)")
+    text = f"how to run the cluster ({backends.HELP}; default: %(default)s)"
+    add("--backend", choices=backends.NAMES, default=backends.DEFAULT, help=text)
+    add("--seeds", metavar="A..B", help='seeds to run: "1..50", "3" or "1,4,7" (default: the seeds in the file)')
+    add("--shard", default="1/1", metavar="I/N", help="run every Nth run, starting at the Ith, for N parallel CI jobs")
+    add("--jobs", type=int, default=1, metavar="N", help="number of parallel simulated runs (default: %(default)s)")
+    add(
+        "--max-seconds",
+        type=arguments.seconds,
+        metavar="S",
+        help="start no new run after S seconds; active runs finish",
+    )
+    add("--fail-fast", action="store_true", help="start no new run after the first failure")
+    add("-v", "--verbose", action="store_true", help="show how much each run checked")
+    text = "skip injecting these faults (comma-separated), to test that the missing effect is detected"
+    add("--noop-fault", type=current_faults, metavar="KIND[:MODE]", help=text)
+    arguments.add_zookeeper(parser)
+    arguments.add_output(parser)
+    arguments.add_overrides(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller campaign run chaos/campaigns/smoke.toml",
+            "kcontroller campaign run chaos/campaigns/smoke.toml chaos/campaigns/zombie.toml --backend sim --jobs 2",
+            "kcontroller campaign run chaos/campaigns/smoke.toml --backend sim --seeds 1..100",
+            "kcontroller campaign run chaos/campaigns/smoke.toml --seeds 1..80 --shard 2/8  # one of eight CI jobs",
+            "kcontroller campaign run chaos/campaigns/explore.toml --backend sim --jobs 2 --fail-fast -v",
+            "kcontroller campaign run chaos/campaigns/zombie.toml --mutant KAFKA-6082  # a known bug: status 1",
+        ],
+        statuses="0 held (an [[expected]] failure counts as held), 1 violated, 2 invalid file or option (checked\n"
+        "first), 4 unknown (too little was tested, or the run could not be evaluated), 5 nothing ran,\n"
+        "6 environment (a process did not start, or a fault was not applied, observed or healed), 130 Ctrl-C",
+    )
+    plan.add_arguments(verbs)
+
+
+def run(args: argparse.Namespace) -> int:
+    if args.verb == "plan":
+        return plan.run(args)
+    from kcontroller_chaos.search.describe import run_command
+    from pytest_kcontroller.cli.campaigns.batch import Batch
+
+    batch = Batch(_specs(args), args.jobs, args.max_seconds, args.fail_fast, args.verbose)
+
+    def work() -> int:
+        status = batch.execute()
+        if len(batch.specs) > 1 and (failing := batch.failing_seeds()):
+            names = []
+            for spec, seeds in failing:
+                print(f"to reproduce: {run_command(spec, seeds)}")
+                names.append(f"{spec.campaign_name} seed{'' if len(seeds) == 1 else 's'} {','.join(map(str, seeds))}")
+            print(f"did not hold: {'; '.join(names)}")
+        return status
+
+    def document() -> dict[str, Any]:
+        failing = [
+            {"campaign": spec.campaign_name, "file": spec.file, "seeds": seeds, "again": run_command(spec, seeds)}
+            for spec, seeds in batch.failing_seeds()
+        ]
+        return {**batch.document(), "failing": failing}
+
+    return run_documented("campaign run", args.json, work, document)
+
+
+def _specs(args: argparse.Namespace) -> list[RunSpec]:
+    """Validates all files and options, and returns this shard's runs."""
+    from kcontroller_chaos.campaign.seeds import parse_seeds
+    from kcontroller_chaos.search import RunSpec
+    from pytest_kcontroller.infra.zookeeper.source import image_of
+
+    backend = backends.backend(args.backend)
+    image = image_of(backend.zookeeper_kind(args.zookeeper), args.zookeeper_image, option="--zookeeper-image")
+    options = {"backend": args.backend, "noop_fault": args.noop_fault, "zookeeper_image": image}
+    campaigns = [RunSpec.from_file(path, **options | arguments.overrides(args)) for path in args.files]
+    try:
+        seeds = None if args.seeds is None else parse_seeds(args.seeds)
+    except ValueError as error:
+        raise UsageError(str(error), where="--seeds") from None
+    for spec in campaigns:
+        spec.check()
+    arguments.check_minimums(args, jobs=1)
+    if args.jobs > 1 and not backend.simulated:
+        hint = f"remove --jobs, use --backend {backends.simulated().name}, or use --shard on several machines"
+        raise NotOnThisBackend(f"backend {args.backend!r} runs one seed at a time", hint=hint)
+    index, count = parse_shard(args.shard)
+    planned = [(spec, seed) for spec in campaigns for seed in seeds or spec.load_campaign().seeds]
+    if index > len(planned):
+        print(f"--shard {args.shard}: there are only {len(planned)} runs, none for this shard", file=sys.stderr)
+    return [replace(spec, seed=seed) for spec, seed in planned[index - 1 :: count]]
+
+
+def parse_shard(text: str) -> tuple[int, int]:
+    index, count = (int_or_none(part) for part in text.partition("/")[::2])
+    if index is None or count is None or not 1 <= index <= count:
+        raise UsageError(f"{text!r} is not a valid shard", where="--shard", hint="2/8 is the second of eight")
+    return index, count

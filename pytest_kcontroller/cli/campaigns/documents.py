@@ -1,0 +1,37 @@
+"""The `--json` fields that describe runs (docs/cli.schema.json)."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.search import RunSummary, describe
+
+_VIOLATION_KEYS = ("name", "kind", "known", "expected", "seen", "where", "witness")
+
+
+def run_document(run: RunSummary) -> dict[str, Any]:
+    violated = [entry for entry in run.details.get("invariants", ()) if entry["verdict"] == Outcome.VIOLATED]
+    return {
+        "campaign": run.spec.campaign_name,
+        "file": run.spec.file,
+        "seed": run.spec.seed,
+        "directory": str(run.directory),
+        "verdict": run.verdict,
+        "unexpected": run.unexpected,
+        "status": run.exit_code,
+        "seconds": round(run.seconds, 3),
+        "error": run.error or None,
+        "parts": run.details.get("parts", {}),
+        "transactions": run.details.get("transactions"),
+        "violated": [{key: entry.get(key) for key in _VIOLATION_KEYS} for entry in violated],
+        "never_exercised": run.never_exercised,
+        "expected": run.expected,
+        "did_not_come": run.details.get("did_not_come", ()),
+        "replay": describe.replay_command(run),
+    }
+
+
+def cause_document(group: list[RunSummary]) -> dict[str, Any]:
+    runs = [{"campaign": run.spec.campaign_name, "seed": run.spec.seed} for run in group]
+    return {"verdict": group[0].unexpected, "text": describe.failure_cause(group[0]), "runs": runs}

@@ -1,0 +1,159 @@
+"""`kcontroller hunt FILE`: simulates new seeds until one violates an invariant or a limit is reached."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.output.screen import Screen, duration
+from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
+from pytest_kcontroller.model.text import printable_lines
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import Hunt
+
+HELP = "simulate new seeds of a campaign until one violates an invariant"
+MAX_REASONS = 5
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("file", type=Path, metavar="FILE", help="a campaign file (TOML)")
+    add("--from-seed", type=int, default=1, metavar="N", help="first seed to run (default: %(default)s)")
+    add("--max-seconds", type=float, default=60.0, metavar="S", help="stop after S seconds (default: %(default)g)")
+    add("--max-runs", type=int, metavar="N", help="stop after N runs")
+    add("--jobs", type=int, default=1, metavar="N", help="number of worker processes (default: %(default)s)")
+    arguments.add_output(parser)
+    arguments.add_overrides(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller hunt chaos/campaigns/explore.toml",
+            "kcontroller hunt chaos/campaigns/explore.toml --from-seed 10000 --max-seconds 600 --jobs 4",
+            "kcontroller hunt chaos/campaigns/zombie.toml --mutant KAFKA-6082  # a known bug: status 1",
+        ],
+        statuses="0 no violation found, 1 violation found, 2 invalid file or option, 4 a run could not be evaluated\n"
+        "or no run tested anything, 5 no run finished in time, 6 a fault was not applied, observed or healed, 130 Ctrl-C",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.search import Hunt, RunSpec, describe
+
+    arguments.check_seed(args.from_seed, "--from-seed")
+    arguments.check_minimums(args, jobs=1, max_seconds=0, max_runs=1)
+    spec = RunSpec.from_file(args.file, backend=backends.simulated().name, **arguments.overrides(args))
+    try:
+        spec.check()
+    except NotOnThisBackend as error:  # its hint suggests --backend, which this command lacks
+        command = describe.run_command(replace(spec, backend=backends.first_supporting(spec.load_campaign()).name))
+        hint = f"hunts only run in simulation; use {command}"
+        raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
+    hunt = Hunt(replace(spec, seed=args.from_seed))
+    return run_documented("hunt", args.json, lambda: _hunt(hunt, args, Screen(sys.stdout)), lambda: _document(hunt))
+
+
+def _hunt(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> int:
+    from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, describe
+    from kcontroller_chaos.search.stopwatch import stopwatch
+
+    name, error, elapsed_s = hunt.spec.campaign_name, None, stopwatch()
+    try:
+        progress = screen.progress(lambda: f"{name}: {_speed(hunt, elapsed_s())}", in_logs=True)
+        try:
+            with LocalExecutor(args.jobs) as workers, progress:
+                hunt.search(workers, max_seconds=args.max_seconds, max_runs=args.max_runs)
+        finally:
+            screen.print(_speed(hunt, hunt.seconds))
+        try:
+            for run in hunt.keep_failures(InProcessExecutor()):
+                details = describe.detail_lines(run)
+                if run.unexpected == "violated":
+                    details.append(
+                        f"to shrink: {describe.command_line(run.spec, 'kcontroller', 'shrink', str(run.directory))}"
+                    )
+                verdict = screen.coloured(describe.verdict_text(run), run.unexpected)
+                screen.print(f"{run.spec.name}: {verdict}  {run.directory}", details)
+        except KControllerError as raised:
+            error = raised
+    finally:  # even after Ctrl-C, report every failure that was found
+        kept = {run.spec.seed for run in hunt.kept}
+        for run in hunt.failures:
+            if run.spec.seed not in kept:
+                command = f"to reproduce: {describe.run_command(run.spec)}"
+                screen.print(f"{run.spec.name}: {run.verdict}, but no run directory was saved", [command])
+    _print_conclusion(hunt, args.max_seconds, screen)
+    if error is not None:
+        raise error
+    return hunt.exit_code
+
+
+def _speed(hunt: Hunt, seconds: float) -> str:
+    simulated_s = hunt.simulated_us / 1e6
+    speed = f"{hunt.runs / seconds:.1f} schedules/s, {simulated_s / seconds:.0f} times real time" if seconds else ""
+    runs = f"{hunt.runs} schedule{'' if hunt.runs == 1 else 's'}"
+    return f"{runs}, {simulated_s:,.0f} s of simulated time in {duration(seconds)}: {speed}"
+
+
+def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
+    from kcontroller_chaos.catalogue.loading import MUTANTS
+    from kcontroller_chaos.search.hunting import MAX_FAILURES
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    if len(hunt.failures) == MAX_FAILURES:
+        screen.print(f"stopped: {MAX_FAILURES} runs did not hold")
+        if hunt.counts["environment"]:
+            screen.print("  -> if a generated fault can prevent a fault in the file, give that one if_possible = true")
+    for reason, count in sorted(hunt.untested.values(), key=lambda pair: -pair[1])[:MAX_REASONS]:
+        screen.print(f"nothing tested in {count} of {hunt.runs} runs: {printable_lines(reason)}")
+    if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
+        calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)
+        fates = {
+            "found": "found",
+            "not it": "not the cause: its code did not run in the violating run",
+            "survived": f"survived; it was reached in {hunt.mutant_reached} of {hunt.runs} runs",
+            "not reached": "not reached: its code never ran",
+        }
+        screen.print(f"mutant {mutant.name}: {fates[str(hunt.mutant_fate)]} (calls in all runs: {calls})")
+    if not hunt.counts["violated"]:
+        others = ", ".join(f"{count} {verdict}" for verdict, count in sorted(hunt.counts.items()) if verdict != "held")
+        nothing_ran = "" if hunt.runs else f": no run finished within {max_seconds:g} s"
+        screen.print(f"no violation was found{f' ({others})' if others else ''}{nothing_ran}")
+    screen.print(f"more seeds: {_continue_command(hunt)}")
+
+
+def _continue_command(hunt: Hunt) -> str:
+    from kcontroller_chaos.search.describe import command_line, flags
+
+    spec = hunt.spec
+    return command_line(spec, "kcontroller", "hunt", spec.file, "--from-seed", str(hunt.next_seed), *flags(spec))
+
+
+def _document(hunt: Hunt) -> dict[str, Any]:
+    from pytest_kcontroller.cli.campaigns.documents import run_document
+
+    mutant = {
+        "name": hunt.spec.mutant,
+        "fate": hunt.mutant_fate,
+        "reached": hunt.mutant_reached,
+        "ran": hunt.mutant_calls,
+    }
+    return {
+        "campaign": hunt.spec.campaign_name,
+        "file": hunt.spec.file,
+        "schedules": hunt.runs,
+        "seconds": round(hunt.seconds, 3),
+        "simulated_s": round(hunt.simulated_us / 1e6, 3),
+        "counted": dict(sorted(hunt.counts.items())),
+        "untested": [{"text": reason, "runs": count} for reason, count in hunt.untested.values()],
+        "runs": [run_document(run) for run in hunt.kept],
+        "mutant": mutant if hunt.spec.mutant else None,
+        "next_seed": hunt.next_seed,
+        "more": _continue_command(hunt),
+    }

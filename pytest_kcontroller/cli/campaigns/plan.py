@@ -1,0 +1,92 @@
+"""`kcontroller campaign plan FILE --seed 7`: prints the schedule of a campaign and seed, without starting a cluster."""
+
+from __future__ import annotations
+
+import argparse
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.errors import ExitCode
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.campaign.actions import Action
+
+HELP = "show the schedule of a campaign file and seed, without running it"
+
+
+def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
+    parser = verbs.add_parser("plan", help=HELP, description=HELP)
+    parser.add_argument("file", type=Path, metavar="FILE", help="a campaign file (TOML)")
+    parser.add_argument("--seed", type=int, metavar="N", help="seed to show (default: the file's first seed)")
+    arguments.add_plugin(parser)
+    arguments.add_json(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller campaign plan chaos/campaigns/smoke.toml --seed 7",
+            "kcontroller campaign plan chaos/campaigns/zombie.toml --json",
+        ],
+        statuses="0 the schedule was printed, 2 invalid file or seed",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.campaign.schedule import JITTER_US, draw
+    from kcontroller_chaos.search import RunSpec, describe
+
+    arguments.check_seed(args.seed, "--seed")
+    spec = RunSpec.from_file(args.file, seed=args.seed, plugins=args.plugin)
+    campaign = spec.load_campaign()
+    schedule = draw(campaign, spec.seed)
+    remarks = [*filter(None, [schedule.no_room]), *campaign.remarks]
+    if args.json:
+        head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}
+        print_json({**head, "actions": [action.entry for action in schedule.actions], "remarks": remarks})
+        return ExitCode.OK
+    print(f"{campaign.name}, seed {spec.seed}: {campaign.duration_s:g} s on {campaign.cluster.nodes} nodes")
+    for topic in campaign.topics:
+        print(f"  initial topic {topic.name}: {topic.partitions} partitions, {topic.replication_factor} replicas each")
+    print()
+    if schedule.actions:
+        print("\n".join(table(schedule.actions)))
+    elif not schedule.no_room:
+        print("Nothing happens: the file has no faults and no workload.")
+    for remark in remarks:
+        print(f"note: {remark}")
+    if schedule.actions:
+        print(
+            f"\nThe seed shifts each time in the file by up to {JITTER_US / 1e6:g} s. Targets are resolved at injection."
+        )
+        print(f"To run it: {describe.run_command(replace(spec, backend=backends.first_supporting(campaign).name))}")
+    return ExitCode.OK
+
+
+def table(actions: tuple[Action, ...]) -> list[str]:
+    return columns([("AT", "ACTION", "TARGET", "HEALED", "ID", "PARAMETERS"), *(_row(action) for action in actions)])
+
+
+def _row(action: Action) -> tuple[str, ...]:
+    kind = action.kind if action.mode is None else f"{action.kind} ({action.mode})"
+    parameters = " ".join(f"{key}={value}" for key, value in action.parameters.items())
+    if action.what == "admin":
+        return _start(action), kind, "the cluster", "", action.id, parameters
+    return _start(action), kind, action.target or "", _healed(action), action.id, parameters
+
+
+def _start(action: Action) -> str:
+    if action.at_us is not None and action.when is not None:
+        return f"{action.when} after {action.at_us / 1e6:.3f} s"
+    if action.at_us is not None:
+        return f"{action.at_us / 1e6:.3f} s"
+    return f"{action.when} + {action.after_us / 1000:g} ms" if action.after_us else str(action.when)
+
+
+def _healed(action: Action) -> str:
+    if action.until is not None:
+        return f"at {action.until}"
+    return "once it is observed" if action.duration_us is None else f"after {round(action.duration_us / 1e6, 3):g} s"

@@ -1,0 +1,83 @@
+"""`kcontroller replay RUN|FILE`: runs a schedule again and compares the result with the original."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.errors import UsageError
+
+HELP = "run the schedule of a stored run again, and compare the verdict"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("what", type=Path, metavar="RUN|FILE", help="a run directory (one with a run.json), or a campaign file")
+    add("--seed", type=int, metavar="N", help="with a campaign file: the seed to run (default: its first seed)")
+    text = f"with a campaign file: the backend (default: {backends.DEFAULT}, or the first that supports the file)"
+    add("--backend", choices=backends.NAMES, help=text)
+    arguments.add_plugin(parser, "with a campaign file: load this plugin module; a run directory records its plugins")
+    add("--times", type=int, default=1, metavar="N", help="number of replays (default: %(default)s)")
+    add("-v", "--verbose", action="store_true", help="show how much each replay checked")
+    arguments.add_output(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller replay runs/zombie/20260102T030405-seed-7",
+            "kcontroller replay runs/zombie/20260102T030405-seed-7 --times 10",
+            "kcontroller replay chaos/campaigns/smoke.toml --seed 3",
+        ],
+        statuses="0 every replay held, 1 violated, 2 missing or invalid run or file, 4 unknown, 6 environment,\n130 Ctrl-C",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.history.rundir import probe_path
+    from kcontroller_chaos.search import RunSpec, StoredRun
+    from pytest_kcontroller.cli.campaigns.batch import Batch
+
+    arguments.check_minimums(args, times=1)
+    arguments.check_seed(args.seed, "--seed")
+    stored = None
+    if probe_path(args.what, Path.is_dir):
+        for option, recorded in {"seed": "seed", "backend": "backend", "plugin": "plugins"}.items():
+            if getattr(args, option) not in (None, []):
+                hint = "remove the option, or pass a campaign file"
+                raise UsageError(f"a run directory records its own {recorded}", where=f"--{option}", hint=hint)
+        stored = StoredRun.load(args.what, out=args.out)
+        for warning in stored.warnings:
+            print(warning, file=sys.stderr)
+        if stored.verdicts is None:
+            print(f"{args.what}: no verdicts.json, so the replay is not compared with the original", file=sys.stderr)
+        spec = stored.spec
+        spec.check(str(args.what / "run.json"))
+    else:
+        spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, plugins=args.plugin)
+        spec = replace(spec, backend=args.backend or backends.first_supporting(spec.load_campaign()).name)
+        spec.check()
+    batch = Batch([spec] * args.times, verbose=args.verbose)
+
+    def work() -> int:
+        status = batch.execute()
+        for line in stored.comparison_lines(batch.runs) if stored else ():
+            print(line)
+        return status
+
+    def document() -> dict[str, Any]:
+        if stored is None or stored.verdict is None:
+            return {**batch.document(), "original": None, "came_back": None, "differences": []}
+        differences = ({"directory": str(run.directory), "text": stored.first_difference(run)} for run in batch.runs)
+        return {
+            **batch.document(),
+            "original": {"verdict": stored.verdict, "violated": stored.violated},
+            "came_back": sum(map(stored.reproduced_by, batch.runs)),
+            "differences": [one for one in differences if one["text"]],
+        }
+
+    return run_documented("replay", args.json, work, document)

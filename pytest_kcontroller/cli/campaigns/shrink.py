@@ -1,0 +1,176 @@
+"""`kcontroller shrink RUN`: minimises a failing run's schedule and writes it as a campaign file."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import sys
+from collections.abc import Iterator, Mapping
+from dataclasses import asdict, dataclass, replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.campaigns.plan import table
+from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, UsageError
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import Attempt, RunSpec, Shrink
+
+HELP = "reduce a failing run to the fewest faults that still violate the invariant"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("what", type=Path, metavar="RUN", help="a run directory (one with a run.json)")
+    text = "campaign file to write (default: ./CAMPAIGN-seed-N.toml)"
+    add("-o", "--output", type=arguments.nonempty_path, metavar="FILE", help=text)
+    text = "runs without the violation before a candidate is rejected (default: 1 in simulation, 3 on real nodes)"
+    add("--plays", type=int, metavar="K", help=text)
+    add("--max-runs", type=int, default=500, metavar="N", help="stop after N runs (default: %(default)s)")
+    text = "stop shrinking after S seconds (default: no limit in simulation, 1800 on real nodes)"
+    add("--max-seconds", type=float, metavar="S", help=text)
+    arguments.add_output(parser, "--out")  # -o names the campaign file
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller shrink runs/explore/20260102T030405-seed-31188",
+            "kcontroller shrink runs/explore/20260102T030405-seed-31188 -o chaos/campaigns/found.toml",
+            "kcontroller shrink runs/links/20260102T030405-seed-7 --plays 5 --max-seconds 3600  # on real nodes",
+        ],
+        statuses="0 shrunk as far as --max-runs and --max-seconds allow, 2 the run is missing or cannot be shrunk,\n"
+        "4 the violation did not reproduce, 130 Ctrl-C",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.search import Shrink, StoredRun
+
+    arguments.check_minimums(args, plays=1, max_runs=1, max_seconds=0)
+    stored = StoredRun.load(args.what, out=args.out)
+    for warning in stored.warnings:
+        print(warning, file=sys.stderr)
+    shrink = Shrink(stored, tries=args.plays, max_runs=args.max_runs, max_seconds=args.max_seconds)
+    spec = stored.spec
+    spec.check(str(args.what / "run.json"))
+    assert spec.schedule is not None
+    output = args.output or Path(f"{spec.campaign_name}-seed-{spec.seed}.toml")
+    command = _Command(shrink, args.what, output, len(spec.schedule.actions))
+    with command.output_reserved():
+        return run_documented("shrink", args.json, command.execute, command.document)
+
+
+@dataclass(slots=True)
+class _Command:
+    shrink: Shrink
+    directory: Path
+    output: Path
+    actions: int
+    written: bool = False
+    run_command: str | None = None
+
+    @contextlib.contextmanager
+    def output_reserved(self) -> Iterator[None]:
+        """Creates the output file first, to fail early and never overwrite a file. Removes it if it stays unwritten."""
+        hint = "choose another file with -o"
+        try:
+            self.output.open("x").close()
+        except FileExistsError:
+            raise UsageError("already exists", where=str(self.output), hint=hint) from None
+        except FileNotFoundError:
+            raise UsageError("no such directory", where=str(self.output.parent), hint=f"create it, or {hint}") from None
+        except OSError as error:
+            raise UsageError(f"cannot be written: {error.strerror}", where=str(self.output), hint=hint) from None
+        try:
+            yield
+        finally:
+            if not self.written:
+                with contextlib.suppress(OSError):
+                    self.output.unlink()
+
+    def execute(self) -> int:
+        from kcontroller_chaos.search import InProcessExecutor, describe
+        from kcontroller_chaos.search.spec import schedule_of
+
+        shrink, spec, executor = self.shrink, self.shrink.spec, InProcessExecutor()
+        print(f"{spec.name}: {self.actions} faults and actions, which violate {shrink.invariant}")
+        try:
+            shrink.minimize(executor, self._print_attempt)
+            if shrink.schedule is None or shrink.run is None:
+                hint = "has the code or a plugin changed?" + ("" if spec.simulated else " If it is rare, raise --plays")
+                print(f"the violation did not reproduce in {_runs(shrink.runs)}: {shrink.stopped or hint}")
+                return ExitCode.UNKNOWN
+            if shrink.stopped:
+                print(f"stopped after {_runs(shrink.runs)}: a smaller schedule may exist ({shrink.stopped})")
+            actions = schedule_of(replace(spec, schedule=shrink.schedule), spec.load_campaign()).actions
+            print(
+                "",
+                *(table(actions) if actions else ["The invariant is violated without any fault or action."]),
+                "",
+                sep="\n",
+            )
+            print(describe.summary_line(shrink.run), *describe.detail_lines(shrink.run), sep="\n    ")
+            shrink.export(executor, str(self.output))
+        except KeyboardInterrupt:
+            shrink.stopped = "interrupted"
+            raise
+        if shrink.exported is None:
+            print(shrink.export_error)
+        else:
+            self._write(shrink.exported, shrink.run.directory)
+        return ExitCode.OK
+
+    def _print_attempt(self, attempt: Attempt) -> None:
+        shrink, subset, tries = self.shrink, f"{attempt.actions} of {self.actions}", len(attempt.verdicts)
+        if attempt.violated:
+            on_try = f", on try {tries} of {shrink.tries}" if shrink.tries > 1 else ""
+            directory = "" if shrink.run is None else f"  {shrink.run.directory}"
+            print(f"{subset} violate it{on_try}, after {shrink.runs} runs{directory}", flush=True)
+        elif not shrink.spec.simulated:
+            verdicts = ", ".join(attempt.verdicts)
+            print(f"{subset} do not violate it in {_runs(tries)} ({verdicts}), after {shrink.runs} runs", flush=True)
+
+    def _write(self, spec: RunSpec, minimal_run: Path | None) -> None:
+        from kcontroller_chaos.search import describe
+
+        try:
+            self.output.write_text(spec.campaign, encoding="utf-8")
+        except OSError as error:
+            hint = f"you can still replay the minimal run, {minimal_run}"
+            raise EnvironmentFailure(
+                f"cannot be written: {error.strerror}", where=str(self.output), hint=hint
+            ) from None
+        self.written = True
+        print(f"written: {self.output}")
+        for choice in (spec.assignment, *spec.selectors.values()):
+            if isinstance(choice, Mapping):  # only an edited run.json has options that its campaign lacks
+                print(f"    the run's options for {choice['name']!r} have no flag: add them to [cluster] in the file")
+                return
+        self.run_command = describe.run_command(spec)
+        print(f"    to run it: {self.run_command}")
+        if not describe.flags(spec):
+            print(f"    as a test: {describe.command_line(spec, 'pytest', spec.file, f'--kc-backend={spec.backend}')}")
+
+    def document(self) -> dict[str, Any]:
+        from pytest_kcontroller.cli.campaigns.documents import run_document
+
+        shrink = self.shrink
+        return {
+            "directory": str(self.directory),
+            "backend": shrink.spec.backend,
+            "invariant": shrink.invariant,
+            "actions": self.actions,
+            "plays": shrink.tries,
+            "tried": [asdict(attempt) for attempt in shrink.attempts],
+            "stopped": shrink.stopped or None,
+            "left": None if shrink.schedule is None else shrink.schedule.actions,
+            "run": None if shrink.run is None else run_document(shrink.run),
+            "written": str(self.output) if self.written else None,
+            "not_written": shrink.export_error or None,
+            "again": self.run_command,
+        }
+
+
+def _runs(count: int) -> str:
+    return "one run" if count == 1 else f"{count} runs"

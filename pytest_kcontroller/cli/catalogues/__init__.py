@@ -1,0 +1,1 @@
+"""Commands that list and try out faults, invariants, mutants and plugins."""

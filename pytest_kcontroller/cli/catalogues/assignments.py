@@ -1,0 +1,25 @@
+"""`kcontroller assignments`: lists the replica assignment strategies."""
+
+from __future__ import annotations
+
+import argparse
+
+from pytest_kcontroller.cli.catalogues import entries as listing
+
+HELP = "list the replica assignment strategies, with options and examples"
+
+FOOTER = "A cluster uses one strategy; the default is striped."
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    examples = ["kcontroller assignments", "kcontroller assignments rack-aware"]
+    listing.add_arguments(parser, examples=examples)
+
+
+def run(args: argparse.Namespace) -> int:
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    entries = listing.plugin_entries(
+        load_plugins(args.plugin).assignments, lambda _, choice: f"[cluster]\nassignment = {choice}\n"
+    )
+    return listing.show("assignments", entries, args, footer=FOOTER)

@@ -1,0 +1,67 @@
+"""`kcontroller faults`: lists the faults that a campaign can inject."""
+
+from __future__ import annotations
+
+import argparse
+from typing import TYPE_CHECKING, Any
+
+from pytest_kcontroller.cli.catalogues import entries as listing
+from pytest_kcontroller.cli.catalogues.entries import Entry
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.catalogue.key import Key
+    from kcontroller_chaos.catalogue.kind import Kind
+
+HELP = "list the faults, with modes, keys and examples"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    examples = ["kcontroller faults", "kcontroller faults session_expiry  # one fault, with all its keys"]
+    listing.add_arguments(parser, examples=examples)
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.catalogue import load_catalogue
+    from kcontroller_chaos.catalogue.placement import TARGETS
+
+    footer = f"Targets: {', '.join(TARGETS)}.\nFor all keys of a fault: kcontroller faults NAME"
+    entries = [_entry(kind) for kind in load_catalogue(args.plugin).kinds.values()]
+    return listing.show("faults", entries, args, footer=footer)
+
+
+def _entry(kind: Kind) -> Entry:
+    from kcontroller_chaos.catalogue.placement import FAULT_KEYS, TARGETS
+
+    common = [
+        key for key in FAULT_KEYS if key.name != "kind" and (kind.modes or kind.former_modes or key.name != "mode")
+    ]
+    modes = [
+        (f"mode {mode}", text + (" (the default)" if mode == kind.modes[0] else ""))
+        for mode, text in kind.mode_help.items()
+    ]
+    former = {mode: f"alias of the fault {one.kind}" for mode, one in kind.former_modes.items()}
+    return Entry(
+        name=kind.name,
+        description=kind.summary,
+        facts=(*modes, *((f"key {key.name}", _describe_key(key)) for key in kind.keys)),
+        details=(*((f"key {key.name}", _describe_key(key)) for key in common), ("plugin", kind.plugin)),
+        example=kind.example,
+        data={
+            "modes": kind.mode_help | former,
+            "targets": list(TARGETS),
+            "keys": [_record(key) for key in (*common, *kind.keys)],
+            "plugin": kind.plugin,
+        },
+    )
+
+
+def _describe_key(key: Key) -> str:
+    unit = f", {key.unit}" if key.unit else ""
+    default = "" if key.default is None else f", default {key.default}"
+    choices = f": {', '.join(key.choices)}" if key.choices else ""
+    return f"{key.help}{choices} ({key.type}{unit}{default})"
+
+
+def _record(key: Key) -> dict[str, Any]:
+    fields = {"name": key.name, "type": key.type, "unit": key.unit, "default": key.default}
+    return {**fields, "choices": list(key.choices), "help": key.help}

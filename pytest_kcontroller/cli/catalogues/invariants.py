@@ -1,0 +1,84 @@
+"""`kcontroller invariants`: lists the invariants and their sources."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
+
+from pytest_kcontroller.cli.catalogues import entries as listing
+from pytest_kcontroller.cli.catalogues.entries import Entry
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.invariants import Invariant
+
+HELP = "list the invariants, with kind (safety or liveness) and source"
+
+FOOTER = """\
+Safety invariants must hold at all times; ZooKeeper's transaction log is the evidence.
+Liveness invariants must hold once the last fault is healed.
+All are checked after every campaign run and by kcluster.check(), except that names with underscores
+apply only if a campaign's [[invariants]] or a plugin adds them.
+To see how to check one on a stored run: kcontroller invariants NAME"""
+
+_ZNODE_PLUGIN = "kcontroller_chaos.znode_invariants"
+EXAMPLE = """\
+from pathlib import Path
+from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.history.read import read_history
+
+verdict = load_catalogue({plugins}).invariant("{name}").check(read_history(Path("runs/smoke/RUN-ID/history")))
+"""
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    examples = ["kcontroller invariants", "kcontroller invariants leader-in-isr"]
+    listing.add_arguments(parser, examples=examples)
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.catalogue import load_catalogue
+
+    catalogue = load_catalogue(args.plugin)
+    entries = [_entry(one, catalogue.plugin_of[one.name], args.plugin) for one in catalogue.invariants]
+    entries += _kinds()
+    if args.name is not None and all(entry.name != args.name for entry in entries):
+        args.name = _kind_of(args.name)
+    return listing.show("invariants", entries, args, footer=FOOTER, examples_in_list=False)
+
+
+def _kind_of(name: str) -> str:
+    """Maps a name in a verdict, such as `one-believer(/my/leader)`, to its `[[invariants]]` kind, `one_owner`."""
+    from kcontroller_chaos.znode_invariants import KINDS
+
+    kinds = {one.rule: kind for kind, classes in KINDS.items() for one in classes}
+    return kinds.get(name.partition("(")[0], name)
+
+
+def _kinds() -> Iterator[Entry]:
+    """Yields the kinds that `[[invariants]]` accepts."""
+    from kcontroller_chaos.catalogue.invariants import keys_of
+    from kcontroller_chaos.catalogue.key import REQUIRED
+    from kcontroller_chaos.catalogue.kind import docstring_summary
+    from kcontroller_chaos.znode_invariants import EXAMPLES, KINDS
+
+    for kind, classes in KINDS.items():
+        keys = ", ".join(f"{key.name} (required)" if key.default is REQUIRED else key.name for key in keys_of(kind))
+        holds = "; ".join(one.expected for one in classes)
+        yield Entry(
+            name=kind,
+            description=" ".join(docstring_summary(one) for one in classes),
+            facts=(("kind", classes[0].kind), ("must hold", holds), ("source", classes[0].source), ("keys", keys)),
+            example=EXAMPLES[kind],
+            data={"kind": classes[0].kind, "expected": holds, "source": classes[0].source, "plugin": _ZNODE_PLUGIN},
+        )
+
+
+def _entry(one: Invariant, plugin: str, requested: Sequence[str]) -> Entry:
+    return Entry(
+        name=one.name,
+        description=one.summary,
+        facts=(("kind", one.kind), ("must hold", one.expected), ("source", one.source), ("plugin", plugin)),
+        example=EXAMPLE.format(name=one.name, plugins=repr([plugin]) if plugin in requested else ""),
+        data={"kind": one.kind, "expected": one.expected, "source": one.source, "plugin": plugin},
+    )

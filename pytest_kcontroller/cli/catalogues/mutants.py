@@ -1,0 +1,55 @@
+"""`kcontroller mutants`: lists known bugs that can be reintroduced to check that a campaign finds them."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from pytest_kcontroller.cli.catalogues import entries as listing
+from pytest_kcontroller.cli.catalogues.entries import Entry
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.plugin.manager import Offers
+    from pytest_kcontroller.seams import Mutant
+
+HELP = "list the known bugs that --mutant reintroduces, and the invariants they break"
+
+FOOTER = """\
+A mutant replaces functions (seams) in the nodes; the run records how often that changed their behaviour.
+Found: an invariant was violated. Survived: its code ran without a violation. Not reached: its code never ran."""
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    listing.add_arguments(parser, examples=["kcontroller mutants", "kcontroller mutants KAFKA-7235"])
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.catalogue.loading import MUTANTS
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    offers = load_plugins((*args.plugin, MUTANTS)).mutants
+    entries = [_entry(offers.get(name), offers, args.plugin) for name in offers.names]
+    return listing.show("mutants", entries, args, footer=FOOTER, examples_in_list=False)
+
+
+def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> Entry:
+    plugin, breaks = offers.plugin_of(mutant.name), ", ".join(mutant.breaks)
+    option = f" --plugin {plugin}" if plugin in requested else ""
+    seams = [seam for seam, _ in mutant.replacements]
+    if mutant.kafkas:
+        breaks = f"{breaks} (Kafka 3.9 has this bug; see kafka_compat)"
+    facts = [("replaces", ", ".join(seams)), ("source", mutant.source), ("plugin", plugin)]
+    return Entry(
+        name=mutant.name,
+        description=mutant.description,
+        facts=(*([("breaks", breaks)] if breaks else []), *facts),
+        example=f"kcontroller hunt chaos/campaigns/explore.toml{option} --mutant {mutant.name}\n",
+        data={
+            "breaks": list(mutant.breaks),
+            "replaces": seams,
+            "source": mutant.source,
+            "plugin": plugin,
+            "kafkas": mutant.kafkas,
+        },
+    )

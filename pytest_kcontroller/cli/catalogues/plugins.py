@@ -1,0 +1,61 @@
+"""`kcontroller plugins list`: lists each discovered plugin, what it provides, and why it is broken, if it is."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+from typing import TYPE_CHECKING
+
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.text import labelled
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.plugin.survey import FoundPlugin
+
+HELP = "list the discovered plugins, and diagnose broken ones"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
+    text = "list all plugins: built-in, installed (entry point group kcontroller) and given with --plugin"
+    listing = verbs.add_parser("list", help=text, description=text)
+    arguments.add_plugin(listing)
+    arguments.add_json(listing)
+    arguments.add_epilog(
+        listing,
+        examples=["kcontroller plugins list", "kcontroller plugins list --plugin my_package.selectors"],
+        statuses="0 all plugins are usable, 2 at least one is broken (all are still listed)",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.catalogue.loading import BUILTIN_PLUGINS, MUTANTS, offers
+    from pytest_kcontroller.errors import ExitCode
+    from pytest_kcontroller.plugin.survey import survey
+
+    found = survey(args.plugin, builtin=(*BUILTIN_PLUGINS, MUTANTS), more=offers)
+    broken = sum(bool(plugin.problem) for plugin in found)
+    if args.json:
+        print_json({"plugins": [_record(plugin) for plugin in found], "broken": broken})
+    else:
+        print("\n\n".join(_text(plugin) for plugin in found))
+        print(f"\n{len(found)} plugins, {broken} broken")
+    return ExitCode.USAGE if broken else ExitCode.OK
+
+
+def _record(plugin: FoundPlugin) -> dict[str, object]:
+    offers = [{"kind": kind, "name": name} for kind, name in plugin.offers]
+    return {**dataclasses.asdict(plugin), "offers": offers}
+
+
+def _text(plugin: FoundPlugin) -> str:
+    from pytest_kcontroller.model.text import printable
+
+    rows = [("found as", plugin.origin)]
+    rows += [("hook", hook) for hook in plugin.hooks]
+    rows += [("offers", f"{kind} {name}") for kind, name in plugin.offers]
+    if plugin.problem:
+        rows.append(("BROKEN", plugin.problem))
+    rows = [(label, printable(text)) for label, text in rows]
+    return "\n".join([printable(plugin.name), *labelled(rows, indent="    ")])

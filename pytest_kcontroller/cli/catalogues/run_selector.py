@@ -1,0 +1,148 @@
+"""`kcontroller run-selector NAME VIEW.json`: calls a leader selector once, without a cluster."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import traceback
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.text import labelled
+from pytest_kcontroller.errors import ExitCode, UsageError
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.hookspecs import LeaderSelector
+    from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+
+HELP = "call a leader selector for one partition, without a cluster"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("name", metavar="NAME", help="a leader selector; kcontroller selectors lists them")
+    parser.add_argument(
+        "view", type=Path, metavar="VIEW.json", help="file that describes the partition and brokers (docs/cli.md)"
+    )
+    parser.add_argument("--reason", default="offline", help="election reason (default: %(default)s)")
+    arguments.add_plugin(parser)
+    parser.add_argument(
+        "--option",
+        action="append",
+        default=[],
+        metavar="KEY=VALUE",
+        help="a selector option; VALUE is JSON or a plain string; may be repeated",
+    )
+    parser.add_argument(
+        "--limit-s", type=arguments.seconds, metavar="S", help="selector timeout, like plugin_limit_s (default: 1)"
+    )
+    arguments.add_json(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller run-selector offline docs/examples/view.json",
+            "kcontroller run-selector rack-sticky view.json --plugin my_selectors --option weight=0.3",
+        ],
+        statuses="0 the controller would accept the result, 1 it would reject it, 2 invalid name, option or view",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from pytest_kcontroller.cli.catalogues.view_file import load_view
+    from pytest_kcontroller.model.election import ElectionReason
+    from pytest_kcontroller.model.suggestions import nearest
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    reasons = [reason.value for reason in ElectionReason]
+    if args.reason not in reasons:
+        raise UsageError(
+            f"unknown election reason {args.reason!r}", where="--reason", hint=nearest(args.reason, reasons)
+        )
+    reason = ElectionReason(args.reason)
+    plugins = load_plugins(args.plugin)
+    plugin = None if args.name not in plugins.selectors.names else plugins.selectors.plugin_of(args.name)
+    options = dict(arguments.key_value(pair, "--option", "for example weight=0.3") for pair in args.option)
+    selector = plugins.selectors.make({**options, "name": args.name})
+    view = load_view(args.view)
+    choice, rejection = _call(selector, view, reason, args.limit_s)
+    builtin = plugins.selectors_for({})[reason]
+    fallback = None if rejection is None else builtin.select(view, reason)
+    record = {
+        "selector": args.name,
+        "plugin": plugin,
+        "reason": reason.value,
+        "partition": str(view),
+        "answer": _result(choice),
+        "rejected": rejection,
+        "instead": None if rejection is None else {"selector": builtin.name, "answer": _result(fallback)},
+    }
+    if args.json:
+        print_json(record)
+    else:
+        print("\n".join(_text(record)))
+    return ExitCode.OK if rejection is None else ExitCode.VIOLATED
+
+
+def _call(
+    selector: LeaderSelector, view: PartitionView, reason: ElectionReason, limit_s: float | None
+) -> tuple[object, str | None]:
+    """Calls the selector as the controller does. Returns its result, and the reason for rejecting it or None."""
+    from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
+    from pytest_kcontroller.controller.decide.leader import rejection_reason
+    from pytest_kcontroller.model.text import safe_repr
+    from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
+    from pytest_kcontroller.runtime.scale import scale_timeout
+
+    limit_s = scale_timeout(limit_s or LIMIT_S)
+    try:
+        choice = call_with_timeout(limit_s, lambda: IsolatedSelector(selector).select(view, reason))
+    except CallTimeoutError as timeout:
+        return None, str(timeout)
+    except (Exception, SystemExit) as error:  # noqa: BLE001 - a plugin may raise anything
+        raised = error.__cause__ or error if isinstance(error, ContainedError) else error
+        if os.environ.get("KCONTROLLER_DEBUG") == "1":
+            traceback.print_exception(raised)
+        frame = traceback.extract_tb(raised.__traceback__)[-1]
+        return None, f"the selector raised {safe_repr(raised)} at {frame.filename}:{frame.lineno}"
+    return choice, None if choice is None else rejection_reason(choice, view, reason)
+
+
+def _result(choice: LeaderChoice | object | None) -> Any:
+    """Returns the selector's result as JSON. A malformed result is shown as its repr."""
+    from pytest_kcontroller.model.election import LeaderChoice
+
+    if not isinstance(choice, LeaderChoice) or not choice.names_brokers:
+        return None if choice is None else repr(choice)
+    recipients = None if choice.recipients is None else list(choice.recipients)
+    return {"leader": choice.leader, "isr": list(choice.isr), "recipients": recipients}
+
+
+def _text(record: dict[str, Any]) -> list[str]:
+    head = f"{record['selector']} on {record['partition']}, reason {record['reason']}:"
+    if record["rejected"] is None:
+        return [head, *labelled(_rows(record["answer"]), indent="  ")]
+    fallback = record["instead"]
+    rows = [] if record["answer"] is None else _rows(record["answer"])
+    lines = [head, *labelled([*rows, ("rejected", record["rejected"])], indent="  ")]
+    lines += [
+        f"The controller records selector.bad-answer and falls back to the built-in selector {fallback['selector']}:"
+    ]
+    return [*lines, *labelled(_rows(fallback["answer"]), indent="  ")]
+
+
+def _rows(result: Any) -> list[tuple[str, str]]:
+    if result is None:
+        return [("leader", "none: the partition is unchanged")]
+    if isinstance(result, str):
+        return [("result", result)]
+    recipients = result["recipients"]
+    return [
+        ("leader", str(result["leader"])),
+        ("ISR", _ids(result["isr"])),
+        ("recipients", "the default for this reason" if recipients is None else _ids(recipients)),
+    ]
+
+
+def _ids(brokers: list[int]) -> str:
+    return ", ".join(map(str, brokers)) or "none"

@@ -1,0 +1,120 @@
+"""Reads the JSON file from which `kcontroller run-selector` builds a PartitionView."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from types import MappingProxyType
+from typing import Any, NoReturn
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, PartitionView
+from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text_files import parse_json, read_text
+
+_ABSENT: Any = object()
+
+
+def load_view(path: Path) -> PartitionView:
+    """Reads a view file (docs/cli.md). Raises UsageError naming the invalid key."""
+    top = _Table(str(path), "", parse_json(read_text(path), path))
+    assignment = top.table("assignment")
+    brokers = [_broker(broker) for broker in top.tables("brokers")]
+    view = PartitionView(
+        topic=top.take("topic", str, "topic"),
+        partition=top.take("partition", int, 0, minimum=0),
+        assignment=Assignment(assignment.ids("replicas"), assignment.ids("adding", ()), assignment.ids("removing", ())),
+        leader=top.take("leader", int, NO_LEADER, minimum=NO_LEADER),
+        isr=top.ids("isr"),
+        leader_epoch=top.take("leader_epoch", int, 0, minimum=0),
+        partition_epoch=top.take("partition_epoch", int, 0, minimum=0),
+        controller_epoch=top.take("controller_epoch", int, 1, minimum=0),
+        unclean_allowed=top.take("unclean_allowed", bool, False),
+        brokers=BrokerTable(
+            MappingProxyType({broker.id: broker for broker, _ in brokers}),
+            MappingProxyType({broker.id: leaders for broker, leaders in brokers}),
+        ),
+    )
+    assignment.reject_unknown_keys()
+    top.reject_unknown_keys()
+    ids: set[int] = set()
+    for number, (broker, _) in enumerate(brokers):
+        if broker.id in ids:
+            top.fail(f"brokers[{number}].id", f"duplicate broker id {broker.id}", "list each broker once")
+        ids.add(broker.id)
+    return view
+
+
+def _broker(table: _Table) -> tuple[BrokerView, int]:
+    view = BrokerView(
+        id=table.take("id", int, minimum=0),
+        shutting_down=table.take("shutting_down", bool, False),
+        rack=table.take("rack", str, None),
+    )
+    leaders = table.take("leaders", int, 0, minimum=0)
+    table.reject_unknown_keys()
+    return view, leaders
+
+
+class _Table:
+    """Reads and validates one JSON object. `at` is its key path in the file."""
+
+    def __init__(self, file: str, at: str, value: object) -> None:
+        self._file, self._at = file, at
+        self._taken: list[str] = []
+        if not isinstance(value, dict):
+            self.fail("", f"{json.dumps(value)} is not an object", "write { ... }")
+        self._value: Mapping[str, Any] = value
+
+    def take(self, key: str, kind: type, default: Any = _ABSENT, *, minimum: int | None = None) -> Any:
+        value = self._get(key, default)
+        if value is default:
+            return value
+        self._check_type(key, value, kind)
+        if minimum is not None and value < minimum:
+            self.fail(key, f"{value} is less than {minimum}", "")
+        return value
+
+    def ids(self, key: str, default: Any = _ABSENT) -> tuple[int, ...]:
+        value = self._get(key, default)
+        if not isinstance(value, list | tuple):
+            self.fail(key, f"{json.dumps(value)} is not a list of broker ids", "for example [0, 1, 2]")
+        for number, broker in enumerate(value):
+            self._check_type(f"{key}[{number}]", broker, int)
+        return tuple(value)
+
+    def table(self, key: str) -> _Table:
+        return _Table(self._file, self._path(key), self._get(key, _ABSENT))
+
+    def tables(self, key: str) -> list[_Table]:
+        value = self._get(key, _ABSENT)
+        if not isinstance(value, list):
+            self.fail(key, f"{json.dumps(value)} is not a list of brokers", 'for example [{"id": 0}, {"id": 1}]')
+        return [_Table(self._file, self._path(f"{key}[{number}]"), each) for number, each in enumerate(value)]
+
+    def reject_unknown_keys(self) -> None:
+        """Raises UsageError for a key that has not been read."""
+        for key in self._value:
+            if key not in self._taken:
+                self.fail(key, "unknown key", nearest(key, self._taken))
+
+    def fail(self, key: str, problem: str, hint: str) -> NoReturn:
+        path = self._path(key) if key else self._at
+        raise UsageError(problem, where=f"{self._file}: `{path}`" if path else self._file, hint=hint)
+
+    def _get(self, key: str, default: Any) -> Any:
+        self._taken.append(key)
+        value = self._value.get(key, default)
+        if value is _ABSENT:
+            self.fail(key, "the key is missing", "")
+        return value
+
+    def _check_type(self, key: str, value: object, kind: type) -> None:
+        if not isinstance(value, kind) or (isinstance(value, bool) and kind is not bool):
+            expected = {int: "an integer", str: "a string", bool: "true or false"}[kind]
+            self.fail(key, f"{json.dumps(value)} is not {expected}", "")
+
+    def _path(self, key: str) -> str:
+        return f"{self._at}.{key}" if self._at else key

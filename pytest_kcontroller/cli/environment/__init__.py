@@ -1,0 +1,1 @@
+"""Commands that check and clean up this machine, or start a cluster or node on it."""

@@ -1,0 +1,111 @@
+"""`kcontroller doctor`: reports which dependencies are installed, which features work, and how to fix the rest."""
+
+from __future__ import annotations
+
+import argparse
+import dataclasses
+import platform
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from kcontroller_chaos.backends import BACKENDS, DEFAULT, backend
+from pytest_kcontroller import __version__
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import print_json
+from pytest_kcontroller.cli.output.text import columns, labelled
+from pytest_kcontroller.compat.aliases import with_former_keys
+from pytest_kcontroller.errors import ExitCode
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.cli.environment.probes import Finding
+
+HELP = "check the dependencies, and show how to install missing ones"
+
+
+@dataclass(frozen=True, slots=True)
+class Feature:
+    """A feature and the names of the probes that it depends on."""
+
+    name: str
+    needs: tuple[str, ...]
+    required: bool = False
+    """Whether `doctor` fails if this feature is unavailable."""
+
+
+CLUSTER_NEEDS = backend(DEFAULT).needs
+HOST_NEEDS = tuple(need for need in CLUSTER_NEEDS if need not in ("java", "zookeeper"))
+FEATURES = (
+    *(Feature(f"backend {each.name}", each.needs, required=each.name == DEFAULT) for each in BACKENDS),
+    Feature("fixtures kcluster, zookeeper, zk", CLUSTER_NEEDS, required=True),
+    Feature("fixture toxiproxy", ("proxies", "toxiproxy client")),
+    Feature("campaigns", CLUSTER_NEEDS, required=True),
+    Feature("report", ("java", "spark", "jinja2", "matplotlib")),
+    Feature("fixture kafka_release", ("java", "kafka", "temporary")),
+    Feature("ZooKeeper in a container", ("docker client", "docker engine", *HOST_NEEDS)),
+)
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    arguments.add_json(parser)
+    parser.add_argument(
+        "--kafka",
+        metavar="VERSION",
+        help="also download this Apache Kafka release with Maven, and start a broker",
+    )
+    arguments.add_epilog(
+        parser,
+        examples=["kcontroller doctor", "kcontroller doctor --json", "kcontroller doctor --kafka 3.9.1"],
+        statuses="0 fixtures, campaigns and any --kafka release can run, 6 a required dependency is missing",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from pytest_kcontroller.cli.environment.probes import run_probes
+    from pytest_kcontroller.infra.kafka.releases import check_release
+
+    if args.kafka is not None:
+        check_release(args.kafka)
+    findings = {finding.name: finding for finding in run_probes(args.kafka)}
+    ready = all(not _missing(feature, findings) for feature in FEATURES if feature.required)
+    ready = ready and findings.get(f"kafka {args.kafka}", findings["python"]).status != "missing"
+    if args.json:
+        print_json(_record(findings, ready))
+    else:
+        print("\n".join(_text(findings, ready)))
+    return ExitCode.OK if ready else ExitCode.ENVIRONMENT
+
+
+def _missing(feature: Feature, findings: Mapping[str, Finding]) -> list[Finding]:
+    return [findings[name] for name in feature.needs if findings[name].status == "missing"]
+
+
+def _record(findings: Mapping[str, Finding], ready: bool) -> dict[str, object]:
+    features = [
+        {
+            "name": feature.name,
+            "ready": not (missing := _missing(feature, findings)),
+            "lacks": [f.name for f in missing],
+        }
+        for feature in FEATURES
+    ]
+    found = [with_former_keys("doctor", dataclasses.asdict(finding)) for finding in findings.values()]
+    return {"version": __version__, "ready": ready, "findings": found, "features": features}
+
+
+def _text(findings: Mapping[str, Finding], ready: bool) -> list[str]:
+    system = f"Python {platform.python_version()} on {platform.system()} {platform.machine()}"
+    lines = [f"pytest-kcontroller {__version__}, {system}", "", "Dependencies:"]
+    width = max(map(len, findings)) + 8
+    lines += labelled([(f"{f.status:<8}{f.name}".ljust(width), f.found) for f in findings.values()], indent="  ")
+    lines += ["", "Features:"]
+    rows = []
+    for feature in FEATURES:
+        missing = ", ".join(finding.name for finding in _missing(feature, findings))
+        rows.append(("not yet" if missing else "ready", feature.name, f"missing: {missing}" if missing else ""))
+    lines += columns(rows, indent="  ")
+    fixes = [(finding.name, finding.how) for finding in findings.values() if finding.how]
+    if fixes:
+        lines += ["", "To fix:", *labelled(fixes, indent="  ")]
+    conclusion = "Fixtures and campaigns can run here." if ready else "Fixtures and campaigns cannot run here yet."
+    return [*lines, "", conclusion]

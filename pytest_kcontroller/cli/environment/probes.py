@@ -1,0 +1,298 @@
+"""The probes of `kcontroller doctor`. Each one exercises a dependency, and a failing probe does not affect the others."""
+
+from __future__ import annotations
+
+import asyncio
+import importlib.metadata
+import importlib.util
+import os
+import resource
+import shutil
+import socket
+import sys
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hint
+from pytest_kcontroller.runtime.platforms import usable_cpus
+
+OK, MISSING, NOTE = "ok", "missing", "note"
+"""`note` means not ideal, but everything still works."""
+
+MIN_DESCRIPTORS = 256
+"""A nine-node cluster has 90 proxies in one process, each with a listener and two sockets per connection."""
+MIN_DISK_MB = 200
+
+
+@dataclass(frozen=True, slots=True)
+class Finding:
+    """The result of a probe. `found` describes it, and `how` says how to fix or improve it."""
+
+    name: str
+    status: str
+    found: str
+    how: str = ""
+
+
+def run_probes(release: str | None = None) -> list[Finding]:
+    """Runs all probes in parallel. Returns findings in the order of `PROBES`, then one for the Kafka `release`, if
+    given.
+    """
+    probes = dict(PROBES)
+    if release is not None:
+        probes[f"kafka {release}"] = partial(_kafka_release, release=release)
+    with ThreadPoolExecutor(len(probes)) as threads:
+        return list(threads.map(_safely, probes.items()))
+
+
+def _safely(probe: tuple[str, Callable[[str], Finding]]) -> Finding:
+    name, work = probe
+    try:
+        return work(name)
+    except (UsageError, EnvironmentFailure) as error:
+        where = f"{error.where}: " if error.where else ""
+        return Finding(name, MISSING, f"{where}{error.what}", error.hint)
+    except Exception as error:  # noqa: BLE001 - the other probes must still be reported
+        return Finding(name, MISSING, f"the check failed: {error!r}")
+
+
+def _python(name: str) -> Finding:
+    return Finding(name, OK, f"{sys.version.split()[0]} at {sys.executable}")
+
+
+def _java(name: str) -> Finding:
+    from pytest_kcontroller.infra.jvm.java import find_java, java_source, java_version
+
+    java = find_java()
+    return Finding(name, OK, f"{java_version()} at {java} ({java_source(java)})")
+
+
+def _zookeeper(name: str) -> Finding:
+    from pytest_kcontroller.infra.jvm.java import (
+        ZOOKEEPER_HOME,
+        check_zookeeper_version,
+        zookeeper_classpath,
+        zookeeper_version,
+    )
+
+    home, classpath = os.environ.get(ZOOKEEPER_HOME), zookeeper_classpath()
+    folder = Path(classpath.partition(":")[0]).parent
+    source = f"${ZOOKEEPER_HOME}" if home else "from pyspark" if "pyspark" in folder.parts else "from the system"
+    version = zookeeper_version()
+    try:
+        check_zookeeper_version(version)
+    except EnvironmentFailure as error:
+        return Finding(name, MISSING, f"jars in {folder} ({source}): {error.what}", error.hint)
+    return Finding(name, OK, f"jars of version {version} in {folder} ({source})")
+
+
+def _proxies(name: str) -> Finding:
+    """Checks the toxiproxy server that the links between nodes pass through."""
+    from pytest_kcontroller.infra.proxy.server import missing_packages, version_of
+    from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, configured_server
+
+    try:
+        choice = configured_server()
+    except UsageError as error:
+        return Finding(name, MISSING, error.what, f"correct ${CHOICE_VARIABLE}, or unset it")
+    if missing := missing_packages(choice):
+        return _not_installed(name, missing, "toxiproxy")
+    if choice.kind == "url":
+        return _external_server(name, choice.location)
+    if choice.kind == "path" and shutil.which(choice.location) is None:
+        how = f"install it, or set ${CHOICE_VARIABLE} to embedded, or unset it"
+        return Finding(name, MISSING, f"{choice.location} is not on PATH (${CHOICE_VARIABLE})", how)
+    if choice.kind == "path":
+        return Finding(name, OK, f"toxiproxy-server {version_of(choice.location)} at {choice.location} (on PATH)")
+    if choice.kind == "container":
+        return Finding(name, OK, f"toxiproxy in a container from image {choice.location} (${CHOICE_VARIABLE})")
+    real = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
+    suffix = f"; the conformance tests use {real} ({version_of(real)})" if real else "; no real toxiproxy is needed"
+    return Finding(name, OK, f"the embedded toxiproxy, aiohttp {_version('aiohttp')}{suffix}")
+
+
+def _external_server(name: str, url: str) -> Finding:
+    from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
+
+    client = ToxiproxyClient(url)
+    try:
+        version = client.call("GET", "/version")["version"]
+        return Finding(name, OK, f"toxiproxy {version} at {client.display_url} (set by an environment variable)")
+    except EnvironmentFailure as error:
+        how = "start it, or unset KCONTROLLER_TOXIPROXY_URL and KCONTROLLER_TOXIPROXY to use one server per cluster"
+        return Finding(name, MISSING, error.what, how)
+    finally:
+        client.close()
+
+
+def _docker_engine(name: str) -> Finding:
+    from pytest_kcontroller.infra.docker.containers import engine, engine_url
+
+    if importlib.util.find_spec("docker") is None:
+        return Finding(name, MISSING, "not checked: the docker client is missing")
+    with engine() as client:
+        return Finding(name, OK, f"{client.version()['Version']} at {engine_url()}")
+
+
+def _kafka(name: str) -> Finding:
+    """Reports the installed Kafka releases, and whether Maven can download others."""
+    from pytest_kcontroller.infra.kafka.jars import JARS_VARIABLE, KafkaJarPaths, find_maven
+
+    paths = KafkaJarPaths.of()
+    installed = ", ".join(paths.installed())
+    if paths.jars is not None:
+        return Finding(name, OK, f"releases in {paths.jars} (${JARS_VARIABLE}): {installed or 'none'}")
+    if installed and shutil.which("mvn") is None:
+        return Finding(name, OK, f"releases in {paths.cache}: {installed}; install Maven to download others")
+    return Finding(name, OK, f"Maven at {find_maven()}; releases in {paths.cache}: {installed or 'none yet'}")
+
+
+def _kafka_release(name: str, release: str) -> Finding:
+    from pytest_kcontroller.infra.kafka.smoke_test import try_release
+
+    seconds, jars = asyncio.run(try_release(release))
+    return Finding(name, OK, f"a broker registered and became controller after {seconds:.1f} s; its jars are in {jars}")
+
+
+def _spark(name: str) -> Finding:
+    """Spark can need a different Java version than ZooKeeper."""
+    from pytest_kcontroller.infra.jvm.java import find_java, java_version, spark_requirement
+
+    found = _package(name, module="pyspark", distribution="pyspark", extra="reports")
+    if found.status != OK:
+        return found
+    try:
+        default_java = find_java()
+    except (UsageError, EnvironmentFailure):  # the Java probe reports this
+        return found
+    java = find_java(spark_requirement())
+    return (
+        found if java == default_java else Finding(name, OK, f"{found.found}, with Java {java_version(java)} at {java}")
+    )
+
+
+def _loopback(name: str) -> Finding:
+    """Each link needs its own address in 127.1.0.0/16 or 127.2.0.0/16. Systems other than Linux have only 127.0.0.1."""
+    for address in ("127.1.1.1", "127.2.1.250"):
+        try:
+            with socket.create_server((address, 0)):
+                pass
+        except OSError as error:
+            text = f"cannot listen on {address}: {error.strerror}"
+            return Finding(name, MISSING, text, f"ip addr add {address}/8 dev lo, or use Linux")
+    return Finding(name, OK, "servers can listen on 127.1.1.1 and 127.2.1.250")
+
+
+def _descriptors(name: str) -> Finding:
+    limit, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
+    text = "no limit" if limit == resource.RLIM_INFINITY else f"{limit} per process"
+    if limit != resource.RLIM_INFINITY and limit < MIN_DESCRIPTORS:
+        return Finding(name, MISSING, f"{text}, at least {MIN_DESCRIPTORS} are needed", "ulimit -n 4096")
+    return Finding(name, OK, text)
+
+
+def _temporary(name: str) -> Finding:
+    """Creates a directory, a file and a Unix socket, as a node does."""
+    from pytest_kcontroller.cluster.hosts.local import short_temp_dir
+    from pytest_kcontroller.infra.supervision.directories import temporary_name
+
+    parent = short_temp_dir()
+    try:
+        directory = parent / temporary_name()
+        directory.mkdir(mode=0o700)
+        try:
+            (directory / "file").write_bytes(b"x")
+            with socket.socket(socket.AF_UNIX) as unix:
+                unix.bind(f"{directory}/socket")
+        finally:
+            shutil.rmtree(directory)
+    except OSError as error:
+        return Finding(name, MISSING, f"{parent}: {error}", "set TMPDIR to a writable directory")
+    free = shutil.disk_usage(parent).free // 2**20
+    if free < MIN_DISK_MB:
+        return Finding(
+            name, NOTE, f"{parent}, only {free} MiB free", "free some space, or set TMPDIR to another directory"
+        )
+    return Finding(name, OK, f"{parent}, {free} MiB free")
+
+
+def _plugins(name: str) -> Finding:
+    from pytest_kcontroller.plugin.manager import load_plugins
+
+    try:
+        plugins = load_plugins()
+    except UsageError as error:
+        return Finding(name, MISSING, error.what, "kcontroller plugins list")
+    return Finding(
+        name, OK, f"{len(plugins.selectors.names)} leader selectors, {len(plugins.assignments.names)} assignments"
+    )
+
+
+def _settings(name: str) -> Finding:
+    from pytest_kcontroller.infra.timing import VARIABLE, scaled
+
+    try:
+        return Finding(name, OK, f"every timeout is multiplied by {scaled(1):g} (${VARIABLE})")
+    except UsageError as error:
+        return Finding(name, MISSING, f"{error.where}: {error.what}", f"unset {VARIABLE}, or export {VARIABLE}=3")
+
+
+def _processors(name: str) -> Finding:
+    from pytest_kcontroller.infra.timing import VARIABLE
+
+    count = usable_cpus()
+    if count < 2 and not os.environ.get(VARIABLE):
+        return Finding(name, NOTE, f"{count}: clusters will start slowly", f"export {VARIABLE}=3")
+    return Finding(name, OK, f"{count}")
+
+
+def _leftovers(name: str) -> Finding:
+    from pytest_kcontroller.cli.environment.leftovers import survey
+
+    dead = [item for found in survey() for item in found.items if not item.kept]
+    if dead:
+        return Finding(name, NOTE, f"{len(dead)} from sessions that have exited", "kcontroller gc")
+    return Finding(name, OK, "none")
+
+
+def _package(name: str, *, module: str, distribution: str, extra: str) -> Finding:
+    if importlib.util.find_spec(module) is None:
+        return _not_installed(name, [distribution], extra)
+    return Finding(name, OK, f"{distribution} {_version(distribution)}")
+
+
+def _not_installed(name: str, packages: Sequence[str], extra: str) -> Finding:
+    verb = "is" if len(packages) == 1 else "are"
+    return Finding(name, MISSING, f"{' and '.join(packages)} {verb} not installed", install_hint(extra))
+
+
+def _version(distribution: str) -> str:
+    try:
+        return importlib.metadata.version(distribution)
+    except importlib.metadata.PackageNotFoundError:
+        return "of unknown version"
+
+
+PROBES: dict[str, Callable[[str], Finding]] = {
+    "python": _python,
+    "java": _java,
+    "zookeeper": _zookeeper,
+    "proxies": _proxies,
+    "toxiproxy client": partial(_package, module="toxiproxy", distribution="toxiproxy-python", extra="toxiproxy"),
+    "docker client": partial(_package, module="docker", distribution="docker", extra="docker"),
+    "docker engine": _docker_engine,
+    "kafka": _kafka,
+    "spark": _spark,
+    "jinja2": partial(_package, module="jinja2", distribution="jinja2", extra="reports"),
+    "matplotlib": partial(_package, module="matplotlib", distribution="matplotlib", extra="reports"),
+    "loopback": _loopback,
+    "descriptors": _descriptors,
+    "temporary": _temporary,
+    "plugins": _plugins,
+    "settings": _settings,
+    "processors": _processors,
+    "leftovers": _leftovers,
+}

@@ -1,0 +1,148 @@
+"""`kcontroller up`: runs a local cluster until Ctrl-C."""
+
+from __future__ import annotations
+
+import argparse
+import contextlib
+import re
+import sys
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.errors import ExitCode, StartError, UsageError
+from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
+from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
+
+if TYPE_CHECKING:
+    from pytest_kcontroller.cli.environment.live_cluster import Topic
+
+HELP = "start a local cluster; Ctrl-C stops it"
+
+_TOPIC = re.compile(r"([^:]*)(?::([0-9]{1,9})(?::([0-9]{1,9}))?)?")
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="number of nodes (default: %(default)s)")
+    parser.add_argument(
+        "--log-dirs", type=int, default=1, metavar="N", help="log directories per node (default: %(default)s)"
+    )
+    parser.add_argument(
+        "--session-timeout-ms",
+        type=int,
+        default=3000,
+        metavar="MS",
+        help="ZooKeeper session timeout that the nodes request (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--topic",
+        action="append",
+        default=[],
+        metavar="NAME[:PARTITIONS[:REPLICAS]]",
+        help="create this topic; both numbers default to 1; may be repeated",
+    )
+    arguments.add_zookeeper(parser)
+    parser.add_argument(
+        "--keep",
+        type=arguments.nonempty_path,
+        metavar="DIR",
+        help="keep histories and logs in this directory (default: delete them on exit)",
+    )
+    parser.add_argument("--json", action="store_true", help="print one line of JSON per event instead of text")
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller up",
+            "kcontroller up --nodes 5 --topic orders:6:3 --topic audit --session-timeout-ms 1000",
+        ],
+        statuses="130 after Ctrl-C or SIGTERM, 2 invalid option, 6 the cluster did not start or ZooKeeper exited",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.search.signals import run_interruptibly
+    from pytest_kcontroller.cli.environment.live_cluster import event_printer, run_cluster
+    from pytest_kcontroller.cli.output.json_output import stdout
+    from pytest_kcontroller.cli.output.streams import discard_output
+    from pytest_kcontroller.cluster.base import ClusterSettings
+    from pytest_kcontroller.infra.zookeeper.source import check_zookeeper, image_of
+
+    limits = {"nodes": MAX_NODES, "log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
+    for name, maximum in limits.items():
+        if not 1 <= (value := getattr(args, name)) <= maximum:
+            raise UsageError(f"must be 1 to {maximum}, not {value}", where=f"--{name.replace('_', '-')}")
+    topics = _topics(args.topic, args.nodes)
+    image = image_of(args.zookeeper, args.zookeeper_image, option="--zookeeper-image")
+    check_zookeeper(image)
+    settings = ClusterSettings(
+        nodes=args.nodes,
+        log_dirs=args.log_dirs,
+        session_timeout_ms=args.session_timeout_ms,
+        zookeeper_image=image,
+    )
+    emit = event_printer(as_json=args.json)
+    with _directory(args.keep) as directory:
+        try:
+            run_interruptibly(run_cluster(settings, directory, topics, emit), _print_stopping)
+        except KeyboardInterrupt:
+            pass
+        except StartError:
+            if args.keep is None:
+                print("kcontroller: the logs are deleted on exit; use --keep DIR to keep them", file=sys.stderr)
+            raise
+    files = "all files were removed" if args.keep is None else f"histories and logs are in {args.keep}"
+    try:
+        emit(f"stopped; {files}", "stopped", kept=None if args.keep is None else str(args.keep))
+    except OSError:  # a closed stdout must not change the exit status
+        discard_output(stdout())
+    return ExitCode.INTERRUPTED
+
+
+def _print_stopping() -> None:
+    with contextlib.suppress(OSError):  # stdout may be closed
+        print("stopping ...", flush=True)
+
+
+def _topics(texts: Sequence[str], nodes: int) -> list[Topic]:
+    from pytest_kcontroller.cli.environment.live_cluster import Topic
+    from pytest_kcontroller.cluster.admin.topics import MAX_PARTITIONS
+    from pytest_kcontroller.model.topic_names import RULE, topic_name_error
+
+    topics: list[Topic] = []
+    for text in texts:
+        if (match := _TOPIC.fullmatch(text)) is None:
+            raise UsageError(f"{text!r} is not NAME[:PARTITIONS[:REPLICAS]]", where="--topic", hint="orders:6:3")
+        if (problem := topic_name_error(match[1])) is not None:
+            raise UsageError(problem, where="--topic", hint=RULE)
+        topic = Topic(match[1], int(match[2] or 1), int(match[3] or 1))
+        if topic.partitions < 1 or topic.replicas < 1:
+            raise UsageError(f"{text!r} needs at least 1 partition and 1 replica", where="--topic")
+        if topic.partitions > MAX_PARTITIONS:
+            problem = f"{topic.partitions} partitions of {topic.name} are too many"
+            raise UsageError(problem, where="--topic", hint=f"use 1 to {MAX_PARTITIONS}")
+        if topic.replicas > nodes:
+            problem = f"{topic.replicas} replicas of {topic.name} do not fit on {nodes} nodes"
+            raise UsageError(problem, where="--topic", hint="start more nodes (--nodes), or use fewer replicas")
+        if topic.name in [other.name for other in topics]:
+            raise UsageError(f"duplicate topic {topic.name}", where="--topic")
+        topics.append(topic)
+    return topics
+
+
+@contextlib.contextmanager
+def _directory(keep: Path | None) -> Iterator[Path]:
+    from pytest_kcontroller.infra.supervision.directories import session_directory
+
+    if keep is None:
+        with session_directory() as directory:
+            yield directory
+        return
+    try:
+        keep.mkdir(parents=True, exist_ok=True)
+        has_files = any(keep.iterdir())
+    except OSError as error:
+        raise UsageError(f"{keep}: {error.strerror}", where="--keep") from None
+    if has_files:
+        raise UsageError(f"{keep} is not empty", where="--keep", hint="use a new or empty directory")
+    yield keep

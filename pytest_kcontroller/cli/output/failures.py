@@ -1,0 +1,52 @@
+"""Turns the exception that stopped a command into a message on stderr and an exit status."""
+
+from __future__ import annotations
+
+import os
+import sys
+import traceback
+from contextlib import suppress
+
+from pytest_kcontroller.cli.output.streams import discard_output
+from pytest_kcontroller.errors import ExitCode, KControllerError, write_failure
+from pytest_kcontroller.model.text import printable_lines, safe_repr
+
+
+def exit_status_of(error: BaseException) -> int:
+    """Returns the exit status of a command that raised `error`."""
+    match write_failure(error) or error:
+        case KControllerError() as known:
+            return known.exit_status
+        case KeyboardInterrupt():
+            return ExitCode.INTERRUPTED
+        case BrokenPipeError():
+            return ExitCode.BROKEN_PIPE
+        case SystemExit():
+            return ExitCode.USAGE
+        case _:
+            return ExitCode.INTERNAL
+
+
+def print_error(error: BaseException) -> None:
+    """Prints why the command stopped."""
+    match write_failure(error) or error:
+        case KControllerError() as known:
+            _print(printable_lines(str(known)))
+        case KeyboardInterrupt():
+            _print("interrupted")
+        case BrokenPipeError():
+            pass  # the reader closed the pipe, as `head` does
+        case _:
+            if os.environ.get("KCONTROLLER_DEBUG") == "1":
+                traceback.print_exception(error)
+            hint = "please report this bug, with the output of the same command under KCONTROLLER_DEBUG=1"
+            _print(f"internal error: {type(error).__name__}: {safe_repr(error, str)}\n  -> {hint}")
+    try:
+        sys.stdout.flush()
+    except OSError:
+        discard_output(sys.stdout)
+
+
+def _print(text: str) -> None:
+    with suppress(OSError):  # a closed stderr must not change the exit status
+        print(f"kcontroller: {text}", file=sys.stderr)
