@@ -76,6 +76,7 @@ nav:
       - Test your own service: guides/service.md
       - Split brain and fencing: leaders.md
       - Hunt for bugs in simulation: hunting.md
+      - Run campaigns from Python: python-campaigns.md
   - Reference:
       - Fixtures: fixtures.md
       - ZooKeeper proxy: zk-proxy.md
@@ -104,6 +105,7 @@ nav:
       - Selectors and strategies: api/plugins.md
       - Faults: api/faults.md
       - Invariants and mutants: api/invariants.md
+      - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md
   - Explanation:
       - ZooKeeper sessions and kazoo states: zookeeper.md

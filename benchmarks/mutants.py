@@ -80,9 +80,9 @@ def hunt(mutant: str, seed: int, limit_s: float) -> dict[str, Any]:
     hunter, gone, reached, schedules, began = new_hunter(mutant), False, False, 0, time.process_time()
     by: Sequence[str] = ()
     while not gone and time.process_time() - began < limit_s:
-        seen = hunter.play(seed + schedules)
+        seen = hunter(seed + schedules)
         gone, by = seen.verdict == "violated", getattr(seen, "violated", ())
-        reached = reached or any(seen.counts.values())
+        reached = reached or any((seen.counts if hasattr(seen, "counts") else seen.mutant_calls).values())
         schedules += 1
     cpu_s = time.process_time() - began
     gc.collect()
@@ -91,15 +91,21 @@ def hunt(mutant: str, seed: int, limit_s: float) -> dict[str, Any]:
 
 
 def new_hunter(mutant: str) -> Any:
-    """By today's names, or by those of revisions that had no package `play` yet."""
+    """Returns a function that runs one seed. Revisions without `kcontroller_chaos.search` have a class Hunter."""
     try:
-        hunting = importlib.import_module("kcontroller_chaos.search.in_memory")
-        runner = importlib.import_module("kcontroller_chaos.runner.run")
+        search = importlib.import_module("kcontroller_chaos.search")
     except ModuleNotFoundError:
-        hunting = importlib.import_module("kcontroller_chaos.hunting")
-        runner = importlib.import_module("kcontroller_chaos.runner")
-    campaign = importlib.import_module("kcontroller_chaos.campaign").load_campaign(CAMPAIGN)
-    return hunting.Hunter(campaign, runner.Options(backend="sim", mutant=mutant))
+        try:
+            hunting = importlib.import_module("kcontroller_chaos.play.hunting")
+            runner = importlib.import_module("kcontroller_chaos.play.runner")
+        except ModuleNotFoundError:
+            hunting = importlib.import_module("kcontroller_chaos.hunting")
+            runner = importlib.import_module("kcontroller_chaos.runner")
+        campaign = importlib.import_module("kcontroller_chaos.campaign").load_campaign(CAMPAIGN)
+        return hunting.Hunter(campaign, runner.Options(backend="sim", mutant=mutant)).play
+    spec = search.RunSpec.from_file(CAMPAIGN, backend="sim", mutant=mutant, keep=False)
+    executor = search.InProcessExecutor()
+    return lambda seed: search.run(spec, [seed], executor=executor)[0]
 
 
 def lines(name: str, now: Hunts, revision: str | None, before: Hunts | None) -> Iterator[str]:

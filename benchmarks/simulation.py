@@ -20,10 +20,8 @@ from collections import Counter
 from pathlib import Path
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.runner.run import Options
-from kcontroller_chaos.search.in_memory import Hunter
-from pytest_kcontroller.cli._worker import GARBAGE
+from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
+from kcontroller_chaos.search.worker import GC_THRESHOLDS
 
 CAMPAIGNS = Path(__file__).parents[1] / "chaos" / "campaigns"
 PROFILED = 5
@@ -35,7 +33,7 @@ PARTS = (
     ("controller", ("/pytest_kcontroller/controller/", "/kcontroller_plugins/")),
     ("broker and node", ("/pytest_kcontroller/broker/", "/pytest_kcontroller/node/")),
     ("judging", tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "judge/", "checking"))),
-    ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_memory.py", "/model/history/")),
+    ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_process.py", "/model/history/")),
     ("engine, faults and waits of the harness", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
 )
 REST = "all else (json, sorting, enum, ...)"
@@ -48,14 +46,14 @@ def main() -> None:
     parser.add_argument("--seeds", type=int, default=30, metavar="N", help="how many (default: %(default)s)")
     parser.add_argument("--json", action="store_true", help="one object instead of a table")
     args = parser.parse_args()
-    campaign = load_campaign(args.file)
-    hunter = Hunter(campaign, Options(backend=backends.simulated().name))
-    hunter.play(0)  # what is loaded and made once
+    spec = RunSpec.from_file(args.file, backend=backends.simulated().name, keep=False)
+    campaign, executor = spec.load_campaign(), InProcessExecutor()
+    run(spec, [0], executor=executor)  # what is loaded and made once
     gc.freeze()
-    gc.set_threshold(*GARBAGE)
+    gc.set_threshold(*GC_THRESHOLDS)
     found = {"python": platform.python_version(), "campaign": campaign.name, "nodes": campaign.cluster.nodes}
-    found |= speed(hunter, args.seeds)
-    found["percent"] = shares(hunter)
+    found |= speed(spec, executor, args.seeds)
+    found["percent"] = shares(spec, executor)
     if args.json:
         print(json.dumps(found))
         return
@@ -66,11 +64,11 @@ def main() -> None:
         print(f"  {part:<42}{percent:5.1f} %")
 
 
-def speed(hunter: Hunter, seeds: int) -> dict[str, float]:
+def speed(spec: RunSpec, executor: InProcessExecutor, seeds: int) -> dict[str, float]:
     began, simulated_s, callbacks = time.process_time(), 0.0, 0
     for seed in range(1, seeds + 1):
-        glance = hunter.play(seed)
-        simulated_s, callbacks = simulated_s + glance.end_us / 1e6, callbacks + glance.callbacks
+        (summary,) = run(spec, [seed], executor=executor)
+        simulated_s, callbacks = simulated_s + summary.simulated_us / 1e6, callbacks + summary.callbacks
     cpu_s = time.process_time() - began
     return {
         "schedules": seeds,
@@ -83,11 +81,11 @@ def speed(hunter: Hunter, seeds: int) -> dict[str, float]:
     }
 
 
-def shares(hunter: Hunter) -> dict[str, float]:
+def shares(spec: RunSpec, executor: InProcessExecutor) -> dict[str, float]:
     profile = cProfile.Profile()
     profile.enable()
     for seed in range(1, PROFILED + 1):
-        hunter.play(seed)
+        run(spec, [seed], executor=executor)
     profile.disable()
     seconds: Counter[str] = Counter()
     for function, (_, _, own, _, callers) in pstats.Stats(profile).stats.items():  # type: ignore[attr-defined]

@@ -20,6 +20,7 @@ Each message states what happened, where, and what to do.
 
 from __future__ import annotations
 
+import errno
 from enum import IntEnum
 from pathlib import Path
 
@@ -151,6 +152,14 @@ class LeakWarning(UserWarning):
 
 class UnknownVerdictWarning(UserWarning):
     """A campaign could not be evaluated (`--kc-unknown=warn`)."""
+
+
+def write_failure(error: BaseException) -> EnvironmentFailure | None:
+    """Converts an OSError that means a full or failed disk, a quota or file size limit, or a closed terminal."""
+    unwritable = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EROFS, errno.EIO)
+    if isinstance(error, OSError) and error.errno in unwritable:
+        return EnvironmentFailure(f"cannot write output: {error}")
+    return None
 
 
 def install_hint(extra: str) -> str:

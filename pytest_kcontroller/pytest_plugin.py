@@ -21,7 +21,7 @@ from pytest_kcontroller.errors import InvariantError, KControllerError, UsageErr
 from pytest_kcontroller.fixtures.campaigns import items as campaign_items
 from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
-from pytest_kcontroller.fixtures.campaigns.run import HELD, NOT_KEPT
+from pytest_kcontroller.fixtures.campaigns.run import NOT_KEPT
 from pytest_kcontroller.fixtures.cluster import marker
 from pytest_kcontroller.fixtures.definitions.brokers import kafka_release, kc_stub_brokers
 from pytest_kcontroller.fixtures.definitions.clusters import (
@@ -150,7 +150,7 @@ def pytest_runtest_setup_exits_forked_child(item: pytest.Item) -> Generator[None
 @pytest.hookimpl(wrapper=True, trylast=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None]:
     if (run := item.stash.get(campaign_marker.run_key, None)) is not None:
-        run.judge()
+        run.report_verdict()
     if read_settings(item.config).leaks != "off" and _uses_our_fixtures(item):
         from pytest_kcontroller.fixtures.leaks import Snapshot
 
@@ -313,7 +313,7 @@ def pytest_runtest_makereport(
             for name, cluster in _nearest(item):
                 named = _cluster_sections(item, cluster, call.excinfo.value)
                 report.sections += [(f"{name}: {title}", text) for title, text in named]
-            if (run := item.stash.get(campaign_marker.run_key, None)) is not None and run.status == HELD:
+            if (run := item.stash.get(campaign_marker.run_key, None)) is not None and run.held:
                 report.sections.append(_rerun_section(item, run.kept_at))
             report.sections += _log_sections(item, call.excinfo.value)
     return report

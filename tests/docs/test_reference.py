@@ -23,7 +23,8 @@ from kcontroller_chaos.catalogue.kind import Kind
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import errors
-from pytest_kcontroller.cli import gc, main
+from pytest_kcontroller.cli import main
+from pytest_kcontroller.cli.environment import gc
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.nodes.kafka import RELEASE

@@ -20,16 +20,16 @@ PACKAGES = (
 )
 REGISTRY = ROOT / "chaos/kcontroller_chaos/backends/__init__.py"
 OTHER_MEANINGS = {
-    ("pytest_kcontroller/cli/_leftovers.py", "process"): "a kind of leftover",
+    ("pytest_kcontroller/cli/environment/leftovers.py", "process"): "a kind of leftover",
     ("chaos/kcontroller_chaos/injection.py", "process"): "a node resource that a fault claims",
-    ("pytest_kcontroller/cli/_probes.py", "kafka"): "the doctor check for releases",
-    ("pytest_kcontroller/cli/doctor.py", "kafka"): "the doctor check for releases",
+    ("pytest_kcontroller/cli/environment/probes.py", "kafka"): "the doctor check for releases",
+    ("pytest_kcontroller/cli/environment/doctor.py", "kafka"): "the doctor check for releases",
     ("pytest_kcontroller/fixtures/definitions/brokers.py", "kafka"): "a value of --kc-require",
     ("pytest_kcontroller/fixtures/options.py", "kafka"): "a value of --kc-require",
     ("pytest_kcontroller/infra/kafka/jars.py", "kafka"): "a directory",
     **dict.fromkeys(
         [
-            ("pytest_kcontroller/cli/_probes.py", "docker"),
+            ("pytest_kcontroller/cli/environment/probes.py", "docker"),
             ("pytest_kcontroller/infra/docker/containers.py", "docker"),
             ("pytest_kcontroller/infra/docker/network.py", "docker"),
             ("pytest_kcontroller/fixtures/definitions/common.py", "docker"),

@@ -139,7 +139,11 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
 
     `catalogue` defaults to the built-in and installed plugins. `directory` overrides the working directory in `[system]`.
     """
-    data = read_bytes(path)
+    return parse_campaign(read_bytes(path), path, catalogue, directory=directory)
+
+
+def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "") -> Campaign:
+    """Like `load_campaign`, but takes the file's contents. `path` is only a label and is not read."""
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
     catalogue = catalogue or load_catalogue()

@@ -84,7 +84,7 @@ def test_fault_is_injected_observed_and_healed(
     status = run_fault(fault, tmp_path)
     output = capsys.readouterr()
     assert status == 0, output.out + output.err
-    assert "faults 1 of 1" in output.out
+    assert "1 of 1 faults applied" in output.out
 
 
 @pytest.mark.parametrize("fault", SUPPORTED, ids=name_of)

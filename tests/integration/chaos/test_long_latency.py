@@ -32,4 +32,4 @@ duration_s = 300
 def test_a_long_delay_is_observed(tmp_path, mode, delay_ms):
     (tmp_path / "late.toml").write_text(CAMPAIGN.format(mode=mode, delay_ms=delay_ms))
     done = run_kcontroller("campaign", "run", "late.toml", "--backend", "sim", "--seeds", "1", cwd=tmp_path)
-    assert (done.returncode, "faults 1 of 1" in done.stdout) == (0, True), done.stdout + done.stderr
+    assert (done.returncode, "1 of 1 faults applied" in done.stdout) == (0, True), done.stdout + done.stderr

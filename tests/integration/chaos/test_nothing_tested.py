@@ -48,12 +48,12 @@ NOTHING = head(1)
         (
             SKIPPED,
             [
-                "faults 0 of 2",
+                ", 0 of 2 faults applied",
                 "0 of 2 faults were applied: 2 skipped: ",
                 "no node matched the target 'leader-of:nosuch-0'",
             ],
         ),
-        (MISSED, ["faults 0 of ", " x no evidence within "]),
+        (MISSED, [" s, 0 of ", " x no evidence within "]),
         (NO_TIME, ["the generator had no time for a fault: its first action comes 4 to 5 s after the start"]),
         (
             REJECTED,
@@ -143,4 +143,4 @@ def test_expected_failure_passes_and_its_absence_is_reported(tmp_path: Path) -> 
     assert (status, "violated, as expected in " in lines[0]) == (0, True), lines
     status, lines = zombie(tmp_path, expected(FIRST))
     assert status == 0, lines
-    assert lines[1] == f"    expected, and did not come: {FIRST}: ISSUE-1, until 2099-01-01"
+    assert lines[1] == f"    expected failure did not occur: {FIRST}: ISSUE-1, until 2099-01-01"

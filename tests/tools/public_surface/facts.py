@@ -27,7 +27,7 @@ from kcontroller_chaos.evaluation import outcome
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller import cli, errors, hookspecs, pytest_plugin, seams
-from pytest_kcontroller.cli import _leftovers, _probes, doctor
+from pytest_kcontroller.cli.environment import doctor, leftovers, probes
 from pytest_kcontroller.fixtures import options
 from pytest_kcontroller.fixtures.cluster import marker
 
@@ -139,12 +139,12 @@ def _campaigns() -> Iterator[str]:
 def json_output(*arguments: str) -> Any:
     """Runs a command with `--json`. `doctor` and `gc` get fixed findings, so their keys do not depend on the host."""
     needed = sorted({need for feature in doctor.FEATURES for need in feature.needs} | {"python"})
-    findings = [_probes.Finding(name, "ok", f"{name} is installed") for name in needed]
+    findings = [probes.Finding(name, "ok", f"{name} is installed") for name in needed]
     leftover = mock.Mock(kind="process", session="1-1", detail="", kept="")
     leftover.name = "1"
     with (
-        mock.patch.object(_probes, "look", return_value=findings),
-        mock.patch.object(_leftovers, "survey", return_value=[mock.Mock(items=[leftover], problem="")]),
+        mock.patch.object(probes, "run_probes", return_value=findings),
+        mock.patch.object(leftovers, "survey", return_value=[mock.Mock(items=[leftover], problem="")]),
         redirect_stdout(io.StringIO()) as printed,
     ):
         status = cli.main([*arguments, "--json"])

@@ -38,6 +38,7 @@ MODULES = (
     "kcontroller_chaos.history",
     "kcontroller_chaos.injection",
     "kcontroller_chaos.invariants",
+    "kcontroller_chaos.search",
     "kcontroller_chaos.znode_invariants",
 )
 """Public with their `__all__`, or else with every name that they define. So are the direct submodules of `model`."""

@@ -81,9 +81,7 @@ def test_rejects_builtin_node_options_for_a_program(tmp_path: Path, options: Opt
     of_program = campaign(tmp_path, '[system]\ncommand = "{python} -c pass {zk}"\n')
     with pytest.raises(UsageError) as caught:
         check(of_program, options, place)
-    assert str(caught.value) == (
-        f"{where}: is for nodes of ours, and [system] has programs of yours\n  -> leave it out"
-    )
+    assert str(caught.value) == (f"{where}: needs built-in nodes, but [system] runs your own program\n  -> remove it")
 
 
 @pytest.fixture

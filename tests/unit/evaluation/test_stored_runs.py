@@ -82,7 +82,7 @@ def test_checking_again_gives_the_original_verdict_of_each_recorded_invariant(ru
 def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, capsys):
     assert main(["replay", str(run)]) == 1
     output = capsys.readouterr()
-    assert f"the verdict came back 1 of 1 times: violated {VIOLATED}" in output.out
+    assert f"the verdict reproduced 1 of 1 times: violated {VIOLATED}" in output.out
     assert output.err == ""
     assert by_name(replayed()) == by_name(load(run / "verdicts.json"))
     assert [fault["kind"] for fault in replayed()["faults"]] == ["kill", "graceful_stop"]

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from packaging.requirements import Requirement
 
-from pytest_kcontroller.cli._probes import MISSING, OK, PROBES, _safely
+from pytest_kcontroller.cli.environment.probes import MISSING, OK, PROBES, _safely
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.jvm import java
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from pytest_kcontroller.cli._view import load_view
+from pytest_kcontroller.cli.catalogues.view_file import load_view
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.campaigns.items import is_campaign
 from pytest_kcontroller.model.text_files import MAX_BYTES, parse_json, parse_toml, read_text
