@@ -96,19 +96,19 @@ def write_report(
         run_remarks = _remarks(rows)
         tables = build_tables(rows.where("copy_of is null"))
         summary = summarize(tables, (*remarks, *run_remarks))
-        block = build_overview(summary)
+        overview = build_overview(summary)
         progress("drawing the page")
-        (new / PAGE).write_text(page_html(summary, block), encoding="utf-8")
-        (new / MARKDOWN).write_text(report_md(summary, block), encoding="utf-8")
+        (new / PAGE).write_text(page_html(summary, overview), encoding="utf-8")
+        (new / MARKDOWN).write_text(report_md(summary, overview), encoding="utf-8")
         (new / JUNIT).write_bytes(junit_xml(summary))
-        (new / SUMMARY).write_text(summary_json(summary, block), encoding="utf-8")
+        (new / SUMMARY).write_text(summary_json(summary, overview), encoding="utf-8")
         progress("writing the tables")
         _write_tables(tables, new / TABLES)
         rows.unpersist()
         _replace(destination, new, unfinished / "older")
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
-    return Report(page=out / PAGE, summary=summary, overview=block, remarks=run_remarks)
+    return Report(page=out / PAGE, summary=summary, overview=overview, remarks=run_remarks)
 
 
 def _remarks(rows: DataFrame) -> tuple[str, ...]:
