@@ -13,18 +13,7 @@ from matplotlib.patches import Rectangle
 from matplotlib.ticker import MaxNLocator
 
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from kcontroller_reports.drawing import (
-    LINE,
-    PAGE,
-    SOFT,
-    TEXT,
-    VIOLATED,
-    ZOMBIE,
-    FaultStyles,
-    figure,
-    node_colour,
-    svg,
-)
+from kcontroller_reports.drawing import LINE, PAGE, SOFT, TEXT, VIOLATED, ZOMBIE, FaultStyles, figure, node_colour, svg
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.timelines import Fault, Session, Span, Timeline, Window
 

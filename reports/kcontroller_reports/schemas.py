@@ -33,9 +33,9 @@ PARTS: Final = ("injected", "operations", "observed", "invariants", "healed")
 
 # The fields that verdicts.json and the tables share.
 _FAULT_STRINGS = _strings("kind", "mode", "target", "node", "status", "why")
-_FAULT = {**_FAULT_STRINGS, **_numbers("asked_us", "applied_us", "observed_us", "healed_us"), "evidence": _TEXT}
+FAULT_FIELDS = {**_FAULT_STRINGS, **_numbers("asked_us", "applied_us", "observed_us", "healed_us"), "evidence": _TEXT}
 _RECOVERY_TIMES = _numbers("start_us", "effect_us", "controller_us", "published_us", "answered_us")
-_RECOVERY = {**_RECOVERY_TIMES, "recovered": _TEXT, "recovery_us": _NUMBER}
+RECOVERY_FIELDS = {**_RECOVERY_TIMES, "recovered": _TEXT, "recovery_us": _NUMBER}
 _ELECTION = {**_numbers("epoch", "node"), **_strings("session", "zxid"), **_numbers("elected_us", "failover_us")}
 _INVARIANT = {
     **_strings("kind", "verdict"),
@@ -61,10 +61,10 @@ VERDICTS_JSON: Final = _struct(
     schema=_NUMBER,
     ended=BooleanType(),
     parts=_struct(**dict.fromkeys(PARTS, _struct(verdict=_TEXT, detail=_TEXT, count=_NUMBER, of=_NUMBER))),
-    faults=ArrayType(_struct(id=_TEXT, **_FAULT)),
+    faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS)),
     invariants=ArrayType(_struct(name=_TEXT, **_INVARIANT)),
     elections=ArrayType(_struct(**_ELECTION)),
-    recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **_RECOVERY)),
+    recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **RECOVERY_FIELDS)),
     **dict.fromkeys(("overloaded", "expected", "notes"), ArrayType(_TEXT)),
     **_strings("overall", "unexpected", DAMAGED),
 )
@@ -86,6 +86,6 @@ RUNS: Final = _struct(
     **_strings("campaign_file", "campaign_sha256", "commit", "started", "ended"),
     duration_us=_NUMBER,
 )
-FAULTS: Final = _struct(**_KEY, fault=_TEXT, **_FAULT, **_RECOVERY)
+FAULTS: Final = _struct(**_KEY, fault=_TEXT, **FAULT_FIELDS, **RECOVERY_FIELDS)
 ELECTIONS: Final = _struct(**_KEY, **_ELECTION)
 INVARIANTS: Final = _struct(**_KEY, invariant=_TEXT, **_INVARIANT)

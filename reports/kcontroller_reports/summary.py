@@ -7,7 +7,7 @@ dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 
 from pyspark.sql import DataFrame, Row
 from pyspark.sql import functions as F
@@ -15,13 +15,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from kcontroller_reports.failures import Failure, failures
-from kcontroller_reports.figures import (
-    fault_failure_rows,
-    fault_kind_rows,
-    fault_name,
-    invariant_rows,
-    recovery_rows,
-)
+from kcontroller_reports.figures import fault_failure_rows, fault_kind_rows, fault_name, invariant_rows, recovery_rows
 from kcontroller_reports.tables import PARTS, Tables
 
 #: The number of failures that are shown in full. The tables have all of them.
@@ -232,16 +226,10 @@ DIFFERENCES = {
 }
 """The fields that distinguish setups, and their display names."""
 _LABEL_PREFIXES = {
+    "backend": "",
     "zookeeper": "ZooKeeper ",
     "kafka_release": "Kafka ",
-    "kafka_compat": "kafka_compat ",
-    "mutant": "mutant ",
     "noop_fault": "without the fault ",
-    "selectors": "selectors ",
-    "assignment": "assignment ",
-    "program": "program ",
-    "plugins": "plugins ",
-    "commit": "commit ",
 }
 
 
@@ -270,7 +258,7 @@ def _label(run: Run, differ: Sequence[str]) -> str:
         return ""
     values = {name: getattr(run, name) for name in ("backend", *(name for name in differ if name != "backend"))}
     words = [
-        f"{_LABEL_PREFIXES.get(name, '')}{value[:10] if name == 'commit' else value}"
+        f"{_LABEL_PREFIXES.get(name, name + ' ')}{value[:10] if name == 'commit' else value}"
         for name, value in values.items()
         if value
     ]
@@ -304,26 +292,23 @@ def summarize(tables: Tables, remarks: Sequence[str] = ()) -> Summary:
 
 def run_rows(runs: DataFrame) -> DataFrame:
     """Selects the fields of `Run`."""
-    return runs.select(
-        "campaign", "seed", "run", "directory", "setup", "verdict", F.struct(*PARTS).alias("parts"),
-        F.struct(*[f"{part}_{what}" for part in PARTS for what in ("count", "of")]).alias("coverage"),
-        "notes", "unfinished", "known",
-        F.coalesce("damage", "detail").alias("reason"),
-        F.coalesce("overloaded", F.lit(0)).alias("overloaded"), "backend", "zookeeper", "kcontroller", "python", "java",
-        "cpus", "system", "selectors", "assignment", "kafka_release", "kafka_compat", "program", "plugins",
-        "campaign_file", "mutant", "noop_fault", "commit", "started", "ended", "duration_us",
-    )  # fmt: skip
-
-
-_FAULT = (
-    "directory", "fault", "name", "target", "node", "status", "why", "asked_us", "applied_us", "observed_us", "healed_us",
-)  # fmt: skip
+    derived = {
+        "parts": F.struct(*PARTS),
+        "coverage": F.struct(*[f"{part}_{suffix}" for part in PARTS for suffix in ("count", "of")]),
+        "reason": F.coalesce("damage", "detail"),
+        "overloaded": F.coalesce("overloaded", F.lit(0)),
+    }
+    return runs.withColumns(derived).select(*(field.name for field in fields(Run)))
 
 
 def _failure_faults(faults: DataFrame, directories: list[str]) -> dict[str, tuple[Fault, ...]]:
     if not directories:
         return {}
-    selected = faults.where(F.col("directory").isin(directories)).withColumn("name", fault_name()).select(*_FAULT)
+    selected = (
+        faults.where(F.col("directory").isin(directories))
+        .withColumn("name", fault_name())
+        .select(*(field.name for field in fields(Fault)))
+    )
     result = sorted(
         (Fault(**row.asDict()) for row in selected.collect()), key=lambda fault: (fault.asked_us or 0, fault.fault)
     )

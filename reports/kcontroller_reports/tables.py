@@ -280,15 +280,13 @@ def fault_table(rows: DataFrame) -> DataFrame:
     faults = (
         rows.select(*keys, F.explode("result.faults").alias("of"))
         .where(F.col("of.id").isNotNull())
-        .select(
-            *keys, F.col("of.id").alias("fault"), *[f"of.{name}" for name in _names(schemas.FAULTS, "kind", "evidence")]
-        )
+        .select(*keys, F.col("of.id").alias("fault"), *[f"of.{name}" for name in schemas.FAULT_FIELDS])
     )
     recovery = rows.select(*keys, F.explode("result.recovery").alias("of")).select(
         "directory",
         "of.fault",
         F.col("of.start_us").alias("observed_us"),
-        *[f"of.{name}" for name in _names(schemas.FAULTS, "start_us", "recovery_us")],
+        *[f"of.{n}" for n in schemas.RECOVERY_FIELDS],
     )
     # A fault on two nodes has two rows with one id. A recovery belongs to the row whose effect started it.
     join_keys = ["directory", "fault", "observed_us"]
@@ -308,11 +306,6 @@ def invariant_table(rows: DataFrame) -> DataFrame:
         .select(*schemas.RUN_KEY.fieldNames(), F.col("of.name").alias("invariant"), "of.*")
         .transform(_as(schemas.INVARIANTS))
     )
-
-
-def _names(schema: StructType, first: str, last: str) -> list[str]:
-    names = schema.fieldNames()
-    return names[names.index(first) : names.index(last) + 1]
 
 
 def _as(schema: StructType) -> Callable[[DataFrame], DataFrame]:

@@ -13,7 +13,6 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Protocol
 
 from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
@@ -21,10 +20,6 @@ from pytest_kcontroller.zookeeper.txn import Txn
 
 SERVERS = "server-*"
 """The per-server directories in a run's `zookeeper` directory. A standalone server has none."""
-
-
-class LogReader(Protocol):
-    def poll(self) -> tuple[Txn, ...]: ...
 
 
 @dataclass(slots=True)
@@ -61,6 +56,9 @@ class CommittedReader:
             self._last_zxid = committed[-1]
             self._proposed = {zxid: one for zxid, one in self._proposed.items() if zxid > self._last_zxid}
         return txns
+
+
+LogReader = TxnLogReader | CommittedReader
 
 
 def reader_of(directories: Sequence[Path], since: LogPosition | None = None) -> LogReader:

@@ -8,6 +8,7 @@ preallocated, so zeros follow. Source: org.apache.zookeeper.server.persistence.F
 from __future__ import annotations
 
 import os
+import re
 import struct
 import zlib
 from collections.abc import Iterator
@@ -20,6 +21,7 @@ from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 MAGIC = b"ZKLG"
 HEADER_BYTES = 16
+_LOG_NAME = re.compile(r"log\.[0-9a-fA-F]+")
 _FRAME = struct.Struct(">qi")
 _TXN = struct.Struct(">qiqqi")
 _CREATES = {1: "create", 15: "create2", 19: "create-container", 21: "create-ttl"}
@@ -186,18 +188,8 @@ class TxnLogReader:
 
 def log_files(directory: Path) -> list[Path]:
     """Returns the log files below `directory` (ZooKeeper uses version-2/), sorted by the zxid in their name."""
-    result = [
-        Path(folder, name) for folder, _, names in os.walk(directory) for name in names if name.startswith("log.")
-    ]
-    return sorted(filter(_is_log, result), key=_first_zxid)
-
-
-def _is_log(path: Path) -> bool:
-    try:
-        _first_zxid(path)
-    except ValueError:
-        return False
-    return True
+    paths = (Path(folder, name) for folder, _, names in os.walk(directory) for name in names)
+    return sorted((path for path in paths if _LOG_NAME.fullmatch(path.name)), key=_first_zxid)
 
 
 def _first_zxid(path: Path) -> int:

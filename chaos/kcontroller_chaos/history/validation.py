@@ -170,10 +170,7 @@ _METADATA_PARTITION = _record(
     {**dict.fromkeys(("leader", "leader_epoch", "partition_epoch"), _INTEGER), "isr": _INTEGERS}
 )
 _REFINED: Mapping[type[HistoryEvent], Mapping[str, _Shape]] = {
-    ZkTxn: {
-        "error": _optional(_nullable(_INTEGER)),
-        "ops": _optional(_list(_Shape("an object", (dict,), _operation))),
-    },
+    ZkTxn: {"error": _optional(_nullable(_INTEGER)), "ops": _optional(_list(_Shape("an object", (dict,), _operation)))},
     ZkTree: {"partitions": _list(_TREE_PARTITION)},
     NodeMetadata: {
         "metadata": _record(

@@ -94,25 +94,24 @@ def _deletion_times(history: History) -> dict[str, int]:
 
 def _started(history: History, request: Event) -> bool:
     """Whether the controller started this request. A fenced controller records a request but cannot start it."""
-    return any(
-        (event["topic"], event["partition"], event["writer"])
-        == (request["topic"], request["partition"], request["writer"])
-        and event["t_us"] >= request["t_us"]
-        and [replica for replica in event["replicas"] if replica not in event["removing"]] == request["target"]
-        for event in history.of(ReplicasReassigned)
-    )
+    starts = _starts(history, request, request["target"], request["t_us"])
+    return any(event["writer"] == request["writer"] for event in starts)
 
 
 def _started_after(history: History, request: Event, written_us: int, target: list[int]) -> bool:
     """Whether the znode's entry started only after a request that had been waiting, and so replaced that request."""
-    starts = [
-        event["t_us"]
+    starts = _starts(history, request, target, written_us)
+    return bool(starts) and min(event["t_us"] for event in starts) >= request["t_us"]
+
+
+def _starts(history: History, request: Event, target: list[int], since_us: int) -> list[Event]:
+    return [
+        event
         for event in history.of(ReplicasReassigned)
         if (event["topic"], event["partition"]) == (request["topic"], request["partition"])
-        and event["t_us"] >= written_us
+        and event["t_us"] >= since_us
         and [replica for replica in event["replicas"] if replica not in event["removing"]] == target
     ]
-    return bool(starts) and min(starts) >= request["t_us"]
 
 
 def _znode_requests(history: History) -> dict[str, tuple[int, list[int]]]:

@@ -33,7 +33,9 @@ class ResponsesMatchZooKeeper(Invariant):
         for event, path, api, holds in _responses(history):
             checks += 1
             if not any(_matches(write, holds) for write in written.get(path, ())):
-                seen = f"{event['writer']} recorded a successful {api}, but no write of {path} has {format_value(holds)}"
+                seen = (
+                    f"{event['writer']} recorded a successful {api}, but no write of {path} has {format_value(holds)}"
+                )
                 witness = {"writer": event["writer"], "t_us": event["t_us"], "path": path, "holds": dict(holds)}
                 return Verdict.violated(checks, seen=seen, where=path, witness=witness)
         return Verdict.of(checks)

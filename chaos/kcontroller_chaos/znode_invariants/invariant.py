@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, ClassVar
 
-from kcontroller_chaos.checking import nodes_of_sessions
+from kcontroller_chaos.checking import Verdict, nodes_of_sessions
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.znodes import path_error
@@ -67,6 +67,12 @@ def session_nodes(history: History) -> dict[str, int] | None:
 
 def session_name(session: str, nodes: dict[str, int] | None) -> str:
     return f"node {nodes[session]} (session {session})" if nodes and session in nodes else f"session {session}"
+
+
+def violation_at(checks: int, seen: str, zxid: int | None, **witness: Any) -> Verdict:
+    """Reports a violation at a transaction. `witness` must have a `path`."""
+    at = hex(zxid or 0)
+    return Verdict.violated(checks, seen=seen, where=f"zxid {at}, {witness['path']}", witness={"zxid": at, **witness})
 
 
 def seconds(t_us: int) -> str:

@@ -79,8 +79,8 @@ def claimed_paths(history: History, but: Pattern) -> set[str]:
     """Returns the claimed znodes that do not match `but`. Matching ones are left out because they were claimed after
     the end.
     """
-    line = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
-    return {printable(path, 100) for path in line if isinstance(path, str) and _matching_lock(path, but) is None}
+    paths = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
+    return {printable(path, 100) for path in paths if isinstance(path, str) and _matching_lock(path, but) is None}
 
 
 def _exact_or(exact_us: int | None, bound_us: int) -> int:

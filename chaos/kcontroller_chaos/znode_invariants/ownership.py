@@ -8,11 +8,17 @@ from typing import Any
 
 from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter, seconds, session_name, session_nodes
+from kcontroller_chaos.znode_invariants.invariant import (
+    ZnodeInvariant,
+    parameter,
+    seconds,
+    session_name,
+    session_nodes,
+    violation_at,
+)
 from kcontroller_chaos.znode_invariants.leadership_claims import Claim, claimed_paths, claims, ignored_values
 from kcontroller_chaos.znode_invariants.znodes import (
     DELETED,
-    Lifetime,
     Ownership,
     Pattern,
     end_us,
@@ -50,7 +56,7 @@ class OneOwner(ZnodeInvariant):
             checks += 1
             if not znode.ephemeral:
                 seen = f"{session_name(znode.session, nodes)} created {znode.path} as a persistent znode, which has no owner"
-                return _violated(checks, seen, znode.from_zxid, znode, session=znode.session)
+                return violation_at(checks, seen, znode.from_zxid, path=znode.path, session=znode.session)
             if (
                 znode.end == DELETED
                 and znode.ended_by != znode.session
@@ -58,15 +64,9 @@ class OneOwner(ZnodeInvariant):
                 and not (nodes is not None and nodes.get(znode.session) == nodes[znode.ended_by])
             ):
                 seen = f"{session_name(znode.ended_by, nodes)} deleted {znode.path} of {session_name(znode.session, nodes)}"
-                return _violated(checks, seen, znode.to_zxid, znode, session=znode.ended_by, owner=znode.session)
+                sessions = {"session": znode.ended_by, "owner": znode.session}
+                return violation_at(checks, seen, znode.to_zxid, path=znode.path, **sessions)
         return Verdict.of(checks, f"{self.path} was never created")
-
-
-def _violated(checks: int, seen: str, zxid: int | None, znode: Lifetime, **more: Any) -> Verdict:
-    at = hex(zxid or 0)
-    return Verdict.violated(
-        checks, seen=seen, where=f"zxid {at}, {znode.path}", witness={"zxid": at, "path": znode.path, **more}
-    )
 
 
 @dataclass(kw_only=True, eq=False)
@@ -86,9 +86,8 @@ class OneClaimant(ZnodeInvariant):
 
     def check(self, history: History) -> Verdict:
         verdict = self._check_claims(history)
-        return replace(
-            verdict, seen="; ".join(filter(None, (verdict.seen, *ignored_values(history, Pattern(self.path)))))
-        )
+        notes = (verdict.seen, *ignored_values(history, Pattern(self.path)))
+        return replace(verdict, seen="; ".join(filter(None, notes)))
 
     def _check_claims(self, history: History) -> Verdict:
         all_claims = claims(history, Pattern(self.path))
@@ -97,11 +96,8 @@ class OneClaimant(ZnodeInvariant):
             active = [one for one in active if one.certain_until_us > second.from_us]
             overlapping = [one for one in active if one.lock == second.lock and one.node != second.node]
             same = None if second.epoch is None else by_epoch.setdefault((second.lock, second.epoch), second)
-            conflicts = (
-                [one for one in overlapping if None in (one.epoch, second.epoch)]
-                if second.certain_until_us > second.from_us
-                else []
-            )
+            certain = second.certain_until_us > second.from_us
+            conflicts = [one for one in overlapping if certain and None in (one.epoch, second.epoch)]
             conflicts += [same] if same is not None and same.node != second.node else []
             if conflicts:
                 return self._violation(history, len(all_claims), conflicts[0], second)
@@ -115,9 +111,7 @@ class OneClaimant(ZnodeInvariant):
         if not fenced:
             return verdict
         times = "once" if fenced == 1 else f"{fenced} times"
-        return Verdict(
-            verdict=verdict.verdict, checks=len(all_claims), seen=f"claims overlapped {times}, in different epochs"
-        )
+        return replace(verdict, seen=f"claims overlapped {times}, in different epochs")
 
     def _violation(self, history: History, checks: int, first: Claim, second: Claim) -> Verdict:
         owned = ownerships(history, Pattern(self.path))
@@ -131,11 +125,8 @@ class OneClaimant(ZnodeInvariant):
         seen += f"both claim to lead{epochs}; "
         seen += f"the owner in ZooKeeper was {'none' if owner is None else session_name(owner.session, nodes)}"
         witness: dict[str, Any] = {"node": second.node, "nodes": [first.node, second.node], "path": self.path}
-        witness |= {
-            "t_us": second.read_us,
-            "lock": second.lock,
-            "believed": [_claim_witness(first), _claim_witness(second)],
-        }
+        witness |= {"t_us": second.read_us, "lock": second.lock}
+        witness["believed"] = [_claim_witness(first), _claim_witness(second)]
         if owner is not None:
             witness |= {"zxid": hex(owner.from_zxid), "owner": owner.session, "owner_znode": owner.znode}
         if lost:
@@ -199,8 +190,7 @@ class OnlyOwnerWrites(ZnodeInvariant):
             if nodes is not None and owner is not None and nodes.get(owner) == nodes[session]:
                 owner_name = f"another session of the same node, {owner}"
             seen = f"{session_name(session, nodes)} wrote {paths[0]}, but the owner was {owner_name}"
-            witness = {"zxid": hex(zxid), "session": session, "path": paths[0], "owner": owner}
-            violations.append(Verdict.violated(checks, seen=seen, where=f"zxid {zxid:#x}, {paths[0]}", witness=witness))
+            violations.append(violation_at(checks, seen, zxid, session=session, path=paths[0], owner=owner))
             if owner is not None:
                 return violations[-1]
         return violations[0] if violations else Verdict.of(checks, idle_reason)

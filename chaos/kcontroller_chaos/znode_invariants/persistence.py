@@ -9,16 +9,15 @@ from typing import Any
 
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant, parameter, seconds, session_name, session_nodes
-from kcontroller_chaos.znode_invariants.znodes import (
-    DELETED,
-    Lifetime,
-    Pattern,
-    end_us,
-    has_ended,
-    lifetimes,
-    values,
+from kcontroller_chaos.znode_invariants.invariant import (
+    ZnodeInvariant,
+    parameter,
+    seconds,
+    session_name,
+    session_nodes,
+    violation_at,
 )
+from kcontroller_chaos.znode_invariants.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
 from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped, ProcessExited
 from pytest_kcontroller.model.text import json_or_none
 
@@ -61,10 +60,8 @@ class ValueNeverDecreases(ZnodeInvariant):
             if value < before[0]:
                 session = str(txn["session"])
                 seen = f"{session_name(session, session_nodes(history))} wrote {value} after {before[0]}"
-                witness = {"zxid": hex(txn["zxid"]), "session": session, "path": path, "value": value}
-                witness |= {"before": before[0], "before_zxid": hex(before[1]["zxid"])}
-                where = f"zxid {txn['zxid']:#x}, {path}"
-                return Verdict.violated(checks, seen=seen, where=where, witness=witness)
+                earlier = {"before": before[0], "before_zxid": hex(before[1]["zxid"])}
+                return violation_at(checks, seen, txn["zxid"], session=session, path=path, value=value, **earlier)
         if unreadable:
             return Verdict.of(
                 checks, f"{unreadable} {'value is not an integer' if unreadable == 1 else 'values are not integers'}"
@@ -109,28 +106,17 @@ class EphemeralBackWithin(ZnodeInvariant):
         nodes, checks, absent = session_nodes(history), 0, list(self._absences(history))
         for znode, back_us, took_us, _ in absent:
             if took_us > self.within_s * US_PER_S:
-                how = (
-                    "was not recreated" if back_us is None else f"was recreated after {seconds(took_us)} without faults"
-                )
+                how = "not recreated" if back_us is None else f"recreated after {seconds(took_us)} without faults"
                 owner = session_name(znode.session, nodes)
-                seen = f"{znode.path} of {owner}, whose session ended at {seconds(znode.to_us or 0)}, {how}"
-                witness: dict[str, Any] = {
-                    "zxid": hex(znode.to_zxid or 0),
-                    "session": znode.session,
-                    "path": znode.path,
-                }
-                witness |= {"took_us": took_us, "back_us": back_us}
-                where = f"zxid {znode.to_zxid or 0:#x}, {znode.path}"
-                return Verdict.violated(checks + 1, seen=seen, where=where, witness=witness)
+                seen = f"{znode.path} of {owner}, whose session ended at {seconds(znode.to_us or 0)}, was {how}"
+                times = {"took_us": took_us, "back_us": back_us}
+                return violation_at(checks + 1, seen, znode.to_zxid, session=znode.session, path=znode.path, **times)
             checks += back_us is not None
-        too_early = "the run ended, or the node was down, before a znode had to be recreated"
-        any_created = any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history))
-        none = (
-            "no session that owned such a znode has ended"
-            if any_created
-            else f"no ephemeral znode {self.path} was created"
-        )
-        return Verdict.of(checks, too_early if absent else none)
+        if absent:
+            return Verdict.of(checks, "the run ended, or the node was down, before a znode had to be recreated")
+        if any(znode.ephemeral and Pattern(self.path).matches(znode.path) for znode in lifetimes(history)):
+            return Verdict.of(0, "no session that owned such a znode has ended")
+        return Verdict.of(0, f"no ephemeral znode {self.path} was created")
 
     def pending(self, history: History) -> bool:
         return any(back is None and not down for _, back, _, down in self._absences(history))

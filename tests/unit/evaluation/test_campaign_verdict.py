@@ -80,8 +80,8 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
         (HEAD + "[cluster]\nnodes = 201\n", 5, "201 is not a number up to 200"),
         (HEAD + f"[cluster]\nnodes = {'9' * 400}\n", 5, "9... is not a number up to 200"),
         (HEAD + "[cluster]\nsession_timeout_ms = 90_000\n", 5, "90000 is not a number up to 60,000 ms"),
-        (HEAD + '[[faults]]\nkind = "kill"\nat_s = nan\n', 6, "nan is no number"),
-        (HEAD + f'[[faults]]\nkind = "kill"\nat_s = {"9" * 400}\n', 6, "is no number"),
+        (HEAD + '[[faults]]\nkind = "kill"\nat_s = nan\n', 6, "nan is not a number"),
+        (HEAD + f'[[faults]]\nkind = "kill"\nat_s = {"9" * 400}\n', 6, "is not a number"),
         (HEAD + '[[faults]]\nkind = "latency"\nat_s = 1\ndelay_ms = -5\n', 7, "-5 is less than 0 ms"),
         (HEAD + "[cluster]\nzookeeper = 2\n", 5, "'2' is not known"),
         (
@@ -95,10 +95,10 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             "set `zookeeper = 3` in [cluster]",
         ),
         (HEAD + '[[faults]]\nkind = "zookeeper_pause"\nat_s = 1\ntarget = "controller"\n', 7, "or use `zookeeper`"),
-        (HEAD + '[[faults]]\nkind = "pause"\nat_s = 1\ntarget = "zookeeper"\n', 7, "and `zookeeper` is none"),
+        (HEAD + '[[faults]]\nkind = "pause"\nat_s = 1\ntarget = "zookeeper"\n', 7, "pause affects a node, not `zookeeper`"),
         (HEAD + '[generator]\nfaults = ["kill"]\nevery_s = [1, inf]\n', 6, "inf is not a number up to"),
         (HEAD + '[generator]\nfaults = ["kill"]\nevery_s = [nan, 1]\n', 6, "is not a range"),
-        (HEAD + '[generator]\nfaults = ["kill"]\ncrash_points = nan\n', 6, "nan is no number"),
+        (HEAD + '[generator]\nfaults = ["kill"]\ncrash_points = nan\n', 6, "nan is not a number"),
     ],
 )
 def test_invalid_campaign_error_names_line_and_key(tmp_path, text, line, named):

@@ -224,7 +224,7 @@ def test_unknown_if_log_has_no_transactions() -> None:
         ("[thresholds]\noperations_ok = -1\n", "c.toml:8: `thresholds.operations_ok`: -1 is less than 0"),
         (
             '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "leader-of:order-0"\n',
-            "c.toml:10: `faults.target`: no topic of",
+            "c.toml:10: `faults.target`: the file creates no topic",
         ),
         (
             '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "leader-of:orders-2"\n',
