@@ -4,7 +4,7 @@ import org.apache.curator.retry.RetryForever;
 import org.apache.curator.test.TestingCluster;
 import org.apache.curator.test.TestingServer;
 
-/** Curator's test servers, as a test starts them: prints the seconds until a client has its session, and waits for a line. */
+/** Starts Curator's test servers, prints the seconds until a client has a session, and waits for a line on standard input. */
 public class Start {
     public static void main(String[] args) throws Exception {
         int servers = Integer.parseInt(args[0]);

@@ -1,4 +1,4 @@
-"""What does not hold of the vectors, and why: the table in docs/fidelity.md is compared with this."""
+"""Known differences from the vectors, with their reasons. A table in docs/fidelity.md is generated from them."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from tests.fidelity.vectors import Vector
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Explained:
-    """Vectors to which `applies` expect `kafka` under `key`; of ours `ours` is true."""
+    """A known difference: vectors that match `applies` expect `kafka` under `key`, but this controller gives `ours`."""
 
     applies: Callable[[Vector], bool]
     what: str
-    """Which vectors, for the table."""
+    """Describes the affected vectors in the table."""
     key: str
     kafka: Any
     ours: Any
@@ -32,16 +32,17 @@ EXPLAINED = (
         key="leader_recovery_state",
         kafka="RECOVERED",
         ours="RECOVERING",
-        why="Kafka 3.9 with an inter.broker.protocol.version below 3.2. Our nodes speak 3.9's only, and mark such a "
-        "leader as RECOVERING (KIP-704)",
+        why="The vectors describe Kafka 3.9 with `inter.broker.protocol.version` below 3.2. This controller supports only "
+        "the 3.9 protocol, and marks such a leader as RECOVERING (KIP-704)",
     ),
     Explained(
         applies=lambda vector: vector.operation == "request_batch" and "version" in vector.inputs,
-        what="`request_batch` with `version`, where StopReplica has not yet said of each partition whether it is deleted",
+        what="`request_batch` with a `version` in which StopReplica has no per-partition delete flag",
         key="requests_old",
         kafka=2,
         ours=None,
-        why="StopReplica before version 3, for Kafka 2.5 and older. Our controller sends version 4, as 3.9 does to 3.9",
+        why="The vector describes StopReplica before version 3 (Kafka 2.5 and older). This controller sends version 4, "
+        "as Kafka 3.9 does",
     ),
 )
 
@@ -50,11 +51,11 @@ def _input(vector: Vector, key: str) -> Any:
     return vector.inputs.get(key) if isinstance(vector.inputs, dict) else None
 
 
-def as_explained(vector: Vector, observed: Any) -> Any:
-    """What is to be expected of ours."""
+def adjusted_expected(vector: Vector, observed: Any) -> Any:
+    """Returns the vector's expected values, adjusted for known differences."""
     expected = vector.expected
-    for one in EXPLAINED:
-        there = one.key in expected and expected[one.key] == one.kafka
-        if one.applies(vector) and there and observed.get(one.key) == one.ours:
-            expected = {**expected, one.key: one.ours}
+    for known in EXPLAINED:
+        matches = known.key in expected and expected[known.key] == known.kafka
+        if known.applies(vector) and matches and observed.get(known.key) == known.ours:
+            expected = {**expected, known.key: known.ours}
     return expected

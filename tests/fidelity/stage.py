@@ -1,4 +1,4 @@
-"""The controller in a box, with one partition in the state that a vector says: so that one transition can be looked at."""
+"""Sets up a ControllerBox in the state that a vector specifies, so that a single transition can be tested."""
 
 from __future__ import annotations
 
@@ -19,18 +19,18 @@ TP = TopicPartition(TOPIC, 0)
 
 
 class Stage:
-    """The term of an active controller."""
+    """An active controller, with direct access to its term and context."""
 
     def __init__(self, box: ControllerBox) -> None:
         assert box.controller.term is not None
         self.box, self.term = box, box.controller.term
         self.context = self.term.context
-        self._asked: list[TopicPartition] = []
-        """Of what an UpdateMetadata was to be sent; without leadership it is left out of the request."""
-        self._send, self.term.requests.send = self.term.requests.send, self._note  # type: ignore[method-assign]
+        self._metadata_partitions: list[TopicPartition] = []
+        """Partitions that were added for UpdateMetadata. The request itself omits those without a leader and ISR."""
+        self._send, self.term.requests.send = self.term.requests.send, self._record_and_send  # type: ignore[method-assign]
 
-    async def _note(self, batch: Batch) -> None:
-        self._asked += [tp for tps in batch._metadata.values() for tp in tps]
+    async def _record_and_send(self, batch: Batch) -> None:
+        self._metadata_partitions += [tp for tps in batch._metadata.values() for tp in tps]
         await self._send(batch)
 
     def place(
@@ -41,10 +41,12 @@ class Stage:
         states: Mapping[int, LeaderAndIsr] | None = None,
         known: bool = True,
     ) -> list[TopicPartition]:
-        """A topic with these states in ZooKeeper and, if `known`, in the context. In the state machines nothing of it
-        exists: how it goes on is up to the vector. Returns its partitions."""
+        """Creates a topic with these states in ZooKeeper and, if `known`, in the context. Returns its partitions.
+
+        The partitions and replicas are NonExistent in the state machines; the vector drives them from there.
+        """
         tps = [TopicPartition(topic, number) for number in range(len(replicas))]
-        self.box.create_topic(topic, [[] for _ in replicas], states=states)  # nobody leads what has no replicas
+        self.box.create_topic(topic, [[] for _ in replicas], states=states)  # without replicas, no leader is elected
         self.context.assign(topic, {number: Assignment(tuple(ids)) for number, ids in enumerate(replicas)})
         self.box.change_topic(topic, replicas)
         self.context.set_partition_state(tps, PartitionState.NON_EXISTENT)
@@ -55,23 +57,27 @@ class Stage:
 
     def forget(self) -> None:
         self.box.forget()
-        self._asked.clear()
+        self._metadata_partitions.clear()
 
     def set_replicas(self, state: ReplicaState, *, topic: str = TOPIC) -> None:
-        """Of all replicas of a topic."""
+        """Sets the state of every replica of a topic."""
         for tp in self.context.partitions_of(topic):
             for broker in self.context.assignments[tp].replicas:
                 self.context.set_replica_state(broker, [tp], state)
 
-    def told(self, tp: TopicPartition = TP) -> dict[str, Any]:
-        """Who was sent what of a partition since it was placed: brokers ascending, None where nobody was."""
+    def sent_requests(self, tp: TopicPartition = TP) -> dict[str, Any]:
+        """Returns the requests sent for a partition since `place`, by type: sorted brokers, or None if none was sent."""
         name, box = str(tp), self.box
-        told = [sent for sent in box.sent("LeaderAndIsr") if name in sent.entries]
+        leader_and_isr = [sent for sent in box.sent("LeaderAndIsr") if name in sent.entries]
         stopped = [sent for sent in box.sent("StopReplica") if name in sent.entries]
         updated = box.sent("UpdateMetadata")
         return {
             "leader_and_isr": (
-                told and {"brokers": sorted(s.broker for s in told), "is_new": told[0].entries[name].is_new}
+                leader_and_isr
+                and {
+                    "brokers": sorted(s.broker for s in leader_and_isr),
+                    "is_new": leader_and_isr[0].entries[name].is_new,
+                }
             )
             or None,
             "stop_replica": (
@@ -87,7 +93,7 @@ class Stage:
                 updated
                 and {
                     "brokers": sorted(s.broker for s in updated),
-                    "partitions": sorted({str(tp) for tp in self._asked}),
+                    "partitions": sorted({str(tp) for tp in self._metadata_partitions}),
                 }
             )
             or None,
@@ -98,19 +104,19 @@ class Stage:
 def stage(
     *, brokers: Collection[int], shutting_down: Iterable[int] = (), controller_epoch: int | None = None, **box: Any
 ) -> Iterator[Stage]:
-    """`brokers` are registered; `controller_epoch` is that of the term; `box` is what ControllerBox takes."""
-    with ControllerBox(brokers=sorted(brokers), **box) as made:
+    """Starts a controller with `brokers` registered, in epoch `controller_epoch`. `box` holds ControllerBox arguments."""
+    with ControllerBox(brokers=sorted(brokers), **box) as controller_box:
         if controller_epoch is not None:
-            made.write(Create(CONTROLLER_EPOCH, encode_controller_epoch(controller_epoch - 1)))
-        made.start()
-        opened = Stage(made)
+            controller_box.write(Create(CONTROLLER_EPOCH, encode_controller_epoch(controller_epoch - 1)))
+        controller_box.start()
+        opened = Stage(controller_box)
         for broker in shutting_down:
             opened.context.begin_shutdown(broker)
         yield opened
 
 
 def state_of(values: Mapping[str, Any]) -> LeaderAndIsr:
-    """A state as vectors give it; what is not given is as it is at first."""
+    """Builds a partition state from a vector's values. Missing values take their initial values."""
     return LeaderAndIsr(
         leader=values.get("leader", -1),
         leader_epoch=values.get("leader_epoch", 0),
@@ -120,8 +126,8 @@ def state_of(values: Mapping[str, Any]) -> LeaderAndIsr:
     )
 
 
-def shown(state: LeaderAndIsr | None) -> dict[str, Any] | None:
-    """A state as vectors expect it."""
+def state_dict(state: LeaderAndIsr | None) -> dict[str, Any] | None:
+    """Converts a partition state to the format of the vectors."""
     if state is None:
         return None
     return {
@@ -134,7 +140,7 @@ def shown(state: LeaderAndIsr | None) -> dict[str, Any] | None:
 
 
 def error_name(code: int, *, exception: bool = False) -> str | None:
-    """As vectors call an error: by Kafka's name of the code, `STALE_BROKER_EPOCH`, or of the exception."""
+    """Returns Kafka's name for an error code (`STALE_BROKER_EPOCH`) or for its exception, or None for no error."""
     error = ErrorCode(code)
     if error == ErrorCode.NONE:
         return None

@@ -1,4 +1,4 @@
-"""Every recorded scenario of tests/data/twin, or of another directory (--kc-scenarios), on our controller, step by step."""
+"""Replays every recording in tests/data/twin (or --kc-scenarios) and compares each step."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ import pytest
 from kcontroller_chaos.mutants.preferred_election_loop import MUTANT
 from pytest_kcontroller.seams import installed
 from pytest_kcontroller.wire.errors import ErrorCode
-from tests.fidelity.scenarios.explained import EXPLAINED_STEPS, explained, seen_in
-from tests.fidelity.scenarios.real import play_real
+from tests.fidelity.scenarios.explained import EXPLAINED_STEPS, explained, first_steps
+from tests.fidelity.scenarios.real import replay_real
 from tests.fidelity.scenarios.records import Difference, Entry, Record, compare, differences, shared_records
-from tests.fidelity.scenarios.simulated import play_simulated
+from tests.fidelity.scenarios.simulated import replay_simulated
 
 
 def _unexplained(record: Record, log: list[Entry]) -> list[str]:
@@ -23,23 +23,25 @@ def _unexplained(record: Record, log: list[Entry]) -> list[str]:
 
 
 def test_in_simulated_time(simulated: Record, tmp_path: Path) -> None:
-    log = play_simulated(simulated, tmp_path)
+    log = replay_simulated(simulated, tmp_path)
     assert _unexplained(simulated, log) == []
     if any(simulated is record for record in shared_records()):
-        needed = {one.what: one.records[simulated.name] for one in EXPLAINED_STEPS if simulated.name in one.records}
-        assert seen_in(simulated, differences(simulated, log)) == needed
+        needed = {
+            known.what: known.records[simulated.name] for known in EXPLAINED_STEPS if simulated.name in known.records
+        }
+        assert first_steps(simulated, differences(simulated, log)) == needed
 
 
 @pytest.mark.parametrize("name", ["1001", "1018", "1031", "1033"])
-def test_with_kafkas_own_rule_put_back_there_is_no_difference_to_explain(name: str, tmp_path: Path) -> None:
-    """Not the ones in which it never ends: those have no end to be compared with."""
+def test_mutant_reproduces_kafkas_preferred_election_bug(name: str, tmp_path: Path) -> None:
+    """Excludes recordings in which Kafka never settles, because they have no final state to compare."""
     record = next(record for record in shared_records() if record.name == name)
     with installed(MUTANT):
-        log = play_simulated(record, tmp_path)
-    others = [one for one in EXPLAINED_STEPS if one.mutant != MUTANT.name]
+        log = replay_simulated(record, tmp_path)
+    others = [known for known in EXPLAINED_STEPS if known.mutant != MUTANT.name]
     assert len(others) < len(EXPLAINED_STEPS)
     found = differences(record, log)
-    assert [d for d in found if not any(one.differs(record, d) for one in others)] == []
+    assert [d for d in found if not any(known.differs(record, d) for known in others)] == []
 
 
 def test_stale_offline_replicas_are_explained_only_after_a_rejected_alter_partition() -> None:
@@ -54,5 +56,5 @@ def test_stale_offline_replicas_are_explained_only_after_a_rejected_alter_partit
 
 
 @pytest.mark.slow
-def test_for_real(real: Record, tmp_path: Path) -> None:
-    assert _unexplained(real, asyncio.run(play_real(real, tmp_path))) == []
+def test_with_real_processes(real: Record, tmp_path: Path) -> None:
+    assert _unexplained(real, asyncio.run(replay_real(real, tmp_path))) == []

@@ -1,4 +1,4 @@
-"""The scenes again, on a real ZooKeeper: one after the other on one cluster, whose nodes are processes."""
+"""Runs the scenes in sequence on one cluster with real processes and ZooKeeper."""
 
 from __future__ import annotations
 
@@ -9,27 +9,26 @@ from typing import Any
 
 import pytest
 
-from tests.fidelity.judging import problems, why_not_run
-from tests.fidelity.scenarios.real import RealGround, run_real
+from tests.fidelity.evaluation import problems, why_not_run
+from tests.fidelity.scenarios.real import RealBackend, run_real
 from tests.fidelity.scenarios.scene import Scene
 from tests.fidelity.scenes import REBALANCING, STUBS, config_of, scene_of
-from tests.fidelity.scenes.stagehands import everybody_back
+from tests.fidelity.scenes.helpers import start_all_stubs
 from tests.fidelity.vectors import Vector, shared
 
 
-async def _played(ground: RealGround, vectors: Sequence[Vector]) -> dict[str, list[str]]:
-    """Vector -> what is wrong with ours by it, of those by which something is. All have the same brokers, and topics of
-    their own."""
+async def _run_scenes(backend: RealBackend, vectors: Sequence[Vector]) -> dict[str, list[str]]:
+    """Returns the differences of each failing vector. The vectors share brokers but use separate topics."""
     found: dict[str, list[str]] = {}
-    scene = Scene(ground, STUBS)
+    scene = Scene(backend, STUBS)
     try:
         await scene.start()
         for vector in vectors:
-            play = scene_of(vector)
-            assert play is not None
-            if wrong := problems(vector, await play(scene, vector.inputs)):
+            run_scene = scene_of(vector)
+            assert run_scene is not None
+            if wrong := problems(vector, await run_scene(scene, vector.inputs)):
                 found[vector.id] = wrong
-            await everybody_back(scene)
+            await start_all_stubs(scene)
     finally:
         await scene.stop()
     return found
@@ -40,4 +39,4 @@ async def _played(ground: RealGround, vectors: Sequence[Vector]) -> dict[str, li
 def test_scenes_on_a_real_zookeeper(config: Mapping[str, Any], tmp_path: Path) -> None:
     scenes = [v for v in shared() if why_not_run(v) is None and scene_of(v) is not None and config_of(v) == config]
     assert scenes
-    assert asyncio.run(run_real(lambda ground: _played(ground, scenes), tmp_path, config=config)) == {}
+    assert asyncio.run(run_real(lambda backend: _run_scenes(backend, scenes), tmp_path, config=config)) == {}

@@ -1,8 +1,8 @@
-"""Vectors: facts about Kafka's controller as inputs and what is expected of them, in files like tests/data/vectors.json.
+"""Loads and compares vectors: inputs with Kafka's expected results, in files like tests/data/vectors.json.
 
     {"_meta": {...}, "<operation>": [{"id": ..., "source": ..., "inputs": ..., "expected": ...}, ...], ...}
 
-What a key of inputs or expected means is up to its operation (tests/fidelity/operations).
+Each operation (tests/fidelity/operations) defines the keys of `inputs` and `expected`.
 """
 
 from __future__ import annotations
@@ -18,10 +18,10 @@ DATA = Path(__file__).parents[1] / "data"
 SHARED = (DATA / "vectors.json", DATA / "generated.json")
 
 REMARKS = frozenset({"note", "why", "tested", "checked", "rule"})
-"""Keys that tell a reader something, and expect nothing."""
+"""Keys that hold comments and are not compared."""
 
 _DATA_KEY = re.compile(r"-?\d+|.+-\d+")
-"""A broker, a partition number or a partition: what a key of this form is called is part of the data."""
+"""Matches keys that are data rather than field names: a broker id, a partition number or a partition."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,22 +34,22 @@ class Vector:
 
     @property
     def key(self) -> str:
-        """The same for two vectors that ask the same."""
+        """Equal for two vectors with the same operation and inputs."""
         return f"{self.operation} {json.dumps(self.inputs, sort_keys=True)}"
 
 
 class VectorFileError(Exception):
-    """A file is not what it should be: a sentence."""
+    """A file is not a valid vector file."""
 
 
 def load(path: Path) -> list[Vector]:
-    """In the order of the file. Raises VectorFileError."""
+    """Returns the vectors in file order. Raises VectorFileError if the file is invalid."""
     try:
         groups = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError) as bad:
-        raise VectorFileError(f"{path}: no file of vectors can be read there: {bad}") from None
+    except (OSError, ValueError) as error:
+        raise VectorFileError(f"{path}: cannot read the vector file: {error}") from None
     if not isinstance(groups, dict):
-        raise VectorFileError(f"{path}: an object is expected, operation -> its vectors")
+        raise VectorFileError(f"{path}: expected a JSON object that maps operations to vectors")
     return [
         _vector(path, operation, number, entry)
         for operation, entries in groups.items()
@@ -62,9 +62,7 @@ def _vector(path: Path, operation: str, number: int, entry: Any) -> Vector:
     try:
         return Vector(operation, str(entry["id"]), str(entry.get("source", "")), entry["inputs"], entry["expected"])
     except (KeyError, TypeError, AttributeError):
-        raise VectorFileError(
-            f"{path}: {operation}[{number}] has no id, inputs and expected, which every vector has"
-        ) from None
+        raise VectorFileError(f"{path}: {operation}[{number}] must have the keys id, inputs and expected") from None
 
 
 def shared() -> list[Vector]:
@@ -72,7 +70,7 @@ def shared() -> list[Vector]:
 
 
 def keys(value: Any) -> Iterator[str]:
-    """The keys at every depth that are not part of the data."""
+    """Yields the field names at every depth, skipping data keys."""
     if isinstance(value, Mapping):
         for key, inner in value.items():
             if not _DATA_KEY.fullmatch(key):
@@ -84,7 +82,7 @@ def keys(value: Any) -> Iterator[str]:
 
 
 def known_keys(vectors: Iterable[Vector]) -> dict[str, frozenset[str]]:
-    """Operation -> the keys that its vectors have."""
+    """Returns the keys that each operation's vectors use."""
     known: dict[str, set[str]] = {}
     for vector in vectors:
         known.setdefault(vector.operation, set()).update(keys(vector.inputs), keys(vector.expected))
@@ -92,30 +90,31 @@ def known_keys(vectors: Iterable[Vector]) -> dict[str, frozenset[str]]:
 
 
 def unknown_keys(vector: Vector, known: Mapping[str, frozenset[str]]) -> list[str]:
-    """Those of a vector of a known operation that no shared vector of it has."""
+    """Returns the vector's keys that no shipped vector of the same operation uses."""
     return sorted({*keys(vector.inputs), *keys(vector.expected)} - known[vector.operation] - REMARKS)
 
 
 def differences(expected: Any, observed: Any, where: str = "") -> list[str]:
-    """What is expected and not observed, in sentences. More than what is expected may have been observed, but where
-    the keys are data all of them are expected."""
+    """Returns a message for each expected value that was not observed. Extra observed fields are allowed, but extra
+    data keys are not.
+    """
     if not isinstance(expected, Mapping) or not isinstance(observed, Mapping):
         same = type(expected) is type(observed) and expected == observed
-        return [] if same else [f"{where or 'the outcome'}: {_shown(expected)} is expected, and is {_shown(observed)}"]
+        return [] if same else [f"{where or 'result'}: expected {_format(expected)}, got {_format(observed)}"]
     found: list[str] = []
     if any(_DATA_KEY.fullmatch(key) for key in expected):
-        more = [key for key in observed if _DATA_KEY.fullmatch(key) and key not in expected]
-        found += [f"{where or 'the outcome'}: {', '.join(more)} is not expected"] if more else []
+        extra = [key for key in observed if _DATA_KEY.fullmatch(key) and key not in expected]
+        found += [f"{where or 'result'}: unexpected keys {', '.join(extra)}"] if extra else []
     for key, value in expected.items():
         if key in REMARKS:
             continue
-        place = f"{where}.{key}" if where else key
+        key_path = f"{where}.{key}" if where else key
         if key in observed:
-            found += differences(value, observed[key], place)
+            found += differences(value, observed[key], key_path)
         else:
-            found.append(f"{place}: {_shown(value)} is expected, and nothing is seen of it")
+            found.append(f"{key_path}: expected {_format(value)}, but the key is missing")
     return found
 
 
-def _shown(value: Any) -> str:
+def _format(value: Any) -> str:
     return json.dumps(value, default=repr)

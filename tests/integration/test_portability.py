@@ -1,4 +1,5 @@
-"""The sim backend, the plugin tools and the report need no Linux-only calls; everything else says that it needs Linux.
+"""The sim backend, the plugin tools and the report need no Linux-only calls. Everything else reports that it needs
+Linux.
 
 Each test runs real commands in processes from which those calls are removed (tests/tools/other_systems).
 """
@@ -34,11 +35,11 @@ def run(tmp_path):
         path = os.pathsep.join((str(ROOT / "tests/tools/other_systems"), str(tmp_path)))
         env |= {"PYTHONPATH": path, "PRETEND_PLATFORM": platform, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
         command = [sys.executable, *map(str, arguments)]
-        done = subprocess.run(
+        result = subprocess.run(
             command, cwd=tmp_path, env=env, capture_output=True, text=True, check=False, timeout=scaled(200)
         )
-        output = done.stdout + done.stderr
-        assert done.returncode == status, output
+        output = result.stdout + result.stderr
+        assert result.returncode == status, output
         assert "AttributeError" not in output
         return output
 
@@ -105,7 +106,7 @@ def test_the_plugin_tools_run(run, tmp_path):
         pytest.param(("up",), "process", marks=pytest.mark.slow),
     ],
 )
-def test_a_real_backend_says_that_it_needs_linux(run, arguments, backend):
+def test_real_backend_reports_that_it_needs_linux(run, arguments, backend):
     assert run(*KCONTROLLER, *arguments, status=2).endswith(
         f"kcontroller: the {backend} backend needs Linux, and this is macOS\n"
         "  -> use the sim backend, or run in a Linux container or virtual machine\n"
@@ -113,7 +114,7 @@ def test_a_real_backend_says_that_it_needs_linux(run, arguments, backend):
 
 
 @pytest.mark.slow
-def test_a_real_cluster_fixture_says_that_it_needs_linux(run, tmp_path):
+def test_real_cluster_fixture_reports_that_it_needs_linux(run, tmp_path):
     (tmp_path / "test_it.py").write_text("def test_it(kcluster): pass\n")
     assert "the process backend needs Linux, and this is macOS" in run(*PYTEST, status=1)
 

@@ -1,11 +1,11 @@
-// Writes tests/data/wire_vectors.json: messages as JSON and as bytes, both made by Apache Kafka 3.9.1's own classes.
+// Writes tests/data/wire_vectors.json: messages as JSON and as bytes, both produced by Apache Kafka 3.9.1's own classes.
 //
 //   java -cp "KAFKA_LIBS/*" tests/tools/WireVectors.java pytest_kcontroller/wire/schemas > tests/data/wire_vectors.json
 //
 // KAFKA_LIBS holds kafka-clients-3.9.1.jar and the jackson jars of Kafka's distribution. The seed is fixed.
 //
-// What is in the messages is drawn by our schemas, for each message in each version that they name. Kafka's classes miss a
-// field that is not in them, and do not write one that is too much: so this holds the schemas to Kafka's own.
+// Contents are generated randomly from this project's schemas, for every version of every message. Kafka's classes reject a
+// missing field and drop an extra one, so the vectors also check the schemas against Kafka's.
 
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -38,10 +38,10 @@ import org.apache.kafka.common.protocol.Message;
 import org.apache.kafka.common.protocol.ObjectSerializationCache;
 
 public class WireVectors {
-    static final int[] MOST = {1, 2, 3}; // so many entries at most in each array: one message for each number
+    static final int[] MAX_LENGTHS = {1, 2, 3}; // maximum array lengths; one message is generated for each
     static final Random random = new Random(39);
     static final List<String> lines = new ArrayList<>();
-    static final Map<String, JsonNode> structs = new HashMap<>(); // of the schema that is drawn from
+    static final Map<String, JsonNode> structs = new HashMap<>(); // the structs of the current schema
 
     static void add(String name, int version, Message message, JsonNode json) {
         ObjectSerializationCache cache = new ObjectSerializationCache();
@@ -60,13 +60,13 @@ public class WireVectors {
         return first <= version && version <= last;
     }
 
-    /** Kafka's name of a field: two of ours differ, since the class of a message has attributes of those names. */
+    /** Returns Kafka's name for a field. Two are renamed here, because they clash with attributes of the message class. */
     static String key(String name) {
         if (name.equals("RequestType")) return "type";
         return (Character.toLowerCase(name.charAt(0)) + name.substring(1)).replace("Kraft", "KRaft");
     }
 
-    /** A struct that two fields have in common is in place in one of them. */
+    /** A struct that two fields share is defined inline in only one of them. */
     static void remember(JsonNode content) {
         for (JsonNode field : content.get("fields"))
             if (field.has("fields")) {
@@ -75,24 +75,24 @@ public class WireVectors {
             }
     }
 
-    static ObjectNode struct(JsonNode fields, int version, int most) {
+    static ObjectNode struct(JsonNode fields, int version, int maxLength) {
         ObjectNode made = JsonNodeFactory.instance.objectNode();
         for (JsonNode field : fields) {
             if (!has(field, "versions", version)) continue;
             if (has(field, "taggedVersions", version) && random.nextBoolean()) continue;
-            made.set(key(field.get("name").asText()), value(field, version, most));
+            made.set(key(field.get("name").asText()), value(field, version, maxLength));
         }
         return made;
     }
 
-    static JsonNode value(JsonNode field, int version, int most) {
+    static JsonNode value(JsonNode field, int version, int maxLength) {
         if (has(field, "nullableVersions", version) && random.nextInt(4) == 0) return NullNode.instance;
         String type = field.get("type").asText();
         if (!type.startsWith("[]")) return scalar(type);
         JsonNode inner = structs.get(type = type.substring(2));
         ArrayNode made = JsonNodeFactory.instance.arrayNode();
-        for (int n = random.nextInt(most + 1); n > 0; n--)
-            made.add(inner != null ? struct(inner, version, most) : scalar(type));
+        for (int n = random.nextInt(maxLength + 1); n > 0; n--)
+            made.add(inner != null ? struct(inner, version, maxLength) : scalar(type));
         return made;
     }
 
@@ -113,12 +113,12 @@ public class WireVectors {
         }
     }
 
-    static void message(JsonNode schema, int version, int most) throws ReflectiveOperationException {
+    static void message(JsonNode schema, int version, int maxLength) throws ReflectiveOperationException {
         String name = schema.get("name").asText();
         Class<?> data = Class.forName("org.apache.kafka.common.message." + name + "Data");
         Class<?> converter = Class.forName("org.apache.kafka.common.message." + name + "DataJsonConverter");
         Message made = (Message) converter.getMethod("read", JsonNode.class, short.class)
-            .invoke(null, struct(schema.get("fields"), version, most), (short) version);
+            .invoke(null, struct(schema.get("fields"), version, maxLength), (short) version);
         JsonNode json = (JsonNode) converter.getMethod("write", data, short.class).invoke(null, made, (short) version);
         add(name, version, made, json);
     }
@@ -142,7 +142,7 @@ public class WireVectors {
             remember(schema);
             String[] ends = schema.get("validVersions").asText().split("-");
             for (int version = Integer.parseInt(ends[0]); version <= Integer.parseInt(ends[ends.length - 1]); version++)
-                for (int most : MOST) message(schema, version, most);
+                for (int maxLength : MAX_LENGTHS) message(schema, version, maxLength);
         }
         headers();
         System.out.println("[\n" + String.join(",\n", lines) + "\n]");

@@ -1,12 +1,12 @@
-"""The tables of docs/fidelity.md: what is compared with Kafka's controller, what is left out, what differs."""
+"""Generates the tables in docs/fidelity.md: what is compared with Kafka, what is skipped and what differs."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 
+from tests.fidelity.evaluation import why_not_run
 from tests.fidelity.explained import EXPLAINED
-from tests.fidelity.judging import why_not_run
 from tests.fidelity.operations import OPERATIONS
 from tests.fidelity.scenarios.explained import EXPLAINED_STEPS
 from tests.fidelity.scenarios.records import shared_records
@@ -20,32 +20,34 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 def vectors_table() -> str:
-    """Of each operation: how many vectors there are, and how many of them are run."""
-    by_hand, computed = (Counter(vector.operation for vector in load(path)) for path in SHARED)
+    """Counts the vectors of each operation, and how many of them are run."""
+    derived, computed = (Counter(vector.operation for vector in load(path)) for path in SHARED)
     run = Counter(vector.operation for vector in shared() if why_not_run(vector) is None)
     scenes = Counter(vector.operation for vector in shared() if scene_of(vector) is not None)
-    rows = [[f"`{name}`", by_hand[name], computed[name] or "", run[name], scenes[name] or ""] for name in OPERATIONS]
-    total = [sum(counter.values()) for counter in (by_hand, computed, run, scenes)]
-    head = ["operation", "of Kafka's tests and code", "computed by Kafka's classes", "run", "of these scenes"]
+    rows = [[f"`{name}`", derived[name], computed[name] or "", run[name], scenes[name] or ""] for name in OPERATIONS]
+    total = [sum(counter.values()) for counter in (derived, computed, run, scenes)]
+    head = ["Operation", "From Kafka's tests and code", "Computed by Kafka's classes", "Run", "Scenes among them"]
     return _table(head, [*rows, ["all", *total]])
 
 
 def left_out_table() -> str:
-    left = [(vector, why) for vector in shared() if (why := why_not_run(vector)) is not None]
-    return _table(["vector", "why it is not run"], [[f"`{vector.id}`", why] for vector, why in left])
+    skipped = [(vector, reason) for vector in shared() if (reason := why_not_run(vector)) is not None]
+    return _table(["Vector", "Reason"], [[f"`{vector.id}`", reason] for vector, reason in skipped])
 
 
 def explained_table() -> str:
-    """What does not hold of vectors."""
+    """Lists the known differences from the vectors."""
     rows = []
-    for one in EXPLAINED:
-        ids = [vector.id for vector in shared() if one.applies(vector) and vector.expected.get(one.key) == one.kafka]
-        rows.append([one.what, f"`{one.key}`: {_shown(one.kafka)}, {_shown(one.ours)}", one.why, len(ids)])
-    return _table(["vectors", "Kafka's, and ours", "why", "how many"], rows)
+    for known in EXPLAINED:
+        ids = [
+            vector.id for vector in shared() if known.applies(vector) and vector.expected.get(known.key) == known.kafka
+        ]
+        rows.append([known.what, f"`{known.key}`: {_format(known.kafka)}, {_format(known.ours)}", known.why, len(ids)])
+    return _table(["Vectors", "Kafka's value, this controller's value", "Reason", "Count"], rows)
 
 
-def _shown(value: object) -> str:
-    return "nothing" if value is None else f"`{value}`"
+def _format(value: object) -> str:
+    return "none" if value is None else f"`{value}`"
 
 
 def scenarios_table() -> str:
@@ -55,24 +57,24 @@ def scenarios_table() -> str:
     rows = [
         ["scenarios", len(records)],
         ["steps", len(entries)],
-        ["kinds of steps", ", ".join(f"`{kind}` {count}" for kind, count in sorted(kinds.items()))],
+        ["step types", ", ".join(f"`{kind}` {count}" for kind, count in sorted(kinds.items()))],
         [
-            "states of partitions and topics that were written",
+            "partition state and topic writes",
             sum(len(v) for e in entries for v in e["znodes"].values()),
         ],
         ["partitions in LeaderAndIsr and StopReplica", sum(len(got) for e in entries for got in e["got"].values())],
     ]
-    return _table(["compared", "how many"], rows)
+    return _table(["Compared", "Count"], rows)
 
 
 def explained_steps_table() -> str:
     rows = [
         [
-            one.what,
-            one.why,
-            ", ".join(f"{name} from step {step}" for name, step in one.records.items()),
-            f"`{one.mutant}`" if one.mutant else "",
+            known.what,
+            known.why,
+            ", ".join(f"{name} from step {step}" for name, step in known.records.items()),
+            f"`{known.mutant}`" if known.mutant else "",
         ]
-        for one in EXPLAINED_STEPS
+        for known in EXPLAINED_STEPS
     ]
-    return _table(["what", "why", "record", "mutant that does as Kafka"], rows)
+    return _table(["Situation", "Difference", "Recordings", "Mutant that restores Kafka's behaviour"], rows)

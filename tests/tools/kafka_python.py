@@ -1,4 +1,4 @@
-"""kafka-python, whose loader calls what Python 3.11 and 3.12 call deprecated."""
+"""Imports kafka-python, suppressing the deprecation warnings that its loader causes on Python 3.11 and 3.12."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ __all__ = [
 AdminClient = Any
 
 BOOTSTRAP_S = 30.0
-"""Two by default: too few for a busy machine."""
+"""kafka-python's default of 2 s is too short on a busy machine."""
 
 
 @contextmanager

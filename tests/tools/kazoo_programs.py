@@ -1,7 +1,7 @@
-"""Programs in kazoo's own API, for any two of its clients: what they print is alike on every server that is right.
+"""Programs for two kazoo clients, whose transcripts must be identical on every correct ZooKeeper server.
 
-`calls(seed)` is a drawn series of calls, valid and not; RECIPES are kazoo's recipes with two clients. A transcript leaves
-out what no two servers have in common: times, zxids, session ids and the text of exceptions.
+`calls(seed)` is a random series of valid and invalid calls. RECIPES exercise kazoo's recipes. Transcripts omit what
+differs between servers: times, zxids, session ids and exception text.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from kazoo.recipe.cache import TreeCache
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import NamedRng
 
-LIMIT_S = 20
+TIMEOUT_S = 20
 Program = Callable[[Any, Any], list[Any]]
 
 PATHS = (
@@ -41,18 +41,18 @@ VERSIONS = (-1, -1, -1, 0, 1, 7, "0")
 
 
 def calls(seed: int, count: int = 60) -> Program:
-    """Calls of two clients, one after the other."""
+    """Returns a program of sequential random calls by two clients."""
 
     def program(a: Any, b: Any) -> list[Any]:
-        draw = NamedRng(seed).stream("calls")
-        return [_call(draw, draw.choice((a, b))) for _ in range(count)]
+        rng = NamedRng(seed).stream("calls")
+        return [_call(rng, rng.choice((a, b))) for _ in range(count)]
 
     return program
 
 
-def _call(draw: Any, zk: Any) -> Any:
-    path, value, version = draw.choice(PATHS), draw.choice(VALUES), draw.choice(VERSIONS)
-    yes, no = draw.random() < 0.3, draw.random() < 0.2
+def _call(rng: Any, zk: Any) -> Any:
+    path, value, version = rng.choice(PATHS), rng.choice(VALUES), rng.choice(VERSIONS)
+    yes, no = rng.random() < 0.3, rng.random() < 0.2
     makers: dict[str, Callable[[], Any]] = {
         "create": lambda: zk.create(path, value, ephemeral=no, sequence=yes, makepath=yes),
         "create with stat": lambda: zk.create(path, value, sequence=no, include_data=True),
@@ -63,17 +63,17 @@ def _call(draw: Any, zk: Any) -> Any:
         "children": lambda: zk.get_children(path, include_data=yes),
         "ensure": lambda: zk.ensure_path(path),
         "sync": lambda: zk.sync(path),
-        "transaction": lambda: _transaction(draw, zk),
+        "transaction": lambda: _transaction(rng, zk),
     }
-    name = draw.choice(sorted(makers))
+    name = rng.choice(sorted(makers))
     return name, path, _outcome(makers[name])
 
 
-def _transaction(draw: Any, zk: Any) -> Any:
+def _transaction(rng: Any, zk: Any) -> Any:
     whole = zk.transaction()
-    for _ in range(draw.randrange(4)):
-        path, value = draw.choice(PATHS[:6]), draw.choice(VALUES[:3])
-        what = draw.choice(("create", "set", "delete", "check"))
+    for _ in range(rng.randrange(4)):
+        path, value = rng.choice(PATHS[:6]), rng.choice(VALUES[:3])
+        what = rng.choice(("create", "set", "delete", "check"))
         if what == "create":
             whole.create(path, value)
         elif what == "set":
@@ -81,19 +81,19 @@ def _transaction(draw: Any, zk: Any) -> Any:
         elif what == "delete":
             whole.delete(path)
         else:
-            whole.check(path, draw.choice((0, 1)))
+            whole.check(path, rng.choice((0, 1)))
     return whole.commit()
 
 
 def _outcome(call: Callable[[], Any]) -> Any:
     try:
         return shown(call())
-    except Exception as raised:  # noqa: BLE001 - what is raised is what is compared
+    except Exception as raised:  # noqa: BLE001 - the exception type is part of the transcript
         return type(raised).__name__
 
 
 def shown(value: Any) -> Any:
-    """What is alike on every server."""
+    """Reduces a value to the parts that are the same on every server."""
     if hasattr(value, "czxid"):
         owned = bool(value.ephemeralOwner)
         return ("stat", value.version, value.cversion, value.dataLength, value.numChildren, owned)
@@ -108,7 +108,7 @@ def shown(value: Any) -> Any:
 
 
 class Log:
-    """What threads and watches said, in order; `wait` until there are so many lines."""
+    """Collects lines from threads and watches in order. `wait` blocks until there are `count` lines."""
 
     def __init__(self, zk: Any) -> None:
         self.lines: list[Any] = []
@@ -120,7 +120,7 @@ class Log:
 
     def wait(self, count: int) -> list[Any]:
         while len(self.lines) < count:
-            assert self._event.wait(scaled(LIMIT_S)), f"only {self.lines}"
+            assert self._event.wait(scaled(TIMEOUT_S)), f"only {self.lines}"
             self._event.clear()
         return self.lines
 
@@ -133,7 +133,7 @@ def lock(a: Any, b: Any) -> list[Any]:
     log(mine.contenders())
 
     def second() -> None:
-        log(("b has it", other.acquire(timeout=scaled(LIMIT_S))))
+        log(("b has it", other.acquire(timeout=scaled(TIMEOUT_S))))
         other.release()
         log("b released it")
 
@@ -148,17 +148,17 @@ def semaphore(a: Any, b: Any) -> list[Any]:
     first, second = a.Semaphore("/s", "a", max_leases=1), b.Semaphore("/s", "b", max_leases=1)
     log = [first.acquire(), first.lease_holders(), second.acquire(blocking=False)]
     first.release()
-    return [*log, second.acquire(timeout=scaled(LIMIT_S)), second.lease_holders()]
+    return [*log, second.acquire(timeout=scaled(TIMEOUT_S)), second.lease_holders()]
 
 
 def election(a: Any, b: Any) -> list[Any]:
     log, gate = Log(a), a.handler.event_object()
     first, second = a.Election("/e", "a"), b.Election("/e", "b")
 
-    def lead(who: str) -> None:
-        log(f"{who} leads")
-        if who == "a":
-            gate.wait(scaled(LIMIT_S))
+    def lead(name: str) -> None:
+        log(f"{name} leads")
+        if name == "a":
+            gate.wait(scaled(TIMEOUT_S))
 
     a.handler.spawn(first.run, lead, "a")
     log.wait(1)
@@ -177,14 +177,14 @@ def queues(a: Any, b: Any) -> list[Any]:
     locking.put_all([b"two", b"three"])
     other = b.LockingQueue("/lq")
     log += [
-        locking.get(scaled(LIMIT_S)),
-        other.get(scaled(LIMIT_S)),
+        locking.get(scaled(TIMEOUT_S)),
+        other.get(scaled(TIMEOUT_S)),
         locking.holds_lock(),
         locking.consume(),
         other.consume(),
         len(locking),
     ]
-    return [*log, locking.get(scaled(LIMIT_S)), locking.release(), locking.get(scaled(LIMIT_S))]
+    return [*log, locking.get(scaled(TIMEOUT_S)), locking.release(), locking.get(scaled(TIMEOUT_S))]
 
 
 def counter(a: Any, b: Any) -> list[Any]:
@@ -200,8 +200,8 @@ def counter(a: Any, b: Any) -> list[Any]:
     ]
 
 
-def counters_at_once(a: Any, b: Any) -> list[Any]:
-    """Each write of one may make the other's a retry."""
+def concurrent_counters(a: Any, b: Any) -> list[Any]:
+    """Each client's write can force the other to retry."""
     log = Log(a)
     a.ensure_path("/c")
 
@@ -216,7 +216,7 @@ def counters_at_once(a: Any, b: Any) -> list[Any]:
     return [*log.wait(2), a.Counter("/c").value]
 
 
-def consumers_at_once(a: Any, b: Any) -> list[Any]:
+def concurrent_consumers(a: Any, b: Any) -> list[Any]:
     log, queue = Log(a), a.Queue("/q")
     for number in range(6):
         queue.put(b"%d" % number)
@@ -231,19 +231,19 @@ def consumers_at_once(a: Any, b: Any) -> list[Any]:
     return sorted(log.wait(6))
 
 
-def made_with_stat(a: Any, b: Any) -> list[Any]:
-    """What is asked for behind it is not in it."""
+def create_with_stat(a: Any, b: Any) -> list[Any]:
+    """The stat that a create returns does not include requests pipelined after it."""
     asked = [
         a.create_async("/n", b"1", include_data=True),
         a.set_async("/n", b"two"),
         a.delete_async("/n"),
         a.create_async("/p/q", b"", include_data=True, makepath=True, ephemeral=True),
     ]
-    return [shown(result.get(timeout=LIMIT_S)) for result in asked]
+    return [shown(result.get(timeout=TIMEOUT_S)) for result in asked]
 
 
 def order_of_children(a: Any, b: Any) -> list[Any]:
-    """That of a hash, which is often sorted."""
+    """Children come in hash order, which often looks sorted."""
     families = {
         "numbers": [f"{number}" for number in range(30)],
         "sequence": [f"n-{number:010d}" for number in range(7, 12)],
@@ -258,8 +258,8 @@ def order_of_children(a: Any, b: Any) -> list[Any]:
     return [",".join(b.get_children(f"/{family}")) for family in families]
 
 
-def too_much_at_once(a: Any, b: Any) -> list[Any]:
-    """The server closes the connection, and the session goes on."""
+def oversized_request(a: Any, b: Any) -> list[Any]:
+    """The server closes the connection on an oversized request, but the session survives."""
     log, session = Log(a), a.client_id
     a.create("/n", b"1", ephemeral=True)
     a.get("/n", watch=lambda event: log(event.type))
@@ -271,7 +271,6 @@ def too_much_at_once(a: Any, b: Any) -> list[Any]:
 
 
 def retries(a: Any, b: Any) -> list[Any]:
-    """`retry` tries again until it has worked."""
     log: list[Any] = []
 
     def work() -> str:
@@ -287,7 +286,7 @@ def barrier(a: Any, b: Any) -> list[Any]:
     log, mine, other = Log(a), a.Barrier("/b"), b.Barrier("/b")
     mine.create()
     log(other.wait(0.3))
-    b.handler.spawn(lambda: log(("passed", other.wait(scaled(LIMIT_S)))))
+    b.handler.spawn(lambda: log(("passed", other.wait(scaled(TIMEOUT_S)))))
     log(mine.remove())
     return sorted(map(repr, log.wait(3)))
 
@@ -295,11 +294,11 @@ def barrier(a: Any, b: Any) -> list[Any]:
 def double_barrier(a: Any, b: Any) -> list[Any]:
     log = Log(a)
 
-    def take_part(zk: Any, who: str) -> None:
-        both = zk.DoubleBarrier("/db", 2, who)
+    def take_part(zk: Any, name: str) -> None:
+        both = zk.DoubleBarrier("/db", 2, name)
         both.enter()
         log("in")
-        log.wait(2)  # who leaves takes away what kazoo's `enter` of the other may still have to see
+        log.wait(2)  # leaving deletes a znode that the other client's `enter` may still need to see
         both.leave()
         log("out")
 
@@ -352,12 +351,12 @@ def plain_watches(a: Any, b: Any) -> list[Any]:
     log = Log(a)
     a.create("/n")
 
-    def said(name: str) -> Callable[[Any], None]:
+    def recorder(name: str) -> Callable[[Any], None]:
         return lambda event: log((name, event.type, event.path))
 
-    a.exists("/new", watch=said("exists"))
-    a.get("/n", watch=said("get"))
-    a.get_children("/n", watch=said("children"))
+    a.exists("/new", watch=recorder("exists"))
+    a.get("/n", watch=recorder("get"))
+    a.get_children("/n", watch=recorder("children"))
     b.create("/new")
     log.wait(1)
     b.create("/n/x")
@@ -383,8 +382,8 @@ def tree_cache(a: Any, b: Any) -> list[Any]:
     return [*found, sorted(map(repr, log.lines[:6]))]
 
 
-def lock_of_my_own(a: Any, b: Any) -> list[Any]:
-    """Held around a call, and needed by a watch."""
+def user_lock(a: Any, b: Any) -> list[Any]:
+    """A user's lock is held around a call while a watch callback needs it."""
     log, own = Log(a), a.handler.lock_object()
     a.create("/n", b"0")
 
@@ -401,7 +400,7 @@ def lock_of_my_own(a: Any, b: Any) -> list[Any]:
 
 def partitioner(a: Any, b: Any) -> list[Any]:
     one = a.SetPartitioner("/sp", {"x", "y"}, identifier="a", time_boundary=0.3)
-    one.wait_for_acquire(scaled(LIMIT_S))
+    one.wait_for_acquire(scaled(TIMEOUT_S))
     log: list[Any] = [one.acquired, sorted(one)]
     one.finish()
     return log
@@ -417,8 +416,8 @@ def after_stop(a: Any, b: Any) -> list[Any]:
     failed = [_outcome(lambda: b.get("/n")), _outcome(lambda: b.create("/m")), b.connected, b.state]
     b.start()
     value = b.get("/n")[0]
-    # What ends a watch with its session ("NONE") is queued while `stop` ends the thread that hands it out: whether it comes
-    # before that, after the next start, or is lost with the queue, is kazoo's race. What happened to the znode never comes.
+    # The "NONE" event that ends a watch is queued while `stop` shuts down the callback thread. Whether it arrives
+    # before the stop, after the next start or never is a race in kazoo. The znode's own event never arrives.
     changes = [line for line in log.lines if line != EventType.NONE]
     return [*failed, changes, value, b.state]
 
@@ -436,7 +435,7 @@ def timeouts(a: Any, b: Any) -> list[Any]:
 
 
 RECIPES: tuple[Program, ...] = (
-    lock, semaphore, election, queues, counter, counters_at_once, consumers_at_once, made_with_stat, order_of_children,
-    too_much_at_once, retries, barrier, double_barrier, party, watchers, watcher_that_writes, plain_watches, tree_cache,
-    lock_of_my_own, partitioner, after_stop, timeouts,
+    lock, semaphore, election, queues, counter, concurrent_counters, concurrent_consumers, create_with_stat, order_of_children,
+    oversized_request, retries, barrier, double_barrier, party, watchers, watcher_that_writes, plain_watches, tree_cache,
+    user_lock, partitioner, after_stop, timeouts,
 )  # fmt: skip

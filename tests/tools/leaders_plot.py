@@ -1,6 +1,8 @@
-"""The picture on docs/leaders.md, from a run that violated `one-believer`: python -m tests.tools.leaders_plot RUN FILE.svg
+"""Draws the picture in docs/leaders.md from a run that violated `one-believer`.
 
-It is what a report shows of it, with the colours of its page, so that it stands for itself.
+    python -m tests.tools.leaders_plot RUN FILE.svg
+
+The picture is the report's timeline, with the page's colours inlined so that the SVG is self-contained.
 """
 
 from __future__ import annotations
@@ -19,7 +21,7 @@ STYLE = Path(kcontroller_reports.__file__).parent / "templates/style.css"
 
 
 def picture(run: Path) -> str:
-    """Of the run in this directory, from its timeline.json."""
+    """Returns the SVG for a run directory, from its timeline.json."""
     timeline = read_timeline(run)
     if isinstance(timeline, str):
         sys.exit(timeline)
@@ -28,11 +30,11 @@ def picture(run: Path) -> str:
     margin = (end - begin) // 4
     view = View(max(timeline.from_us, begin - margin), min(timeline.to_us, end + margin), WIDE, window)
     kinds = FaultStyles([fault.kind for fault in timeline.faults])
-    drawn = timeline_svg(timeline, kinds, view, label="two believe that they lead")
+    svg = timeline_svg(timeline, kinds, view, label="two believe that they lead")
     colours = re.findall(r"--[a-z0-9-]+: [^;]+;", STYLE.read_text(encoding="utf-8").partition("@media")[0])
     colours += [f"--node-{number}: hsl({hue} 45% 84%);" for number, hue in enumerate(node_hues(NODE_COLOURS))]
     style = f"svg {{ {' '.join(colours)} background: var(--page) }} text {{ stroke: none }}"
-    return re.sub(r"(<svg [^>]*>)", rf"\g<1><style>{style}</style>", drawn, count=1) + "\n"
+    return re.sub(r"(<svg [^>]*>)", rf"\g<1><style>{style}</style>", svg, count=1) + "\n"
 
 
 if __name__ == "__main__":

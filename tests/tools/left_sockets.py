@@ -1,6 +1,7 @@
-"""For the tests of a module that uses kafka-python: the sockets that it leaves are found there, and not in a later test.
+"""Collects sockets leaked by kafka-python after each test, so that their warnings do not fail a later test.
 
-3.0.12 leaves one now and then, if the client is closed while it connects: nobody ends the task that would close it.
+kafka-python 3.0.12 sometimes leaks a socket if the client is closed while it connects, because the task that would
+close the socket is never cancelled.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ IGNORED = "ignore:unclosed <socket:ResourceWarning"
 
 @pytest.fixture(autouse=True)
 def left_sockets(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
-    """pytest keeps until the end of a test what was logged: errors too, so their frames, and the client that they are of."""
+    """Clears pytest's captured log records first: logged exceptions keep their frames, and so the client, alive."""
     yield
     caplog.get_records("setup").clear()
     caplog.get_records("call").clear()

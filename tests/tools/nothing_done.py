@@ -1,4 +1,4 @@
-"""What `--noop-fault` does, for many faults at once: those that are observed although nothing is done."""
+"""Runs the `--noop-fault` check for many faults at once: a fault that was not injected must not be observed."""
 
 from __future__ import annotations
 
@@ -15,43 +15,43 @@ from pytest_kcontroller.fixtures.backends.base import Backend
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
-AT_ONCE = 5
-"""So many are looked for at the same time, for so long: looking makes a machine busy itself."""
-LOOK_S = 1.5
+CONCURRENCY = 5
+"""How many faults are observed concurrently. The observations themselves load the machine."""
+OBSERVE_S = 1.5
 SEVERE: Mapping[str, Mapping[str, Any]] = {"latency": {"delay_ms": 1500}}
-"""By as little as they are late by default a busy machine is late itself."""
+"""A busy machine can cause the default delay without any fault, so use a larger one."""
 
 
 def seen_where_nothing_is_done(backend: Backend, faults: Sequence[type[Fault]]) -> list[str]:
-    """On node 1."""
+    """Returns the faults that are wrongly observed on node 1 although they were not injected."""
     run = backend.run
     feed = run.feed()
 
-    async def away() -> str | None:
-        """One whose session a busy machine has ended is back soon."""
+    async def session_problem() -> str | None:
+        """A busy machine may have expired the session; the node reconnects soon."""
         session = run.cluster.session(1)
         return None if session is not None and session.connected else "none"
 
     async def observed(fault: Fault) -> str | None:
-        await run.cluster.wait_until("node 1 has a session", away, timeout_s=scaled(30))
+        await run.cluster.wait_until("node 1 has a session", session_problem, timeout_s=scaled(30))
         session = run.cluster.session(1)
         on = Injection.begin(run.cluster, feed, run.clock, fault="none", node=1, duration_s=None, session=session)
         try:
-            async with within(scaled(LOOK_S)):
+            async with within(scaled(OBSERVE_S)):
                 return f"{fault.kind}:{fault.mode}: {await Noop(fault).observe(on)}"
-        except (TimeoutError, EnvironmentFailure):  # or there is nobody whom it could be done to
+        except (TimeoutError, EnvironmentFailure):  # EnvironmentFailure: the fault has no possible target
             return None
 
-    async def all_of_them() -> list[str | None]:
+    async def observe_all() -> list[str | None]:
         following = asyncio.get_running_loop().create_task(feed.follow())
         try:
             found: list[str | None] = []
-            for at in range(0, len(faults), AT_ONCE):
+            for start in range(0, len(faults), CONCURRENCY):
                 found += await gather_all(
-                    [observed(one(**SEVERE.get(one.kind, {}))) for one in faults[at : at + AT_ONCE]]
+                    [observed(one(**SEVERE.get(one.kind, {}))) for one in faults[start : start + CONCURRENCY]]
                 )
             return found
         finally:
             following.cancel()
 
-    return [one for one in backend.driver.call(all_of_them()) if one is not None]
+    return [one for one in backend.driver.call(observe_all()) if one is not None]

@@ -1,7 +1,8 @@
-"""The server of programs.py, `python program_server.py PROGRAM`: forks a program for each request, one after the other.
+"""The fork server behind programs.py: `python program_server.py PROGRAM` forks the program once per request, in
+sequence.
 
-Requests come from the socket that is its standard input: eight bytes with the length of a JSON object (`arguments`, `cwd`,
-`env`), which follow, and two descriptors, standard output and standard error. It answers the process id, then the status.
+Standard input is a socket. A request is an eight-byte length, a JSON object (`arguments`, `cwd`, `env`), and the
+descriptors for standard output and standard error. The server responds with the process id, then the exit status.
 """
 
 from __future__ import annotations
@@ -25,30 +26,30 @@ HEADER = struct.Struct(">q")
 
 
 def exactly(connection: socket.socket, length: int) -> bytes:
-    taken = b""
-    while len(taken) < length:
-        if not (part := connection.recv(length - len(taken))):
-            raise EOFError("the server of programs has ended")
-        taken += part
-    return taken
+    data = b""
+    while len(data) < length:
+        if not (part := connection.recv(length - len(data))):
+            raise EOFError("the program server closed the connection")
+        data += part
+    return data
 
 
 def serve(program: str) -> None:
-    """Returns at end of file, and in no fork."""
-    sys.path.pop(0)  # the folder of this file: no program has it
+    """Serves requests until end of file. Forked children never return from it."""
+    sys.path.pop(0)  # the real programs do not have this file's directory on the path
     requests = socket.socket(fileno=os.dup(0))
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
     before = list(sys.path)
     _import_for(program)
     sys.path[:] = before
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C is for the tests
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # the test process handles Ctrl-C
     gc.collect()
     gc.freeze()
-    for request, (out, err) in _received(requests):
+    for request, (out, err) in _read_requests(requests):
         child = os.fork()
         if not child:
             requests.close()
-            _become(program, request, out, err)
+            _run_child(program, request, out, err)
         os.close(out)
         os.close(err)
         requests.sendall(HEADER.pack(child))
@@ -56,7 +57,9 @@ def serve(program: str) -> None:
 
 
 def _import_for(program: str) -> None:
-    """pytest is run once: only what its own importer has imported, which rewrites assertions, is taken by the next run."""
+    """Preloads the program. pytest is run once, because later runs reuse only modules that its assertion rewriter
+    imported.
+    """
     if program == "kcontroller":
         from pytest_kcontroller import cli
 
@@ -66,17 +69,17 @@ def _import_for(program: str) -> None:
         return
     import pytest
 
-    with tempfile.TemporaryDirectory() as folder, Path(os.devnull).open("w") as nothing:
+    with tempfile.TemporaryDirectory() as folder, Path(os.devnull).open("w") as devnull:
         test = Path(folder, "test_of_the_server.py")
         test.write_text("import pytest_kcontroller.node.process\n\ndef test_it(kcluster, zk, chaos, khistory): pass\n")
         options = ["-p", "no:cacheprovider", "-c", os.devnull, "--rootdir", folder]
-        with contextlib.redirect_stdout(nothing), contextlib.redirect_stderr(nothing):
+        with contextlib.redirect_stdout(devnull), contextlib.redirect_stderr(devnull):
             status = pytest.main([*options, "--kc-backend=sim", f"--basetemp={folder}/base", str(test)])
     if status:
         sys.exit(f"{__file__}: the first run of pytest ended with {status!r}")
 
 
-def _received(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[int]]]:
+def _read_requests(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[int]]]:
     while True:
         header, descriptors, _, _ = socket.recv_fds(requests, HEADER.size, 2)
         if not header:
@@ -85,8 +88,8 @@ def _received(requests: socket.socket) -> Iterator[tuple[dict[str, Any], list[in
         yield json.loads(exactly(requests, length).decode("utf-8", "surrogatepass")), descriptors
 
 
-def _become(program: str, request: dict[str, Any], out: int, err: int) -> None:
-    """In a fork: does what the program does, and ends."""
+def _run_child(program: str, request: dict[str, Any], out: int, err: int) -> None:
+    """Runs the program in the forked child, then exits."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     for descriptor, number in ((out, 1), (err, 2)):
         os.dup2(descriptor, number)
@@ -94,18 +97,18 @@ def _become(program: str, request: dict[str, Any], out: int, err: int) -> None:
     os.chdir(request["cwd"])
     os.environ.clear()
     os.environ.update(request["env"])
-    tempfile.tempdir = None  # it is asked for anew
+    tempfile.tempdir = None  # recompute it from the new environment
     sys.path[:0] = [request["cwd"], *filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))]
     status: object = 1
     try:
-        status = _of_pytest(request["arguments"]) if program == "pytest" else _of_kcontroller(request["arguments"])
-    except SystemExit as ended:
-        status = ended.code
+        status = _run_pytest(request["arguments"]) if program == "pytest" else _run_kcontroller(request["arguments"])
+    except SystemExit as error:
+        status = error.code
     except BaseException:  # noqa: BLE001 - as Python itself does at the end of a program
         sys.excepthook(*sys.exc_info())  # type: ignore[arg-type]
     if isinstance(status, str):
         print(status, file=sys.stderr)
-    threading._shutdown()  # type: ignore[attr-defined] # as Python ends, but for what only takes memory apart
+    threading._shutdown()  # type: ignore[attr-defined] # Python's normal shutdown, without freeing memory
     atexit._run_exitfuncs()
     for stream in (sys.stdout, sys.stderr):
         with contextlib.suppress(OSError, ValueError):
@@ -113,14 +116,14 @@ def _become(program: str, request: dict[str, Any], out: int, err: int) -> None:
     os._exit(int(status or 0) if not isinstance(status, str) else 1)
 
 
-def _of_pytest(arguments: list[str]) -> int:
+def _run_pytest(arguments: list[str]) -> int:
     import pytest
 
     sys.argv[:] = [str(Path(pytest.__file__).with_name("__main__.py")), *arguments]
     return pytest.main()
 
 
-def _of_kcontroller(arguments: list[str]) -> int:
+def _run_kcontroller(arguments: list[str]) -> int:
     from pytest_kcontroller.cli import main
 
     sys.argv[:] = ["-c", *arguments]

@@ -1,4 +1,6 @@
-"""What a test needs of the machine: a test without it is skipped, or fails where KC_TEST_REQUIRE (a list) names it."""
+"""Handles missing prerequisites: the test is skipped, or fails if KC_TEST_REQUIRE (comma-separated) names the
+prerequisite.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +10,8 @@ from typing import NoReturn
 import pytest
 
 
-def not_here(name: str, why: str) -> NoReturn:
-    """Skips the test; fails it if `name` is required."""
+def not_here(name: str, reason: str) -> NoReturn:
+    """Skips the test, or fails it if `name` is required."""
     if name in os.environ.get("KC_TEST_REQUIRE", "").split(","):
-        pytest.fail(f"{why}; KC_TEST_REQUIRE requires {name}")
-    pytest.skip(why)
+        pytest.fail(f"{reason}; KC_TEST_REQUIRE requires {name}")
+    pytest.skip(reason)

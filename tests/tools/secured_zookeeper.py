@@ -1,4 +1,4 @@
-"""A real ZooKeeper that asks who one is: TLS with certificates of both sides (made by openssl), and SASL digest."""
+"""A real ZooKeeper with authentication: mutual TLS (certificates created by openssl) and SASL digest."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ TLS_PORT = "secureClientPort"
 
 @dataclass(frozen=True)
 class Certificates:
-    """PEM files: what a client needs, and what the server has (`server`: its certificate and key in one)."""
+    """PEM files. A client needs `ca`, `cert` and `key`; `server` holds the server's certificate and key."""
 
     ca: Path
     cert: Path
@@ -28,7 +28,7 @@ class Certificates:
 
 
 def make_certificates(directory: Path) -> Certificates:
-    """One of the server's, for 127.0.0.1, and one of a client's; each trusts the other's own."""
+    """Creates self-signed certificates for the server (127.0.0.1) and a client. Each side trusts the other's."""
     server_cert, server_key = _pair(directory, "server", "-addext", "subjectAltName=IP:127.0.0.1")
     cert, key = _pair(directory, "client")
     both = directory / "server-with-key.pem"
@@ -36,23 +36,23 @@ def make_certificates(directory: Path) -> Certificates:
     return Certificates(server_cert, cert, key, both)
 
 
-def _pair(directory: Path, name: str, *more: str) -> tuple[Path, Path]:
+def _pair(directory: Path, name: str, *extra_arguments: str) -> tuple[Path, Path]:
     cert, key = directory / f"{name}.pem", directory / f"{name}.key"
     files = ("-out", str(cert), "-keyout", str(key))
     command = ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", f"/CN={name}"]
-    subprocess.run([*command, *files, *more], check=True, capture_output=True, timeout=scaled(60))
+    subprocess.run([*command, *files, *extra_arguments], check=True, capture_output=True, timeout=scaled(60))
     return cert, key
 
 
 async def start_secured(directory: Path, certificates: Certificates, *config: str) -> tuple[EmbeddedZooKeeper, Address]:
-    """The server, whose `address` is without TLS, and where it speaks TLS. `config`: further lines of its own."""
-    held = ReservedPort()
+    """Returns the server, whose `address` is plaintext, and its TLS address. `config` holds extra zoo.cfg lines."""
+    port = ReservedPort()
     jaas = directory / "jaas.conf"
     users = " ".join(f'user_{user}="{password}"' for user, password in USERS.items())
     jaas.write_text(f"Server {{ org.apache.zookeeper.server.auth.DigestLoginModule required {users}; }};")
     lines = (
         "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",
-        f"{TLS_PORT}={held.number}",
+        f"{TLS_PORT}={port.number}",
         "secureClientPortAddress=127.0.0.1",
         f"ssl.keyStore.location={certificates.server}",
         f"ssl.trustStore.location={certificates.cert}",
@@ -67,5 +67,5 @@ async def start_secured(directory: Path, certificates: Certificates, *config: st
             jvm=(f"-Djava.security.auth.login.config={jaas}",),
         )
     finally:
-        held.release()
-    return server, Address("127.0.0.1", held.number)
+        port.release()
+    return server, Address("127.0.0.1", port.number)

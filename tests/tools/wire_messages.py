@@ -1,4 +1,4 @@
-"""Messages of any content, and kafka-python's codec as a second opinion on their bytes."""
+"""Generates random wire messages, and uses kafka-python's codec as an independent check of their encoding."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import fields, is_dataclass
 from typing import Any, get_args, get_type_hints
 
 with warnings.catch_warnings():
-    # Its loader calls importlib.resources.read_text, which Python 3.11 and 3.12 call deprecated (3.13 took that back).
+    # Its loader calls importlib.resources.read_text, which is deprecated in Python 3.11 and 3.12 (but not in 3.13).
     warnings.simplefilter("ignore", DeprecationWarning)
     from kafka.protocol.api_header import ResponseClassRegistry
     from kafka.protocol.api_message import ApiMessage
@@ -27,7 +27,7 @@ TEXTS = ("", "t", "orders.eu-1", "h\u00f6st\u20ac", "x" * 126, "x" * 127, "y" * 
 
 
 def from_json(kind: Any, value: Mapping[str, Any]) -> Any:
-    """A message of ours from Kafka's JSON form of it."""
+    """Builds a message from Kafka's JSON form."""
     hints = get_type_hints(kind)
     return kind(**{snake_case(key): _value_of(hints[snake_case(key)], content) for key, content in value.items()})
 
@@ -50,8 +50,7 @@ def snake_case(name: str) -> str:
 
 
 def whole(content: Mapping[str, Any]) -> dict[str, Any]:
-    """A schema (JSON) in which each field has the fields of its struct in place: ours names a struct that two fields have
-    in common only once."""
+    """Returns a JSON schema with every struct's fields inlined. The shipped schemas define a shared struct only once."""
     known = dict(_named_fields(content))
 
     def filled(fields: list[dict[str, Any]]) -> list[dict[str, Any]]:
@@ -71,27 +70,29 @@ def _bare(field: Mapping[str, Any]) -> str:
     return str(field["type"]).removeprefix("[]")
 
 
-def random_message(kind: Any, content: Mapping[str, Any], draw: Any, version: int | None = None) -> Any:
-    """A message or struct of the class `kind`, which the schema `content` (JSON, as of `whole`) describes. Fields that
-    `version` has not are left out (None: there are none)."""
+def random_message(kind: Any, content: Mapping[str, Any], rng: Any, version: int | None = None) -> Any:
+    """Returns a random message or struct of class `kind`, described by the inlined JSON schema `content`.
+
+    Fields that `version` lacks are omitted. If `version` is None, all fields are set.
+    """
     fields = (f for f in content["fields"] if version is None or version in Versions.parse(f["versions"]))
-    values = {snake_case(f["name"]): _random_value(f, kind, draw, version) for f in fields}
+    values = {snake_case(f["name"]): _random_value(f, kind, rng, version) for f in fields}
     return kind(**values)
 
 
-def _random_value(field: Mapping[str, Any], kind: Any, draw: Any, version: int | None) -> Any:
-    if _may_be_null(field, version) and draw.random() < 0.3:
+def _random_value(field: Mapping[str, Any], kind: Any, rng: Any, version: int | None) -> Any:
+    if _may_be_null(field, version) and rng.random() < 0.3:
         return None
-    if "taggedVersions" in field and draw.random() < 0.5:
+    if "taggedVersions" in field and rng.random() < 0.5:
         return next(_default_of(f) for f in fields(kind) if f.name == snake_case(field["name"]))
     name = _bare(field)
     if not field["type"].startswith("[]"):
-        return _random_scalar(name, draw)
-    length = draw.choice((0, 1, 2, 3, 3, 20, 130 if "fields" not in field else 4))
+        return _random_scalar(name, rng)
+    length = rng.choice((0, 1, 2, 3, 3, 20, 130 if "fields" not in field else 4))
     if "fields" in field:
         (hint,) = (a for a in _flat_args(get_type_hints(kind)[snake_case(field["name"])]) if isinstance(a, type))
-        return [random_message(hint, field, draw, version) for _ in range(min(length, 4))]
-    values = [_random_scalar(name, draw) for _ in range(length)]
+        return [random_message(hint, field, rng, version) for _ in range(min(length, 4))]
+    values = [_random_scalar(name, rng) for _ in range(length)]
     return values if name == "string" else tuple(values)
 
 
@@ -112,27 +113,28 @@ def _default_of(field: Any) -> Any:
     return field.default_factory() if callable(field.default_factory) else field.default
 
 
-def _random_scalar(name: str, draw: Any) -> Any:
+def _random_scalar(name: str, rng: Any) -> Any:
     if name == "bool":
-        return draw.random() < 0.5
+        return rng.random() < 0.5
     if name in ("string", "bytes"):
-        text = draw.choice(TEXTS)
+        text = rng.choice(TEXTS)
         return text if name == "string" else text.encode()
     if name == "uuid":
-        return draw.choice((bytes(16), draw.randbytes(16)))
+        return rng.choice((bytes(16), rng.randbytes(16)))
     if name == "float64":
-        return draw.uniform(-1e9, 1e9)
+        return rng.uniform(-1e9, 1e9)
     bits = int(name.removeprefix("u").removeprefix("int"))
     first, last = (0, 2**bits - 1) if name.startswith("u") else (-(2 ** (bits - 1)), 2 ** (bits - 1) - 1)
-    return draw.choice((first, -1 if first else 1, 0, 1, last, draw.randint(first, last)))
+    return rng.choice((first, -1 if first else 1, 0, 1, last, rng.randint(first, last)))
 
 
 class KafkaPython:
-    """kafka-python's codec for a schema (JSON), whose bodies it reads and writes."""
+    """kafka-python's codec for the message bodies of a JSON schema."""
 
     def __init__(self, content: Mapping[str, Any]) -> None:
-        patch = classmethod(lambda _, __: content)  # in place of the schema that it has of that name
-        # A class of a response becomes what its clients decode answers with, by a weak reference: not ours, which goes away.
+        patch = classmethod(lambda _, __: content)  # replaces kafka-python's own schema of that name
+        # Defining a response class registers it, by weak reference, for kafka-python's clients. Restore the registry
+        # afterwards.
         registered = ResponseClassRegistry._response_class_registry
         before = dict(registered)
         with warnings.catch_warnings():
@@ -145,7 +147,9 @@ class KafkaPython:
 
     @staticmethod
     def class_of_response(api_key: int) -> str | None:
-        """By which its clients read answers; None: they know none. Raises ReferenceError if it is gone."""
+        """Returns the name of the class that kafka-python decodes a response with, or None. Raises ReferenceError if it
+        was collected.
+        """
         kind: Any = ResponseClassRegistry._response_class_registry.get(api_key)
         return None if kind is None else f"{kind.__module__}.{kind.__qualname__}"
 

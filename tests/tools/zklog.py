@@ -1,7 +1,8 @@
-"""A second reader of ZooKeeper's transaction log, independent of the product: python -m tests.tools.zklog [--fencing] RUN.
+"""An independent reader of ZooKeeper's transaction log: python -m tests.tools.zklog [--fencing] RUN.
 
-One line per transaction: zxid, session, cxid, type, operations. `--fencing`: elections, refused multis and writes by a
-session that was elected with an older epoch. It imports nothing of ours on purpose; keep it so.
+Prints one line per transaction: zxid, session, cxid, type, operations. `--fencing` prints elections, rejected multis
+and writes by sessions that were elected in an older epoch. To stay independent, this module must not import the
+product.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ def string(stream):
 
 
 def operation(kind, stream):
-    """(name, path, data, version or code)"""
+    """Returns (name, path, data, version or error code)."""
     name = OPS.get(kind, str(kind))
     if name.startswith("create") and name != "createSession":
         return name, string(stream).decode(), string(stream), 0
@@ -77,7 +78,7 @@ def described(op):
 
 
 def fencing(all_txns):
-    """Says who was elected when, and what sessions of older epochs got for their multis afterwards."""
+    """Prints each election, and the result of later multis from sessions of older epochs."""
     elected, newest = {}, 0
     for zxid, session, _, kind, ops in all_txns:
         for name, path, data, _ in ops:

@@ -1,4 +1,4 @@
-"""A transaction log as ZooKeeper writes it, for tests of who reads it while it grows."""
+"""Writes a transaction log in ZooKeeper's format, for testing readers of a growing log."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ CREATE_SESSION = -10
 
 
 class LogWriter:
-    """One file, which gets a create-session per transaction. Source of the format: kcontroller_chaos.history.txnlog."""
+    """Appends createSession transactions to one file. kcontroller_chaos.history.txnlog documents the format."""
 
     def __init__(self, directory: Path) -> None:
         directory.mkdir(parents=True, exist_ok=True)

@@ -1,10 +1,8 @@
-"""Random programs of two ZooKeeper sessions, drawn from a seed, and their transcripts: alike on every server that is right.
+"""Seeded random programs for two ZooKeeper sessions, whose transcripts must be identical on every correct server.
 
-A transcript has, per client, every reply, watch event and state in the order in which it came, then the tree at the end
-and the transaction log.
-Left out or renamed is what no two servers have in common: times, session ids (named by client and number), and zxids
-(relative to the one that made the program's root). What one closeSession deletes comes in any order: a hash's on the real
-server.
+A transcript lists each client's replies, watch events and state changes in arrival order, then the final tree and the
+transaction log. It omits times, names session ids by client and number, and gives zxids relative to the creation of the
+program's root. Deletions by one closeSession are unordered, because the real server uses hash order.
 """
 
 from __future__ import annotations
@@ -51,7 +49,7 @@ OPERATIONS = 200
 CLIENTS = ("A", "B")
 TIMEOUT_MS = 30_000
 SILENT_TIMEOUT_MS = 2_500
-"""Whoever is not silent keeps a session of that, on a machine that is busy too."""
+"""Long enough for a client that is not silenced to keep its session, even on a busy machine."""
 ALL = 1_000_000
 POLL_S = 0.02
 
@@ -61,7 +59,7 @@ POLL_S = 0.02
 
 @dataclass(frozen=True, slots=True)
 class Batch:
-    """Sent at once; the next step begins when all are answered."""
+    """Pipelined requests. The next step starts when all have a response."""
 
     client: str
     requests: tuple[Request, ...]
@@ -76,21 +74,21 @@ class Close:
 
 @dataclass(frozen=True, slots=True)
 class Expire:
-    """A second client closes the session; when this one has seen it, it opens a new one."""
+    """A second client closes the session. This client opens a new one once it notices."""
 
     client: str
 
 
 @dataclass(frozen=True, slots=True)
 class Silence:
-    """Nothing passes between the client and the server until the server has given the session up by itself."""
+    """All traffic between the client and the server is dropped until the server expires the session."""
 
     client: str
 
 
 @dataclass(frozen=True, slots=True)
 class Lose:
-    """The connection breaks before this request reaches the server, or before its answer reaches the client."""
+    """The connection breaks before the request reaches the server, or before the response reaches the client."""
 
     client: str
     request: Request
@@ -102,21 +100,21 @@ Step = Batch | Close | Expire | Silence | Lose
 
 def program(seed: int) -> list[Step]:
     """Two sessions, 200 operations, pipelined in batches; sessions are closed, also by a second client."""
-    return _Drawing(seed).steps()
+    return _Generator(seed).steps()
 
 
 def silent_program(seed: int) -> list[Step]:
-    """A few of those steps, and sessions that expire naturally. For short time-outs: each waits for one."""
+    """A short program in which sessions expire naturally. Use a short session timeout: each expiry waits for it."""
     steps = [step for step in program(seed) if isinstance(step, Batch)]
     return [*steps[:12], Silence("A"), *steps[12:20], Silence("B"), *steps[20:24]]
 
 
 def lossy_program(seed: int) -> list[Step]:
-    """Those steps, and lost connections: before the effect of a request, and after it."""
-    return _Drawing(seed).losses()
+    """A program that also loses connections, both before and after a request takes effect."""
+    return _Generator(seed).losses()
 
 
-class _Drawing:
+class _Generator:
     def __init__(self, seed: int) -> None:
         self._draw = NamedRng(seed).stream("program")
 
@@ -164,7 +162,7 @@ class _Drawing:
         return MultiRead(tuple(self._read() for _ in range(self._draw.randint(1, 4))))
 
     def _path(self) -> str:
-        """Few, so that requests meet each other; at most three deep."""
+        """Uses few paths, at most three levels deep, so that requests conflict."""
         if self._chance(0.3):
             return self._draw.choice(("/", "/a", "/b", "/a/x", "/a/y"))
         first = self._draw.choice(("/a", "/a", "/b", "/c", "/"))
@@ -191,15 +189,15 @@ class _Drawing:
             return Create(f"{parent}/s-", self._data(), ephemeral=ephemeral, sequence=True)
         path = self._path()
         if path.count("/") == 1 and self._chance(0.8):
-            ephemeral = False  # else there is too often no place for children
+            ephemeral = False  # otherwise too few znodes could have children
         return Create(path, self._data(), ephemeral=ephemeral)
 
     def _delete(self) -> Delete:
         path = self._path()
-        return Delete("/c" if path == "/" else path, self._version())  # without its root a program would end
+        return Delete("/c" if path == "/" else path, self._version())  # the program needs its root
 
     def _part(self) -> WriteOp:
-        """More often than not one that succeeds: a multi does so only if all of them do."""
+        """Returns an operation that usually succeeds, because a multi succeeds only if all its operations do."""
         if self._chance(0.5):
             return SetData(self._draw.choice(("/", "/a", "/a/x")), self._data())
         kind = self._draw.choices(range(4), (4, 4, 2, 2))[0]
@@ -217,7 +215,7 @@ class _Drawing:
 
 
 class Server(Protocol):
-    """Opens sessions in the program's root, which is made already, and ends them from outside."""
+    """Opens sessions in the program's existing root, and ends them from outside."""
 
     async def open(self, client: str, listener: Listener) -> ZkSession: ...
 
@@ -228,7 +226,7 @@ class Server(Protocol):
     async def heal(self, client: str) -> None: ...
 
     def lose(self, client: str, request: Request, done: bool) -> None:
-        """The next request of that client, which is this one, loses its connection."""
+        """Drops the client's connection at this request, which is its next one."""
         ...
 
     def txns(self) -> Sequence[Txn]:
@@ -237,20 +235,20 @@ class Server(Protocol):
 
 
 class _Client:
-    """One client, its sessions one after the other, and the lines of its transcript."""
+    """One client with its successive sessions and its transcript."""
 
     def __init__(self, server: Server, name: str, owners: dict[int, str]) -> None:
         self._server, self.name, self._owners = server, name, owners
         self.lines: list[str] = []
         self.base = 0
-        """The zxid that made the program's root."""
+        """The zxid that created the program's root."""
         self._opened = 0
         self._ended, self._back = asyncio.Event(), asyncio.Event()
 
     async def open(self) -> None:
         self._opened += 1
         self._ended.clear()
-        self._session = await self._server.open(self.name, self._hear)
+        self._session = await self._server.open(self.name, self._on_event)
         self._owners[self._session.session_id] = f"{self.name}{self._opened}"
         self.lines.append(f"session {self._opened}, {self._session.timeout_ms} ms")
 
@@ -260,7 +258,7 @@ class _Client:
         assert isinstance(stat, Stat)
         self.base = stat.czxid
 
-    def _hear(self, event: SessionEvent) -> None:
+    def _on_event(self, event: SessionEvent) -> None:
         if isinstance(event, WatchEvent):
             self.lines.append(f"watch {event.kind} {event.path}")
             return
@@ -271,20 +269,22 @@ class _Client:
             self._ended.set()
 
     async def do(self, requests: Sequence[Request]) -> None:
-        """All at once. A line is written in the reply's own turn, before anything that came after it is heard."""
+        """Pipelines the requests. Each reply is recorded in its own callback, before any later event."""
         futures = [self._session.submit(request) for request in requests]
         for request, future in zip(requests, futures, strict=True):
-            future.add_done_callback(partial(self._note, request))
+            future.add_done_callback(partial(self._record, request))
         for future in futures:
             with suppress(ZkError):
                 await future
 
-    def _note(self, request: Request, future: asyncio.Future[object]) -> None:
+    def _record(self, request: Request, future: asyncio.Future[object]) -> None:
         failure = future.exception()
-        self.lines.append(f"{_shown(request)} -> {self._plain(future.result() if failure is None else failure)}")
+        self.lines.append(
+            f"{_format_request(request)} -> {self._plain(future.result() if failure is None else failure)}"
+        )
 
     async def settle(self) -> int:
-        """After it everything that the server has sent so far is in `lines`; returns their number."""
+        """Waits until everything that the server has sent is in `lines`, and returns the number of lines."""
         with suppress(ZkError):
             await self._session.submit(Exists("/"))
         return len(self.lines)
@@ -305,10 +305,10 @@ class _Client:
         await self._back.wait()
 
     async def silence(self, other: _Client) -> None:
-        """`other` sees that the session has gone."""
+        """Silences this client until `other` sees that its session has expired."""
         await self._session.submit(Create("/mark", ephemeral=True))
         await self._server.silence(self.name)
-        while await other._session.submit(Exists("/mark")) is not None:  # noqa: ASYNC110  # no watch: it would be told
+        while await other._session.submit(Exists("/mark")) is not None:  # noqa: ASYNC110  # a watch would be recorded
             await asyncio.sleep(POLL_S)
         await self._server.heal(self.name)
         await self._ended.wait()
@@ -344,7 +344,7 @@ class _Client:
                 return repr(result)
 
 
-def _shown(request: Request) -> str:
+def _format_request(request: Request) -> str:
     match request:
         case Multi(ops):
             return f"Multi({', '.join(map(repr, ops))})"
@@ -355,7 +355,7 @@ def _shown(request: Request) -> str:
 
 
 async def play(steps: Sequence[Step], server: Server) -> list[str]:
-    """Plays a program on an empty root and returns its transcript."""
+    """Runs a program on an empty root and returns its transcript."""
     owners: dict[int, str] = {}
     clients = {name: _Client(server, name, owners) for name in CLIENTS}
     for client in clients.values():
@@ -375,7 +375,8 @@ async def play(steps: Sequence[Step], server: Server) -> list[str]:
         await _end(client, Close(client.name), list(clients.values()))
     transcript = [f"{client.name}: {line}" for client in clients.values() for line in client.lines]
     transcript += [f"tree: {line}" for line in tree]
-    counted = not any(isinstance(step, Silence) for step in steps)  # what waits for the end of a silence is not counted
+    # polling during a silence makes the request count vary
+    counted = not any(isinstance(step, Silence) for step in steps)
     for txn in server.txns():
         if txn.zxid > first.base:
             transcript.append(f"log: {_logged(txn, first.base, owners, counted)}")
@@ -383,7 +384,7 @@ async def play(steps: Sequence[Step], server: Server) -> list[str]:
 
 
 def _logged(txn: Txn, base: int, owners: dict[int, str], counted: bool) -> str:
-    """Without the program's root, and the deletions of one closeSession as a set."""
+    """Formats a transaction with paths relative to the root, and a closeSession's deletions as a set."""
     ops = [(op.type, _below_root(op.path), op.data, op.version, op.ephemeral, op.code) for op in txn.ops]
     closed = sorted(_below_root(path) or "" for path in txn.closed)
     details = [*ops, *closed, *(part for part in (txn.error, txn.timeout_ms) if part is not None)]
@@ -396,7 +397,7 @@ def _below_root(path: str | None) -> str | None:
 
 
 async def _end(ending: _Client, step: Step, clients: Sequence[_Client]) -> None:
-    """One closeSession. What every client hears of it is compared as a set."""
+    """Ends a session. The resulting events of each client are compared as a set."""
     marks = [await client.settle() for client in clients]
     if isinstance(step, Silence):
         await ending.silence(next(client for client in clients if client is not ending))
@@ -412,7 +413,7 @@ async def _end(ending: _Client, step: Step, clients: Sequence[_Client]) -> None:
 
 
 class SimServer:
-    """A simulated server of its own for one program."""
+    """A dedicated simulated server for one program."""
 
     def __init__(self, world: SimZooKeeper, loop: SimLoop, root: str, timeout_ms: int) -> None:
         self._world, self._loop, self._root, self._timeout_ms = world, loop, root, timeout_ms
@@ -420,7 +421,7 @@ class SimServer:
     async def make_root(self) -> None:
         admin = await SimConnector(self._world, self._loop, timeout_ms=TIMEOUT_MS).open(lambda _: None)
         await admin.submit(Create(self._root))
-        await asyncio.sleep(1)  # of simulated time: a follower hears of it
+        await asyncio.sleep(1)  # simulated time, for the create to reach a follower
 
     async def open(self, client: str, listener: Listener) -> ZkSession:
         connector = SimConnector(self._world, self._loop, timeout_ms=self._timeout_ms, chroot=self._root, link=client)
@@ -436,12 +437,12 @@ class SimServer:
         self._world.link(client).heal()
 
     def lose(self, client: str, request: Request, done: bool) -> None:
-        def look(link: str, _: Request, is_done: bool) -> None:
+        def on_request(link: str, _: Request, is_done: bool) -> None:
             if link == client and is_done == done:
                 self._world.on_request = None
                 self._world.link(link).reset(delivered=ALL)  # the watch events that were sent before the reply
 
-        self._world.on_request = look
+        self._world.on_request = on_request
 
     def txns(self) -> Sequence[Txn]:
         return [txn for _, txn in self._world.txns]
@@ -450,7 +451,7 @@ class SimServer:
 def simulated(
     steps: Sequence[Step], server_type: type[SimZooKeeper] = SimZooKeeper, timeout_ms: int = TIMEOUT_MS
 ) -> list[str]:
-    """The transcript of a program on a simulated server."""
+    """Returns the transcript of a program on a simulated server."""
     with Scheduler() as world:
         return run_on(server_type(world, NamedRng(0)), steps, timeout_ms)
 

@@ -1,4 +1,4 @@
-"""A service as people write it: whoever creates the znode leads, and believes so until it looks again."""
+"""A typical leader election: the node that creates the znode leads, and claims leadership until its next poll."""
 
 import json
 import sys
@@ -10,8 +10,8 @@ from kazoo.exceptions import KazooException, NodeExistsError
 LEADER = "/my/leader"
 
 
-def say(**what: str) -> None:
-    print(json.dumps({**what, "at_ns": time.monotonic_ns()}), flush=True)
+def emit(**fields: str) -> None:
+    print(json.dumps({**fields, "at_ns": time.monotonic_ns()}), flush=True)
 
 
 def main(zookeeper: str, name: str, timeout_ms: str) -> None:
@@ -21,23 +21,24 @@ def main(zookeeper: str, name: str, timeout_ms: str) -> None:
     leads = False
     while True:
         try:
-            leads = look(client, name, leads)
-        except KazooException as trouble:
-            print(f"trouble: {trouble!r}", file=sys.stderr)
+            leads = poll(client, name, leads)
+        except KazooException as error:
+            print(f"trouble: {error!r}", file=sys.stderr)
         time.sleep(0.05)
 
 
-def look(client: KazooClient, name: str, leads: bool) -> bool:
+def poll(client: KazooClient, name: str, leads: bool) -> bool:
     if client.exists(f"/my/members/{name}") is None:
         client.create(f"/my/members/{name}", ephemeral=True)
     try:
         client.create(LEADER, name.encode(), ephemeral=True)
     except NodeExistsError:
-        mine = client.get(LEADER)[1].ephemeralOwner == (client.client_id or (0,))[0]  # none: it is being renewed
-        if leads != mine:  # to lead it may have asked before, on a connection that was lost before the answer
-            say(**{"leads" if mine else "follows": LEADER})
+        # client_id is None while the session is being renewed
+        mine = client.get(LEADER)[1].ephemeralOwner == (client.client_id or (0,))[0]
+        if leads != mine:  # an earlier create may have succeeded on a connection that was lost before the response
+            emit(**{"leads" if mine else "follows": LEADER})
         return mine
-    say(leads=LEADER)
+    emit(leads=LEADER)
     return True
 
 

@@ -1,4 +1,4 @@
-"""elect.py, as a service runs it whose znodes nobody else may read."""
+"""elect.py with digest ACLs, so that no other client can read its znodes."""
 
 import sys
 
@@ -9,12 +9,12 @@ from kazoo.security import make_digest_acl
 USER, PASSWORD = "elect", "apart"
 
 
-class Apart(KazooClient):
-    def __init__(self, *where: object, **more: object) -> None:
-        mine = [make_digest_acl(USER, PASSWORD, all=True)]
-        super().__init__(*where, **more, auth_data=[("digest", f"{USER}:{PASSWORD}")], default_acl=mine)
+class AuthenticatedClient(KazooClient):
+    def __init__(self, *args: object, **kwargs: object) -> None:
+        acl = [make_digest_acl(USER, PASSWORD, all=True)]
+        super().__init__(*args, **kwargs, auth_data=[("digest", f"{USER}:{PASSWORD}")], default_acl=acl)
 
 
 if __name__ == "__main__":
-    elect.KazooClient = Apart
+    elect.KazooClient = AuthenticatedClient
     elect.main(*sys.argv[1:])

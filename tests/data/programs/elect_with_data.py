@@ -1,4 +1,4 @@
-"""elect.py, as a service runs it that has another client for its data, which connects last."""
+"""elect.py with a second ZooKeeper client for data, which connects last."""
 
 import sys
 
@@ -9,11 +9,11 @@ from kazoo.client import KazooClient
 class Electing(KazooClient):
     def __init__(self, zookeeper: str, timeout: float) -> None:
         super().__init__(zookeeper, timeout=timeout)
-        self.of_data = KazooClient(zookeeper, timeout=timeout)
+        self.data_client = KazooClient(zookeeper, timeout=timeout)
 
     def start(self, timeout: float = 15) -> None:
         super().start(timeout)
-        self.of_data.start(timeout)
+        self.data_client.start(timeout)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,7 @@
-"""A service whose nodes talk to each other: each asks all others, again and again, and says whom it has lost. Nodes
-from 3 on stay connected with node 1 besides, at the address that it has written to ZooKeeper."""
+"""A service whose nodes ping each other continuously and report lost peers.
+
+Nodes 3 and above also keep a connection open to node 1, at the address that node 1 wrote to ZooKeeper.
+"""
 
 import json
 import socket
@@ -9,45 +11,45 @@ import time
 
 from kazoo.client import KazooClient
 
-PATIENCE_S = 0.5
+TIMEOUT_S = 0.5
 STAY = b"stay\n"
-staying = []
-"""Connections that are not closed."""
+open_connections = []
+"""Connections that are kept open."""
 
 
 def serve(server: socket.socket) -> None:
     while True:
-        threading.Thread(target=answer, args=[server.accept()[0]], daemon=True).start()
+        threading.Thread(target=echo, args=[server.accept()[0]], daemon=True).start()
 
 
-def answer(connection: socket.socket) -> None:
+def echo(connection: socket.socket) -> None:
     try:
-        said = connection.makefile("rb").readline()
-        connection.sendall(said)
+        line = connection.makefile("rb").readline()
+        connection.sendall(line)
     except OSError:
-        said = b""
-    if said == STAY:
-        staying.append(connection)
+        line = b""
+    if line == STAY:
+        open_connections.append(connection)
     else:
         connection.close()
 
 
-def answers(address: str, me: str) -> bool:
+def responds(address: str, me: str) -> bool:
     host, port = address.split(":")
-    word = f"{me} asks\n".encode()
+    ping = f"{me} asks\n".encode()
     try:
-        with socket.create_connection((host, int(port)), timeout=PATIENCE_S) as connection:
-            connection.sendall(word)
-            return connection.makefile("rb").readline() == word
+        with socket.create_connection((host, int(port)), timeout=TIMEOUT_S) as connection:
+            connection.sendall(ping)
+            return connection.makefile("rb").readline() == ping
     except OSError:
         return False
 
 
 def stay_connected(address: str) -> None:
     host, port = address.split(":")
-    staying.append(socket.create_connection((host, int(port))))
-    staying[-1].sendall(STAY)
-    staying[-1].recv(100)
+    open_connections.append(socket.create_connection((host, int(port))))
+    open_connections[-1].sendall(STAY)
+    open_connections[-1].recv(100)
 
 
 def main(zookeeper: str, me: str, peers: str, first: str) -> None:
@@ -64,7 +66,7 @@ def main(zookeeper: str, me: str, peers: str, first: str) -> None:
     lost = set(addresses)
     while True:
         for name, address in addresses.items():
-            if answers(address, me) != (name not in lost):
+            if responds(address, me) != (name not in lost):
                 lost ^= {name}
                 print(json.dumps({"lost" if name in lost else "hears": int(name)}), flush=True)
         time.sleep(0.05)

@@ -1,4 +1,4 @@
-"""What such a project does with the fixtures: a cluster with its own selector, and a service of its own on ZooKeeper."""
+"""Typical fixture use in a user project: a cluster with a custom selector, and a service on ZooKeeper."""
 
 from __future__ import annotations
 

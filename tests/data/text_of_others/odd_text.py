@@ -1,4 +1,4 @@
-"""A plugin whose selector raises what no terminal, file or stream takes as it is."""
+"""A plugin whose selectors raise errors with text that must be escaped for terminals, files and streams."""
 
 from pytest_kcontroller.hookspecs import hookimpl
 
@@ -11,7 +11,7 @@ class OddError(Exception):
 
 
 class MuteError(Exception):
-    """Not even its repr works."""
+    """An exception whose repr() and str() both raise."""
 
     def __repr__(self) -> str:
         raise RuntimeError("no")

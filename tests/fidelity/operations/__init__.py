@@ -1,7 +1,7 @@
-"""What each operation of the vectors means: a module puts a vector's inputs into the real code and gives what is observed,
-under the keys that the vectors use. It never looks at what is expected.
+"""One module per vector operation. Each feeds a vector's inputs to the real code and returns the observed values under
+the vector's keys. It never reads the expected values.
 
-Vectors whose inputs are steps in words are scenes (tests/fidelity/scenes).
+Vectors whose inputs describe steps in prose are scenes (tests/fidelity/scenes).
 """
 
 from __future__ import annotations
@@ -45,4 +45,4 @@ OPERATIONS: Mapping[str, Observe | None] = {
     "znode_json": znode_json.observe,
     "integration_sequences": None,
 }
-"""Operation -> what of a vector is observed; None: all of them are scenes."""
+"""The observer of each operation, or None if all of its vectors are scenes."""

@@ -1,6 +1,6 @@
-"""alter_partition: what a leader is answered who asks for another ISR.
+"""alter_partition: the controller's response when a leader requests an ISR change.
 
-Broker 1 leads t-0 with the ISR [1, 2]; 3 is assigned and live, 4 is assigned and dead.
+Broker 1 leads t-0 with the ISR [1, 2]. Broker 3 is assigned and live; broker 4 is assigned and dead.
 """
 
 from __future__ import annotations
@@ -28,24 +28,24 @@ RANDOM_ID = "q8zHkq3VTyOqmVbGcUNWjA"
 
 
 def observe(vector: Vector) -> dict[str, Any]:
-    """A topic is named by its id as since version 2, but where the name is what is asked about."""
+    """Identifies the topic by id (version 2 and later), unless the vector tests the topic name."""
     inputs = vector.inputs
-    newest, old = _asked(inputs, NEWEST), _asked(inputs, OLD)
-    asked = old if "topic" in inputs else newest
-    return asked | {"v2plus": newest["partition"], "v0_v1": old["partition"]}
+    newest, old = _send(inputs, NEWEST), _send(inputs, OLD)
+    result = old if "topic" in inputs else newest
+    return result | {"v2plus": newest["partition"], "v0_v1": old["partition"]}
 
 
-def _asked(inputs: Mapping[str, Any], version: int) -> dict[str, Any]:
+def _send(inputs: Mapping[str, Any], version: int) -> dict[str, Any]:
     with ControllerBox(brokers=(LEADER, FOLLOWER, JOINING)) as box:
         box.create_topic("t", [[LEADER, FOLLOWER, JOINING, DEAD]], states={0: BEFORE})
-        box.set_state("t-0", BEFORE)  # its partition epoch is 1: there is an older one
+        box.set_state("t-0", BEFORE)  # raises the partition epoch to 1, so that a stale epoch exists
         box.start()
         if "shutting" in inputs.get("isr_includes", ""):
             box.shut_down(JOINING)
         box.forget()
-        answer = box.ask(_request(box, inputs, version)).result()
-        top = error_name(answer.error_code)
-        (partition,) = [each for topic in answer.topics for each in topic.partitions] or [None]
+        response = box.ask(_request(box, inputs, version)).result()
+        top = error_name(response.error_code)
+        (partition,) = [each for topic in response.topics for each in topic.partitions] or [None]
         error = None if partition is None else error_name(partition.error_code)
         return {"top_level": top, "partition": error, "error": top or error, "write": bool(box.states_written())}
 

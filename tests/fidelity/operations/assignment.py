@@ -1,4 +1,4 @@
-"""assignment and assignment_rack_aware: where the replicas of a topic go, and those of partitions that are added."""
+"""assignment and assignment_rack_aware: replica placement for new topics and added partitions."""
 
 from __future__ import annotations
 
@@ -27,24 +27,24 @@ def observe_striped(vector: Vector) -> dict[str, Any]:
     inputs = vector.inputs
     try:
         if "total_partitions" in inputs or "existing" in inputs:
-            return _added(inputs)
-        return _placed(StripedStrategy(), inputs)
-    except AssignmentError as refused:
-        return {"error": refused.code}
+            return _add_partitions(inputs)
+        return _assign(StripedStrategy(), inputs)
+    except AssignmentError as error:
+        return {"error": error.code}
 
 
 def observe_rack_aware(vector: Vector) -> dict[str, Any]:
     inputs = vector.inputs
     try:
         if "partitions" in inputs:
-            return _placed(RackAwareStrategy(), inputs)
-        return _seen(inputs)
-    except AssignmentError as refused:
-        return {"error": refused.code}
+            return _assign(RackAwareStrategy(), inputs)
+        return _visible_brokers(inputs)
+    except AssignmentError as error:
+        return {"error": error.code}
 
 
-def _seen(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Which brokers and racks a strategy is shown."""
+def _visible_brokers(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns the brokers and racks that are passed to a strategy."""
     racks: dict[int, str | None] = {int(broker): rack for broker, rack in inputs.get("racks", {}).items()}
     racks |= dict.fromkeys(inputs.get("brokers_registered", ()))
     mode = RackMode(inputs.get("mode", "Enforced" if inputs.get("rack_aware", True) else "Disabled"))
@@ -58,7 +58,7 @@ def _seen(inputs: Mapping[str, Any]) -> dict[str, Any]:
     }
 
 
-def _placed(strategy: AssignmentStrategy, inputs: Mapping[str, Any]) -> dict[str, Any]:
+def _assign(strategy: AssignmentStrategy, inputs: Mapping[str, Any]) -> dict[str, Any]:
     racks = inputs.get("racks") or {}
     brokers = tuple(
         AssignableBroker(broker, racks.get(str(broker))) for broker in sorted(inputs.get("brokers") or map(int, racks))
@@ -73,29 +73,29 @@ def _placed(strategy: AssignmentStrategy, inputs: Mapping[str, Any]) -> dict[str
     )
     if request.start_index is not None or "racks" not in inputs:
         return _table(strategy.assign(request, lambda below: 0)) | _properties(request, [strategy.assign(request, min)])
-    return _properties(request, list(_all_draws(strategy, request)))
+    return _properties(request, list(_all_assignments(strategy, request)))
 
 
 def _table(assigned: Assigned) -> dict[str, Any]:
-    """By partition, and the other way round: broker -> place in the list of replicas, from 1 -> partitions."""
+    """Returns the assignment by partition, and inverted: broker -> 1-based replica position -> partitions."""
     by_broker: dict[str, dict[str, list[int]]] = {}
     for partition, replicas in assigned.items():
-        for place, broker in enumerate(replicas, 1):
-            by_broker.setdefault(str(broker), {}).setdefault(str(place), []).append(partition)
+        for position, broker in enumerate(replicas, 1):
+            by_broker.setdefault(str(broker), {}).setdefault(str(position), []).append(partition)
     plain = {str(partition): list(replicas) for partition, replicas in assigned.items()}
     return plain | {"assignment": plain, "by_broker": by_broker}
 
 
-def _all_draws(strategy: AssignmentStrategy, request: AssignmentRequest) -> Iterator[Assigned]:
-    """For each start index and each shift that could be drawn."""
+def _all_assignments(strategy: AssignmentStrategy, request: AssignmentRequest) -> Iterator[Assigned]:
+    """Yields the assignment for every possible random start index and shift."""
     size = len(request.brokers)
     for start, shift in product(range(size), range(size)):
-        drawn = iter((start, shift))
-        yield strategy.assign(request, lambda below, drawn=drawn: next(drawn))  # type: ignore[misc]
+        values = iter((start, shift))
+        yield strategy.assign(request, lambda below, values=values: next(values))  # type: ignore[misc]
 
 
 def _properties(request: AssignmentRequest, tables: Sequence[Assigned]) -> dict[str, Any]:
-    """What holds of all tables; a number is None where there are several."""
+    """Returns the properties shared by all assignments. A count is None if it varies."""
     rack_of = {broker.id: broker.rack for broker in request.brokers}
     rows = [replicas for table in tables for replicas in table.values()]
     racks = [len({rack_of[replica] for replica in replicas}) for replicas in rows]
@@ -106,24 +106,24 @@ def _properties(request: AssignmentRequest, tables: Sequence[Assigned]) -> dict[
     ]
     return {
         "property": {
-            "replicas": _one(map(len, rows)),
+            "replicas": _common_value(map(len, rows)),
             "distinct_replicas": all(len(set(row)) == len(row) for row in rows),
             "one_replica_per_rack": all(count == len(row) for count, row in zip(racks, rows, strict=True)),
-            "racks_per_partition": _one(racks),
-            "leaders_per_broker": _one(per_broker[0]),
-            "replicas_per_broker": _one(per_broker[1]),
-            "even_leaders": _one(per_broker[0]) is not None,
-            "even_replicas": _one(per_broker[1]) is not None,
+            "racks_per_partition": _common_value(racks),
+            "leaders_per_broker": _common_value(per_broker[0]),
+            "replicas_per_broker": _common_value(per_broker[1]),
+            "even_leaders": _common_value(per_broker[0]) is not None,
+            "even_replicas": _common_value(per_broker[1]) is not None,
         }
     }
 
 
-def _one(numbers: Any) -> int | None:
+def _common_value(numbers: Any) -> int | None:
     different = set(numbers)
     return different.pop() if len(different) == 1 else None
 
 
-def _added(inputs: Mapping[str, Any]) -> dict[str, Any]:
+def _add_partitions(inputs: Mapping[str, Any]) -> dict[str, Any]:
     existing = {int(partition): replicas for partition, replicas in inputs.get("existing", {}).items()}
     existing = existing or {partition: [0] for partition in range(inputs["existing_count"])}
     if (manual := inputs.get("manual")) is None:
@@ -132,7 +132,7 @@ def _added(inputs: Mapping[str, Any]) -> dict[str, Any]:
         start = {"start_index": request.start_index, "start_partition_id": request.first_partition}
         return _table(StripedStrategy().assign(request, min)) | start
     added = {int(number): replicas for number, replicas in manual.items() if int(number) not in existing}
-    brokers_there = inputs.get("brokers") or {broker for replicas in manual.values() for broker in replicas}
+    known_brokers = inputs.get("brokers") or {broker for replicas in manual.values() for broker in replicas}
     total = inputs.get("total_partitions", len(existing) + len(added))
-    check_added_replicas(existing, added, total, brokers_there)
+    check_added_replicas(existing, added, total, known_brokers)
     return {str(number): replicas for number, replicas in added.items()}

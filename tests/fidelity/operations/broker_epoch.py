@@ -1,4 +1,4 @@
-"""broker_epoch: the czxid of a registration, which tells a broker's lives apart; for the broker and for the controller."""
+"""broker_epoch: how brokers and the controller use a registration's czxid to distinguish broker incarnations."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def observe(vector: Vector) -> dict[str, Any]:
 
 
 def _received(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """By a broker. Where no request is named each of them has to be treated alike."""
+    """Sends a request to a broker. If the vector names no request type, all three types must give the same result."""
     epoch = inputs.get("request_epoch", EPOCH + inputs.get("request_epoch_minus_current", 0))
     kinds = [inputs["request"]] if "request" in inputs else ["LeaderAndIsr", "UpdateMetadata", "StopReplica"]
     outcomes = [asyncio.run(_handle(kind, epoch)) for kind in kinds]
@@ -54,7 +54,7 @@ def _received(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def broker() -> tuple[BrokerState, Mapping[int, Handler]]:
-    """Broker 1, registered with the epoch EPOCH, and what it serves."""
+    """Returns the state and request handlers of broker 1, registered with epoch EPOCH."""
     state = BrokerState(1, lambda event: None, lambda broker: None)
     state.broker_epoch = EPOCH
     return state, handlers_of(state)
@@ -62,10 +62,10 @@ def broker() -> tuple[BrokerState, Mapping[int, Handler]]:
 
 async def _handle(kind: str, epoch: int) -> dict[str, Any]:
     state, handlers = broker()
-    if kind == "StopReplica":  # it must have something to stop
+    if kind == "StopReplica":  # the broker needs a replica to stop
         await handlers[LeaderAndIsrRequest.API_KEY](request("LeaderAndIsr", EPOCH))
-    asked = request(kind, epoch)
-    response = await handlers[asked.API_KEY](asked)
+    message = request(kind, epoch)
+    response = await handlers[message.API_KEY](message)
     applied = {
         "LeaderAndIsr": state.replicas.get(TP) is not None,
         "UpdateMetadata": TP.partition in state.metadata.topics.get(TP.topic, {}),
@@ -75,7 +75,7 @@ async def _handle(kind: str, epoch: int) -> dict[str, Any]:
 
 
 def request(kind: str, epoch: int) -> Any:
-    """A controller's, of this kind, about t-0, which broker 1 is to lead or to delete."""
+    """Returns a controller request that makes broker 1 lead or delete t-0."""
     common: dict[str, Any] = {"controller_id": 9, "controller_epoch": 1, "broker_epoch": epoch}
     state: dict[str, Any] = {"partition_index": 0, "controller_epoch": 1, "leader": 1, "leader_epoch": 0, "isr": (1,)}
     if kind == "StopReplica":
@@ -93,12 +93,12 @@ def request(kind: str, epoch: int) -> Any:
 
 
 def _controlled_shutdown(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """`request_epoch`: `current`, `current-1`."""
+    """`request_epoch` is `current` or `current-1`."""
     delta = int(inputs["request_epoch"].removeprefix("current") or 0)
     with ControllerBox(brokers=(1, 2)) as box:
         box.start()
-        answer = box.shut_down(2, broker_epoch=box.broker_epoch(2) + delta).result()
-        return {"error": error_name(answer.error_code, exception=True)}
+        response = box.shut_down(2, broker_epoch=box.broker_epoch(2) + delta).result()
+        return {"error": error_name(response.error_code, exception=True)}
 
 
 def _bounced() -> dict[str, Any]:
@@ -121,25 +121,25 @@ def _bounced() -> dict[str, Any]:
 
 
 def _registered() -> dict[str, Any]:
-    """What a registration gives: the first one, and one in place of that of an own session that has not ended yet."""
-    seen: dict[str, Any] = {}
+    """Registers a broker, then registers it again while its previous session is still alive."""
+    observed: dict[str, Any] = {}
 
-    async def live() -> None:
+    async def main() -> None:
         first, second = [await Store.open(runtime.zookeeper, lambda store, event: None) for _ in range(2)]
         await first.ensure_paths([BROKER_IDS])
         own = Broker(id=1, address=Address("127.0.0.1", 9092))
         epoch = await register(first, first.session, own, runtime.clock)
-        there = await first.get(f"{BROKER_IDS}/1")
-        assert there is not None
-        seen["epoch"] = "czxid of /brokers/ids/<id>" if there.stat.czxid == epoch else f"{epoch}"
+        original = await first.get(f"{BROKER_IDS}/1")
+        assert original is not None
+        observed["epoch"] = "czxid of /brokers/ids/<id>" if original.stat.czxid == epoch else f"{epoch}"
         again = await register(second, second.session, own, runtime.clock, previous_session=first.session.session_id)
         now = await second.get(f"{BROKER_IDS}/1")
         assert now is not None
         new = now.stat.czxid == again > epoch and now.stat.ephemeral_owner == second.session.session_id
-        seen["result"] = "deleted and re-created, new czxid" if new else f"epoch {again} after {epoch}"
+        observed["result"] = "deleted and re-created, new czxid" if new else f"epoch {again} after {epoch}"
 
     with Scheduler() as scheduler:
         world, loop = World(scheduler, seed=1), scheduler.process("broker")
         runtime = world.runtime(loop, "broker", session_timeout_ms=6000)
-        scheduler.run_until_complete(loop.create_task(live(), name="broker"))
-    return seen
+        scheduler.run_until_complete(loop.create_task(main(), name="broker"))
+    return observed

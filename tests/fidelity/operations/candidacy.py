@@ -1,4 +1,4 @@
-"""controller_epoch_and_election: how a controller is elected, and what becomes of one that is none any more."""
+"""controller_epoch_and_election: controller election, and fencing of a deposed controller."""
 
 from __future__ import annotations
 
@@ -53,14 +53,14 @@ MOVED = "ControllerMoved"
 
 def observe(vector: Vector) -> dict[str, Any]:
     inputs = vector.inputs
-    for key, seen in _BY_KEY.items():
+    for key, observer in _BY_KEY.items():
         if (key in inputs and "event" not in inputs) or (key == "queued" and key in inputs):
-            return seen(inputs)
+            return observer(inputs)
     return _EVENTS[inputs["event"]](inputs)
 
 
-def knows(inputs: Mapping[str, Any]) -> bool:
-    """Whether its words are known."""
+def is_supported(inputs: Mapping[str, Any]) -> bool:
+    """Returns True if the vector's setup or event is implemented here."""
     if "setup" in inputs:
         return any(step in _ACTIONS for step in inputs["setup"].split("; "))
     return any(key in inputs for key in _BY_KEY) or inputs.get("event") in _EVENTS
@@ -69,7 +69,7 @@ def knows(inputs: Mapping[str, Any]) -> bool:
 # --- the epoch
 
 
-def _first(inputs: Mapping[str, Any]) -> dict[str, Any]:
+def _first_election(inputs: Mapping[str, Any]) -> dict[str, Any]:
     with ControllerBox(brokers=range(1, inputs["brokers"] + 1)) as box:
         box.start()
         return _epoch(box)
@@ -99,7 +99,7 @@ def _restarts(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _leader_and_controller_stops(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """The next controller finds the leader dead."""
+    """The new controller starts and finds that the leader is dead."""
     before = LeaderAndIsr(leader=9, leader_epoch=inputs["leader_epoch"], isr=(9, 2), controller_epoch=1)
     with ControllerBox(brokers=(2,)) as box:
         box.create_topic("t", [[9, 2]], states={0: before})
@@ -108,11 +108,11 @@ def _leader_and_controller_stops(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _znode_calls(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """What ZooKeeper answers to writes of /controller_epoch."""
-    op, there = inputs["op"], inputs.get("znode", "present") == "present"
+    """Returns ZooKeeper's result code for writes to /controller_epoch."""
+    op, present = inputs["op"], inputs.get("znode", "present") == "present"
 
-    async def act(store: Store, runtime: SimRuntime) -> str:
-        if there:
+    async def action(store: Store, runtime: SimRuntime) -> str:
+        if present:
             await store.write_all([Create(CONTROLLER_EPOCH, b"0")])
         tries = 2 if "twice" in op else 1
         expected = 0 if "expecting" in op else -1
@@ -122,32 +122,32 @@ def _znode_calls(inputs: Mapping[str, Any]) -> dict[str, Any]:
             )
             try:
                 await store.write_all([write])
-            except (NoNodeError, NodeExistsError, BadVersionError) as refused:
-                name = type(refused).__name__.removesuffix("Error").upper()
+            except (NoNodeError, NodeExistsError, BadVersionError) as error:
+                name = type(error).__name__.removesuffix("Error").upper()
                 return f"{name} on the second" if attempt else name
         return "done"
 
-    return {"code": _with_store(act)}
+    return {"code": _with_store(action)}
 
 
 # --- candidates
 
 
 def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """The multi of an election is refused, by what somebody wrote in between, or its answer is lost."""
+    """The election multi is rejected because of a concurrent write, or its response is lost."""
     named = 1 if inputs.get("controller_znode_id") == "own" else 2
     own = named == 1 and inputs.get("epoch_znode", "own new epoch").startswith("own")
     exists = inputs["multi_result"] == "NODEEXISTS"
 
-    async def act(store: Store, runtime: SimRuntime) -> dict[str, Any]:
+    async def action(store: Store, runtime: SimRuntime) -> dict[str, Any]:
         await store.write_all([Create(CONTROLLER_EPOCH, b"7")])
-        refused: list[bool] = []
+        failures: list[bool] = []
         outside = await Store.open(runtime.zookeeper, lambda store, event: None)
         read, write = store.get, store.write_all
 
         async def get(path: str, *, watch: bool = False) -> Any:
             node = await read(path, watch=watch)
-            if path == CONTROLLER_EPOCH and not own and not refused:
+            if path == CONTROLLER_EPOCH and not own and not failures:
                 other = Create(CONTROLLER, encode_controller(named, 0), ephemeral=True)
                 await outside.write_all([other] if exists else [SetData(CONTROLLER_EPOCH, encode_controller_epoch(8))])
             return node
@@ -156,10 +156,10 @@ def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
             try:
                 results = await write(ops, **fence)
             except (NodeExistsError, BadVersionError):
-                refused.append(True)
+                failures.append(True)
                 raise
-            if own and not refused:
-                refused.append(True)
+            if own and not failures:
+                failures.append(True)
                 raise ConnectionLossError
             return results
 
@@ -168,34 +168,34 @@ def _registration(inputs: Mapping[str, Any]) -> dict[str, Any]:
         epoch = await read(CONTROLLER_EPOCH)
         assert epoch is not None
         took = won == ElectedEpoch(decode_controller_epoch(epoch.data), epoch.stat.version)
-        there = "success, take the znode version (the multi had gone through before the connection loss)"
-        moved = bool(refused) and (won is None or won.epoch > 8)
+        success = "success, take the znode version (the multi had gone through before the connection loss)"
+        moved = bool(failures) and (won is None or won.epoch > 8)
         return {
-            "result": there if own and took and refused else str(won),
+            "result": success if own and took and failures else str(won),
             "error": MOVED if moved and not own else None,
         }
 
-    return _with_store(act)
+    return _with_store(action)
 
 
-def _with_store(act: Callable[[Store, SimRuntime], Awaitable[T]]) -> T:
-    given: list[T] = []
+def _with_store(action: Callable[[Store, SimRuntime], Awaitable[T]]) -> T:
+    results: list[T] = []
 
-    async def live() -> None:
-        given.append(await act(await Store.open(runtime.zookeeper, lambda store, event: None), runtime))
+    async def main() -> None:
+        results.append(await action(await Store.open(runtime.zookeeper, lambda store, event: None), runtime))
 
     with Scheduler() as scheduler:
         world, loop = World(scheduler, seed=1), scheduler.process("candidate")
         runtime = world.runtime(loop, "candidate", session_timeout_ms=6000)
-        scheduler.run_until_complete(loop.create_task(live(), name="candidate"))
-    return given[0]
+        scheduler.run_until_complete(loop.create_task(main(), name="candidate"))
+    return results[0]
 
 
-# --- the fence
+# --- fencing
 
 
 def _fenced(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """A write, and a recursive deletion, under another version of the epoch's znode than there is."""
+    """Tries a write and a recursive delete, fenced with a version relative to the epoch znode's actual version."""
     delta = int(inputs["expected_epoch_zk_version"].removeprefix("actual") or 0)
     with stage(brokers=[2, 3]) as on:
         on.place([[3, 2]], states={0: STATE})
@@ -205,8 +205,8 @@ def _fenced(inputs: Mapping[str, Any]) -> dict[str, Any]:
             delete_recursively(on.term.store, ["/brokers/topics/t"], fence=fence),
         )
         errors = [on.box.run(_raised(write)) for write in writes]
-        there = on.box.data(state_path(TP)) is not None
-        return {"error": errors[0] if errors[0] == errors[1] else errors, "deleted": not there}
+        present = on.box.data(state_path(TP)) is not None
+        return {"error": errors[0] if errors[0] == errors[1] else errors, "deleted": not present}
 
 
 async def _raised(work: Awaitable[Any]) -> str | None:
@@ -218,9 +218,9 @@ async def _raised(work: Awaitable[Any]) -> str | None:
 
 
 def _updates(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Several states at once, of which some are stale and some have no znode."""
-    wanted = inputs["writes"]
-    writes = wanted if isinstance(wanted, Mapping) else {"t1-0": "no node", "t1-1": "no node"}
+    """Updates several partition states at once. Some are stale and some have no znode."""
+    requested = inputs["writes"]
+    writes = requested if isinstance(requested, Mapping) else {"t1-0": "no node", "t1-1": "no node"}
     with stage(brokers=[2, 3]) as on:
         tps = {name: partition(name) for name in writes}
         for topic in dict.fromkeys(tp.topic for tp in tps.values()):
@@ -228,8 +228,8 @@ def _updates(inputs: Mapping[str, Any]) -> dict[str, Any]:
         states = dict.fromkeys(tps.values(), STATE)
         znodes: StateZnodes = on.term.states
         changed = on.box.run(znodes.compare_and_set(states))
-        failed = {str(tp): "NoNode" for tp, why in changed.failed.items() if why is FailureReason.VANISHED}
-        all_failed = sorted(failed) == sorted(writes) and not isinstance(wanted, Mapping)
+        failed = {str(tp): "NoNode" for tp, reason in changed.failed.items() if reason is FailureReason.VANISHED}
+        all_failed = sorted(failed) == sorted(writes) and not isinstance(requested, Mapping)
         return {
             "finished": sorted(map(str, changed.written)),
             "retry": sorted(map(str, changed.stale)),
@@ -238,30 +238,30 @@ def _updates(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _place(on: Stage, topic: str, versions: Mapping[int, str]) -> None:
-    there = {number: STATE for number, version in versions.items() if version != "no node"}
-    on.place([[3, 2]] * (max(versions) + 1), topic=topic, states=there)
+    states = {number: STATE for number, version in versions.items() if version != "no node"}
+    on.place([[3, 2]] * (max(versions) + 1), topic=topic, states=states)
     for number, version in versions.items():
         if version == "version old":
             on.box.set_state(f"{topic}-{number}", replace(STATE, leader_epoch=1))
 
 
-def _of_broker(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """A broker that has heard of a newer controller."""
-    outcome = asyncio.run(_after(inputs["broker_known_epoch"], inputs["request"], inputs["request_epoch"]))
+def _stale_request(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Sends a request to a broker that already knows a newer controller epoch."""
+    outcome = asyncio.run(_send_after_epoch(inputs["broker_known_epoch"], inputs["request"], inputs["request_epoch"]))
     return {"error": outcome}
 
 
-async def _after(known: int, kind: str, epoch: int) -> str | None:
+async def _send_after_epoch(known: int, kind: str, epoch: int) -> str | None:
     _, handlers = broker_epoch.broker()
     first = broker_epoch.request("UpdateMetadata", broker_epoch.EPOCH)
     first.controller_epoch = known
     await handlers[first.API_KEY](first)
-    asked = broker_epoch.request(kind, broker_epoch.EPOCH)
-    asked.controller_epoch = epoch
-    return error_name((await handlers[asked.API_KEY](asked)).error_code)
+    events = broker_epoch.request(kind, broker_epoch.EPOCH)
+    events.controller_epoch = epoch
+    return error_name((await handlers[events.API_KEY](events)).error_code)
 
 
-# --- replaced
+# --- deposed controller
 
 
 _ACTIONS: Mapping[str, Callable[[ControllerBox], None]] = {
@@ -275,7 +275,7 @@ _ACTIONS: Mapping[str, Callable[[ControllerBox], None]] = {
 
 
 def _replaced(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """While the controller stands still something is asked of it, and another one is elected."""
+    """While the controller is paused, an admin action arrives and another controller is elected."""
     with ControllerBox(brokers=(2, 3)) as box:
         box.create_topic("t", [[2, 3]], states={0: STATE})
         box.start()
@@ -286,14 +286,14 @@ def _replaced(inputs: Mapping[str, Any]) -> dict[str, Any]:
                     _ACTIONS[step](box)
             box.depose()
         fenced, resigned = [txn for txn in box.txns() if txn.rejected], box.events("controller.resigned")
-        there = "ControllerMoved in the event, then resignation; no write lands"
-        right = bool(fenced) and bool(resigned) and not box.written() and not box.controller.active
-        return {"result": there if right else f"fenced: {fenced}, resigned: {resigned}, written: {box.written()}"}
+        success = "ControllerMoved in the event, then resignation; no write lands"
+        correct = bool(fenced) and bool(resigned) and not box.written() and not box.controller.active
+        return {"result": success if correct else f"fenced: {fenced}, resigned: {resigned}, written: {box.written()}"}
 
 
 def _preempted(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Requests wait in the queue when it is cleared."""
-    asked: Mapping[str, tuple[Any, Any]] = {
+    """The event queue is cleared while requests are waiting in it."""
+    events: Mapping[str, tuple[Any, Any]] = {
         "election": (ReplicaLeaderElection, ElectLeaders(type=ElectionType.PREFERRED, partitions=None)),
         "controlled shutdown": (ControlledShutdown, ControlledShutdownRequest(broker_id=2, broker_epoch=-1)),
         "api reassignment": (ApiPartitionReassignment, {TopicPartition("t", 0): (2,)}),
@@ -303,25 +303,25 @@ def _preempted(inputs: Mapping[str, Any]) -> dict[str, Any]:
         box.create_topic("t", [[2, 3]], states={0: STATE})
         box.start()
         box.hold(BEFORE_STATE_WRITE)
-        box.alter_partition("t-0", [3])  # its turn has come
-        answers = [box.put(*asked[name]) for name in inputs["queued"]]
+        box.alter_partition("t-0", [3])  # this event blocks the queue
+        responses = [box.put(*events[name]) for name in inputs["queued"]]
         box.expire_session()
         box.release(BEFORE_STATE_WRITE)
         callbacks = []
-        for name, answer in zip(inputs["queued"], answers, strict=True):
-            code = getattr(answer.result(), "error_code", None)
-            refused = error_name(code if code is not None else answer.result().error)
-            callbacks.append(MOVED if name == "controlled shutdown" and refused == "NOT_CONTROLLER" else refused)
+        for name, response in zip(inputs["queued"], responses, strict=True):
+            code = getattr(response.result(), "error_code", None)
+            error = error_name(code if code is not None else response.result().error)
+            callbacks.append(MOVED if name == "controlled shutdown" and error == "NOT_CONTROLLER" else error)
         return {"callbacks": callbacks}
 
 
 _BY_KEY: Mapping[str, Callable[[Mapping[str, Any]], dict[str, Any]]] = {
-    "zk": _first,
+    "zk": _first_election,
     "op": _znode_calls,
     "multi_result": _registration,
     "expected_epoch_zk_version": _fenced,
     "writes": _updates,
-    "broker_known_epoch": _of_broker,
+    "broker_known_epoch": _stale_request,
     "setup": _replaced,
     "queued": _preempted,
 }

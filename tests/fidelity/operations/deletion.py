@@ -1,4 +1,4 @@
-"""deletion: which topics wait, which replicas are tried again, and what a broker's answer means."""
+"""deletion: which topics are held back, which replicas are retried, and how broker responses are handled."""
 
 from __future__ import annotations
 
@@ -33,20 +33,20 @@ BROKERS = (1, 2, 3)
 def observe(vector: Vector) -> dict[str, Any]:
     inputs = vector.inputs
     if "steps" in inputs:
-        return _played(inputs)
+        return _run_steps(inputs)
     if "partitions" in inputs:
-        return _answered(inputs)
+        return _on_response(inputs)
     if "any_started" in inputs:
         return _resumed(inputs)
     if "delete_topic_enable" in inputs:
-        return _switched_off(inputs)
+        return _disabled(inputs)
     if "reassigning_topics" in inputs:
         return _reassigning(inputs)
-    return _held(inputs)
+    return _ineligible(inputs)
 
 
-def _held(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Only topics that are to be deleted can be ineligible for that."""
+def _ineligible(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Only topics that are queued for deletion can be marked ineligible."""
     with stage(brokers=BROKERS) as on:
         on.context.deletions.queue(inputs.get("to_delete", inputs.get("queued", ())))
         on.context.deletions.mark_ineligible(inputs.get("ineligible", inputs.get("mark_ineligible", ())))
@@ -57,7 +57,9 @@ def _held(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _resumed(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Of a topic with three replicas: is its deletion started, and are those that failed tried again?"""
+    """Resumes deletion of a topic with three replicas. Reports whether it started and whether failed replicas are
+    retried.
+    """
     with stage(brokers=BROKERS) as on:
         on.place([list(BROKERS)], states={0: state_of({"leader": 1, "isr": BROKERS})})
         on.context.set_partition_state([TP], PartitionState.ONLINE)
@@ -75,15 +77,15 @@ def _resumed(inputs: Mapping[str, Any]) -> dict[str, Any]:
         if inputs.get("ineligible") or failed:
             on.context.deletions.mark_ineligible([TOPIC])
         on.box.run(topic_deletion.resume(on.term))
-        again = failed and on.context.replica_state(TP, 2) is ReplicaState.OFFLINE
+        retried = failed and on.context.replica_state(TP, 2) is ReplicaState.OFFLINE
         return {
             "eligible": TOPIC in on.context.deletions.started,
-            "retry": "Ineligible replicas -> OfflineReplica" if again else None,
+            "retry": "Ineligible replicas -> OfflineReplica" if retried else None,
         }
 
 
-def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """A broker's answer to a StopReplica that deletes."""
+def _on_response(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Processes a broker's response to a deleting StopReplica request."""
     names = list(inputs["partitions"])
     topics: dict[str, list[int]] = {}
     for tp in map(partition, names):
@@ -93,11 +95,11 @@ def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
             on.place([[1]] * (max(numbers) + 1), topic=topic)
             on.context.deletions.queue([topic])
             on.context.deletions.start([topic])
-        request, response = _stop(topics, on.context.brokers[1].epoch), _stopped(inputs)
+        request, response = _stop_request(topics, on.context.brokers[1].epoch), _stop_response(inputs)
         event = deletion_response_event(on.context, 1, request, response)
         assert event is not None
         order: list[tuple[str, list[TopicPartition]]] = []
-        on.term.replicas.transition = _noting(order)  # type: ignore[method-assign]
+        on.term.replicas.transition = _recorder(order)  # type: ignore[method-assign]
         on.box.run(TopicDeletionStopReplicaResponseReceived.process(event, on.term))
         moved = {target: sorted(map(str, tps)) for target, tps in reversed(order)}
         targets = [target for target, _ in order]
@@ -109,15 +111,15 @@ def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
         }
 
 
-def _noting(order: list[tuple[str, list[TopicPartition]]]) -> Any:
-    async def note(replicas: Any, to: Any) -> dict[Any, Any]:
+def _recorder(order: list[tuple[str, list[TopicPartition]]]) -> Any:
+    async def record(replicas: Any, to: Any) -> dict[Any, Any]:
         order.append((to.target.value, [tp for tps in replicas.values() for tp in tps]))
         return {}
 
-    return note
+    return record
 
 
-def _stop(topics: Mapping[str, Sequence[int]], broker_epoch: int) -> StopReplicaRequest:
+def _stop_request(topics: Mapping[str, Sequence[int]], broker_epoch: int) -> StopReplicaRequest:
     return StopReplicaRequest(
         controller_id=1,
         controller_epoch=1,
@@ -132,18 +134,18 @@ def _stop(topics: Mapping[str, Sequence[int]], broker_epoch: int) -> StopReplica
     )
 
 
-def _stopped(inputs: Mapping[str, Any]) -> StopReplicaResponse:
+def _stop_response(inputs: Mapping[str, Any]) -> StopReplicaResponse:
     errors = [
         StopReplicaPartitionError(
             topic_name=partition(name).topic, partition_index=partition(name).partition, error_code=ErrorCode[error]
         )
         for name, error in inputs["partitions"].items()
     ]
-    whole = ErrorCode[inputs["request_error"] or "NONE"]
-    return StopReplicaResponse(error_code=whole, partition_errors=errors)
+    request_error = ErrorCode[inputs["request_error"] or "NONE"]
+    return StopReplicaResponse(error_code=request_error, partition_errors=errors)
 
 
-def _switched_off(inputs: Mapping[str, Any]) -> dict[str, Any]:
+def _disabled(inputs: Mapping[str, Any]) -> dict[str, Any]:
     with ControllerBox(brokers=BROKERS, config={"delete.topic.enable": inputs["delete_topic_enable"]}) as box:
         box.create_topic(TOPIC, [list(BROKERS)])
         box.start()
@@ -153,11 +155,11 @@ def _switched_off(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _reassigning(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Its replicas are on the move to a broker that is not there."""
-    away = 9
+    """Deletes topics that are being reassigned to an unregistered broker."""
+    offline = 9
     with ControllerBox(brokers=BROKERS) as box:
         for topic in inputs["reassigning_topics"]:
-            box.create_topic(topic, [[*BROKERS[:1], away]], adding={0: [away]}, removing={0: BROKERS[:1]})
+            box.create_topic(topic, [[*BROKERS[:1], offline]], adding={0: [offline]}, removing={0: BROKERS[:1]})
         box.start()
         assert box.controller.term is not None
         context = box.controller.term.context
@@ -166,8 +168,8 @@ def _reassigning(inputs: Mapping[str, Any]) -> dict[str, Any]:
         return {"ineligible": waiting, "resume_on": "reassignment completes" if waiting else "nothing"}
 
 
-def _played(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """The steps of a deletion, in words: `enqueue`, `complete ...`, `broker 2 dies ...`, `broker 2 back ...`."""
+def _run_steps(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Runs deletion steps given in prose: `enqueue`, `complete ...`, `broker 2 dies ...`, `broker 2 back ...`."""
     topics, dead = inputs.get("topics") or [inputs["topic"]], inputs.get("dead_before", [])
     with stage(brokers=[broker for broker in inputs["brokers"] if broker not in dead]) as on:
         for topic in topics:
@@ -179,27 +181,27 @@ def _played(inputs: Mapping[str, Any]) -> dict[str, Any]:
                 on.context.set_replica_state(
                     broker, tps, ReplicaState.OFFLINE if broker in dead else ReplicaState.ONLINE
                 )
-        return _Deletion(on, topics, inputs["brokers"], dead).play(inputs["steps"])
+        return _Deletion(on, topics, inputs["brokers"], dead).run(inputs["steps"])
 
 
 class _Deletion:
-    """Kafka's unit tests call the manager itself, and count what it asks of the state machines: so does this."""
+    """Calls the deletion manager directly and counts its state machine calls, as Kafka's unit tests do."""
 
     def __init__(self, on: Stage, topics: Sequence[str], brokers: Sequence[int], dead: Sequence[int]) -> None:
         self._on, self._topics, self._brokers, self._dead = on, topics, brokers, list(dead)
         self._calls: Counter[str] = Counter()
         self._updates = 0
 
-    def play(self, steps: Sequence[str]) -> dict[str, Any]:
+    def run(self, steps: Sequence[str]) -> dict[str, Any]:
         found: dict[str, Any] = {}
-        with self._counted():
+        with self._counting_calls():
             for step in steps:
                 self._updates = 0
-                self._on.box.run(self._do(step))
-                found |= dict.fromkeys(_names(step), self._seen())
-        return found | {"end": self._seen(), "state_machine_calls": dict(self._calls)}
+                self._on.box.run(self._run_step(step))
+                found |= dict.fromkeys(_names(step), self._snapshot())
+        return found | {"end": self._snapshot(), "state_machine_calls": dict(self._calls)}
 
-    async def _do(self, step: str) -> None:
+    async def _run_step(self, step: str) -> None:
         on, numbers = self._on, [int(number) for number in re.findall(r"\d+", step)]
         if step.startswith("enqueue"):
             await topic_deletion.enqueue(on.term, self._topics)
@@ -213,46 +215,46 @@ class _Deletion:
                 on.context.register(Broker(id=broker, address=Address("127.0.0.1", 9000 + broker), epoch=99))
             await topic_deletion.resume_for_topics(on.term, self._topics)
         else:
-            away = [broker for broker in self._dead if broker not in on.context.brokers]
-            brokers = numbers or [broker for broker in self._brokers if broker not in away]
+            offline = [broker for broker in self._dead if broker not in on.context.brokers]
+            brokers = numbers or [broker for broker in self._brokers if broker not in offline]
             await topic_deletion.complete_replica_deletion(on.term, on.context.replicas_on(brokers))
 
     @contextmanager
-    def _counted(self) -> Iterator[None]:
+    def _counting_calls(self) -> Iterator[None]:
         on = self._on
         move, transition, update = topic_deletion._move, on.term.partitions.transition, on.term.requests.update_metadata
 
-        async def noted_move(term: Any, replicas: Any, target: ReplicaState) -> None:
+        async def counting_move(term: Any, replicas: Any, target: ReplicaState) -> None:
             self._calls[target.value] += 1
             await move(term, replicas, target)
 
-        async def noted_transition(tps: Any, to: Any) -> Any:
+        async def counting_transition(tps: Any, to: Any) -> Any:
             self._calls[to.target.value] += 1
             return await transition(tps, to)
 
-        async def noted_update(brokers: Any, tps: Any = ()) -> None:
+        async def counting_update(brokers: Any, tps: Any = ()) -> None:
             self._updates += 1
             await update(brokers, tps)
 
-        on.term.partitions.transition = noted_transition  # type: ignore[method-assign]
-        on.term.requests.update_metadata = noted_update  # type: ignore[method-assign]
-        topic_deletion._move = noted_move
+        on.term.partitions.transition = counting_transition  # type: ignore[method-assign]
+        on.term.requests.update_metadata = counting_update  # type: ignore[method-assign]
+        topic_deletion._move = counting_move
         try:
             yield
         finally:
             topic_deletion._move = move
 
-    def _seen(self) -> dict[str, Any]:
+    def _snapshot(self) -> dict[str, Any]:
         context = self._on.context
         tps = [tp for topic in self._topics for tp in context.partitions_of(topic)]
-        of = {broker: [context.replica_state(tp, broker).value for tp in tps] for broker in self._brokers}
-        online = [state for broker, states in of.items() if broker not in self._dead for state in states]
+        by_broker = {broker: [context.replica_state(tp, broker).value for tp in tps] for broker in self._brokers}
+        online = [state for broker, states in by_broker.items() if broker not in self._dead for state in states]
         return {
-            "partitions": _one([context.partition_state(tp).value for tp in tps]),
-            "replicas": _one([state for states in of.values() for state in states]),
-            "replica_states": [state for states in of.values() for state in states],
-            "online": _one(online),
-            "dead": _one([state for broker in self._dead for state in of[broker]]),
+            "partitions": _common_state([context.partition_state(tp).value for tp in tps]),
+            "replicas": _common_state([state for states in by_broker.values() for state in states]),
+            "replica_states": [state for states in by_broker.values() for state in states],
+            "online": _common_state(online),
+            "dead": _common_state([state for broker in self._dead for state in by_broker[broker]]),
             "to_be_deleted": [topic for topic in self._topics if topic in context.deletions.queued],
             "deletion_started": [topic for topic in self._topics if topic in context.deletions.started],
             "ineligible": [topic for topic in self._topics if topic in context.deletions.ineligible],
@@ -262,13 +264,13 @@ class _Deletion:
 
 
 def _names(step: str) -> list[str]:
-    """Under which a vector has what is seen after a step."""
+    """Returns the keys under which a vector expects the state after this step."""
     for word, name in (("enqueue", "after_enqueue"), ("dies", "after_fail"), ("back", "after_resume")):
         if word in step:
             return [name]
     return ["after_complete", *(["after_complete_online"] if "online" in step else [])]
 
 
-def _one(states: Sequence[str]) -> Any:
-    """The state that all are in; else all of them."""
+def _common_state(states: Sequence[str]) -> Any:
+    """Returns the common state if all are equal, otherwise the whole list."""
     return states[0] if len(dict.fromkeys(states)) == 1 else list(states)

@@ -1,4 +1,6 @@
-"""leader_election_legacy: the rules of Kafka before 1.1, where they differ as selectors of their own (`offline@0.8.0`)."""
+"""leader_election_legacy: election rules before Kafka 1.1. Rules that changed have versioned selectors
+(`offline@0.8.0`).
+"""
 
 from __future__ import annotations
 
@@ -18,9 +20,9 @@ _NAMES = {
     "ControlledShutdown": ("controlled-shutdown", ElectionReason.CONTROLLED_SHUTDOWN),
     "NoOp": ("noop", ElectionReason.OFFLINE),
 }
-"""The selectors by Kafka's names, and ours with the reason for which each is asked."""
+"""Kafka's selector name -> the built-in selector and its election reason."""
 _RULES = {"0.8.0": "0.8.0", "0.8-": "0.8.0", "0.8.2": "0.8.2"}
-"""How the versions of a vector begin -> the version of the rule, where it is not that of 3.9."""
+"""Prefix of a vector's version range -> selector version, for rules that differ from Kafka 3.9."""
 
 
 def observe(vector: Vector) -> dict[str, Any]:
@@ -46,15 +48,15 @@ def _rule(versions: str) -> str:
 
 
 def _selector(name: str, rule: str) -> LeaderSelector:
-    """The older one if there is one: else the rule has not changed."""
+    """Returns the versioned selector, or the current one if the rule never changed."""
     selectors = load_plugins(installed=False).selectors
     older = f"{name}@{rule}"
-    made: LeaderSelector = selectors.make(older if older in selectors.names else name)
-    return made
+    selector: LeaderSelector = selectors.make(older if older in selectors.names else name)
+    return selector
 
 
 def _error(selector: str, leads_already: bool) -> str:
-    """What Kafka raised where a selector of ours answers that there is nobody."""
+    """Returns the exception that Kafka raised where the built-in selector finds no leader."""
     if selector == "PreferredReplica" and leads_already:
         return "LeaderElectionNotNeededException"
     offline = selector in ("OfflinePartition", "ReassignedPartition")

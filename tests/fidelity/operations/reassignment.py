@@ -1,4 +1,4 @@
-"""reassignment: what replicas are on the way, what a request is refused for, and what ZooKeeper has in each phase."""
+"""reassignment: adding and removing replicas, request validation, and the ZooKeeper state in each phase."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.fidelity.stage import TOPIC, TP, error_name, stage, state_of
 from tests.fidelity.vectors import Vector
 from tests.tools.controller_box import ControllerBox
 
-MISSING, AWAY = "missing", 99
+MISSING, NEW_BROKER = "missing", 99
 
 
 def observe(vector: Vector) -> dict[str, Any]:
@@ -28,14 +28,14 @@ def observe(vector: Vector) -> dict[str, Any]:
     if isinstance(inputs.get("current"), Mapping):
         current = inputs["current"]
         assignment = Assignment(*(tuple(current[key]) for key in ("replicas", "adding", "removing")))
-        return _shown(assignment.reassigned_to(tuple(inputs["target"])))
+        return _as_dict(assignment.reassigned_to(tuple(inputs["target"])))
     if "target" not in inputs and "replicas" in inputs:
         keys = ("replicas", "adding", "removing")
-        return _shown(Assignment(*(tuple(inputs.get(key, ())) for key in keys)))
-    return _asked(inputs)
+        return _as_dict(Assignment(*(tuple(inputs.get(key, ())) for key in keys)))
+    return _request(inputs)
 
 
-def _shown(assignment: Assignment) -> dict[str, Any]:
+def _as_dict(assignment: Assignment) -> dict[str, Any]:
     return {
         "replicas": list(assignment.replicas),
         "adding": list(assignment.adding),
@@ -47,7 +47,7 @@ def _shown(assignment: Assignment) -> dict[str, Any]:
 
 def _cancelled(inputs: Mapping[str, Any]) -> dict[str, Any]:
     during = Assignment(tuple(inputs["current"])).reassigned_to(tuple(inputs["target"]))
-    return {"during": _shown(during), "after_cancel": _shown(during.reassigned_to(during.origin))}
+    return {"during": _as_dict(during), "after_cancel": _as_dict(during.reassigned_to(during.origin))}
 
 
 def _complete(inputs: Mapping[str, Any]) -> dict[str, Any]:
@@ -59,8 +59,8 @@ def _complete(inputs: Mapping[str, Any]) -> dict[str, Any]:
         return {"complete": is_complete(on.context, TP)}
 
 
-def _asked(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """A request of an admin. Without more of them all brokers are live that are named."""
+def _request(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Sends an admin request. Unless the vector lists `live`, every broker that it names is live."""
     current = inputs.get("current", [1])
     target = inputs.get("target", [1])
     live = inputs.get("live", sorted({broker for broker in (*current, *(target or ())) if broker >= 0}))
@@ -73,32 +73,32 @@ def _asked(inputs: Mapping[str, Any]) -> dict[str, Any]:
         if inputs.get("active") is False:
             box.depose()
         if inputs.get("in_progress"):
-            box.register_broker(AWAY)
-            box.put(ApiPartitionReassignment, {TP: (AWAY,)})
+            box.register_broker(NEW_BROKER)
+            box.put(ApiPartitionReassignment, {TP: (NEW_BROKER,)})
         tp = TP._replace(topic=MISSING) if inputs.get("partition") == MISSING else TP
-        answer = box.put(ApiPartitionReassignment, {tp: None if target is None else tuple(target)}).result()
-        partition = answer.partitions.get(tp)
-        return {"error": error_name(answer.error) or (None if partition is None else error_name(partition.error))}
+        response = box.put(ApiPartitionReassignment, {tp: None if target is None else tuple(target)}).result()
+        partition = response.partitions.get(tp)
+        return {"error": error_name(response.error) or (None if partition is None else error_name(partition.error))}
 
 
 def _steps(origin: list[int], target: list[int]) -> list[dict[str, Any]]:
-    """Kafka's names of the phases: what ZooKeeper has at the end of each."""
+    """Returns the ZooKeeper state at the end of each phase, using Kafka's phase names."""
     with ControllerBox(brokers=[*origin, *target]) as box:
         box.create_topic(TOPIC, [origin])
         box.start()
-        seen = [_now(box, "initial")]
+        phases = [_current_state(box, "initial")]
         box.put(ApiPartitionReassignment, {TP: tuple(target)})
-        seen.append(_now(box, "A2"))
+        phases.append(_current_state(box, "A2"))
         box.forget()
         leader = box.state(str(TP))
         box.alter_partition(str(TP), [*origin, *target], partition_epoch=leader.partition_epoch)
-        snapshots = _snapshots(box, seen[-1])
-        moved = next(one for one in snapshots if one["leader"] != seen[-1]["leader"])
+        snapshots = _snapshots(box, phases[-1])
+        moved = next(snapshot for snapshot in snapshots if snapshot["leader"] != phases[-1]["leader"])
         names = {0: "B", snapshots.index(moved): "B3", len(snapshots) - 2: "B4", len(snapshots) - 1: "B6"}
-        return seen + [{**snapshots[at], "step": name} for at, name in sorted(names.items())]
+        return phases + [{**snapshots[at], "step": name} for at, name in sorted(names.items())]
 
 
-def _now(box: ControllerBox, step: str) -> dict[str, Any]:
+def _current_state(box: ControllerBox, step: str) -> dict[str, Any]:
     value, state = json.loads(box.data(topic_path(TOPIC)) or b"{}"), box.state(str(TP))
     return {"step": step, "leader": state.leader, "isr": list(state.isr)} | _replicas(value)
 
@@ -109,7 +109,7 @@ def _replicas(value: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _snapshots(box: ControllerBox, before: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """After each of the controller's writes."""
+    """Returns the partition's state after each of the controller's writes."""
     now, found = dict(before), []
     for op in box.written():
         value = json.loads(op.data or b"{}")

@@ -8,11 +8,11 @@ from typing import Any
 
 from pytest_kcontroller.controller.transitions import FailureReason, PartitionState, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr
-from tests.fidelity.stage import TOPIC, TP, Stage, shown, stage, state_of
+from tests.fidelity.stage import TOPIC, TP, Stage, stage, state_dict, state_of
 from tests.fidelity.vectors import Vector
 
 REPLICA = 5
-"""Where a vector names no replica."""
+"""The replica to use if the vector names none."""
 
 
 def observe(vector: Vector) -> dict[str, Any]:
@@ -25,7 +25,7 @@ def observe(vector: Vector) -> dict[str, Any]:
 
 
 def _state(inputs: Mapping[str, Any]) -> LeaderAndIsr | None:
-    """A leader of whom no more is said is the ISR."""
+    """If the vector gives no ISR, the ISR contains only the leader."""
     known = inputs.get("zk", inputs.get("leadership"))
     return None if known is None else state_of({"isr": [known["leader"]], **known})
 
@@ -36,27 +36,27 @@ def _transition(inputs: Mapping[str, Any]) -> dict[str, Any]:
         on.place([[REPLICA, 6]], states={0: state_of({"leader": 6, "isr": [REPLICA, 6]})})
         on.context.set_partition_state([TP], PartitionState.ONLINE)
         on.context.set_replica_state(REPLICA, [TP], origin)
-        refused, raised = _move(on, REPLICA, target)
+        rejected, raised = _move(on, REPLICA, target)
         return {
-            "valid": refused is not FailureReason.ILLEGAL,
+            "valid": rejected is not FailureReason.ILLEGAL,
             "state_after": on.context.replica_state(TP, REPLICA).value,
             "error_raised_to_caller": raised,
         }
 
 
 def _move(on: Stage, replica: int, target: ReplicaState) -> tuple[FailureReason | None, bool]:
-    """Why it stayed where it was, and whether it raised."""
+    """Returns the reason why the transition was rejected, if it was, and whether it raised."""
     try:
-        refused = on.box.run(
+        rejected = on.box.run(
             on.term.replicas.transition({replica: [TP]}, ReplicaTransition(target=target, cause="test"))
         )
-    except Exception:  # noqa: BLE001 - whatever it is, Kafka's raises none
+    except Exception:  # noqa: BLE001 - Kafka's state machine never raises
         return None, True
-    return refused.get((TP, replica)), False
+    return rejected.get((TP, replica)), False
 
 
 def _at_failover(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """The state of the only replica once the machine has started."""
+    """Returns the state of the only replica after the state machine has started."""
     (replica,) = inputs["assignment"]
     state = _state(inputs)
     with stage(brokers=inputs["live"]) as on:
@@ -66,8 +66,8 @@ def _at_failover(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _effects(inputs: Mapping[str, Any], source: str) -> dict[str, Any]:
-    """What one transition writes and sends; which one it is, the source says."""
-    origin, target = _of_source(source)
+    """Returns what one transition writes and sends. The vector's `source` identifies the transition."""
+    origin, target = _parse_transition(source)
     replica, state = inputs["replica"], _state(inputs)
     members = () if state is None else (state.leader, *state.isr)
     assignment = inputs.get("assignment") or list(dict.fromkeys([m for m in (*members, replica) if m >= 0]))
@@ -78,23 +78,23 @@ def _effects(inputs: Mapping[str, Any], source: str) -> dict[str, Any]:
             on.context.deletions.queue([TOPIC])
         on.context.set_partition_state([TP], PartitionState.ONLINE)
         on.context.set_replica_state(replica, [TP], origin)
-        refused, _ = _move(on, replica, target)
-        written = [shown(after) for _, after in on.box.states_written()]
+        rejected, _ = _move(on, replica, target)
+        written = [state_dict(after) for _, after in on.box.states_written()]
         kept = on.context.assignments.get(TP)
         return {
-            **on.told(),
+            **on.sent_requests(),
             "write": written[-1] if written else None,
             "leader_epoch_delta": written[-1]["leader_epoch"] - state.leader_epoch if written and state else 0,
             "state": on.context.replica_state(TP, replica).value,
             "state_after": on.context.replica_state(TP, replica).value,
-            "error": None if refused is None else "StateChangeFailed",
+            "error": None if rejected is None else "StateChangeFailed",
             "assignment_after": [] if kept is None else [r for r in kept.replicas if r == replica or r in assignment],
             "replica_state_entry": "in the map" if TP in on.context.replica_states(replica) else "removed from the map",
         }
 
 
-def _of_source(source: str) -> tuple[ReplicaState, ReplicaState]:
-    """`...testOnlineReplicaToOfflineReplicaTransition`, or the place in the code that does the target's work."""
+def _parse_transition(source: str) -> tuple[ReplicaState, ReplicaState]:
+    """Parses the transition from a test name (`...testOnlineReplicaToOfflineReplicaTransition`) or a code location."""
     if (named := re.search(r"test(?:Invalid)?(\w+?)To(\w+?)Transition", source)) is not None:
         origin, target = (name.replace("Nonexistent", "NonExistent") for name in named.groups())
         return ReplicaState(origin), ReplicaState(target)

@@ -1,4 +1,4 @@
-"""request_batch: which requests become of what was added to a batch."""
+"""request_batch: the requests that a batch builds from its entries."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ Sent = list[tuple[int, Any]]
 def observe(vector: Vector) -> dict[str, Any]:
     inputs = vector.inputs
     if "previous_batch" in inputs:
-        return _after(inputs["previous_batch"])
+        return _after_previous_batch(inputs["previous_batch"])
     if "adds" in inputs:
         return _added_twice(inputs["adds"])
     if "targets" in inputs:
         return _to_targets(inputs)
     if "delete" in inputs:
-        return _answered(inputs)
+        return _on_response(inputs)
     if "version" in inputs:
         return {"requests_new": _mixed(), "requests_old": None}
     if "queued" in inputs:
@@ -52,14 +52,14 @@ def _context(registered: Iterable[int] = BROKERS, topics: Collection[str] = ("fo
     return context
 
 
-def _built(context: Context, add: Callable[[Batch], None]) -> Sent:
+def _build(context: Context, add: Callable[[Batch], None]) -> Sent:
     batch = Batch(0, context)
     add(batch)
     return list(batch.build())
 
 
-def _of(sent: Sent, kind: type) -> dict[int, list[Any]]:
-    """Broker -> its requests of a kind."""
+def _by_broker(sent: Sent, kind: type) -> dict[int, list[Any]]:
+    """Groups the requests of one type by broker."""
     found: dict[int, list[Any]] = {}
     for broker, request in sent:
         if isinstance(request, kind):
@@ -72,7 +72,7 @@ def _entry(request: Any) -> Any:
 
 
 def _added_twice(adds: Sequence[bool]) -> dict[str, Any]:
-    """The same partition for the same broker, with what each of them says."""
+    """Adds the same partition for the same broker once per flag in `adds`."""
 
     def new(batch: Batch) -> None:
         for is_new in adds:
@@ -82,17 +82,17 @@ def _added_twice(adds: Sequence[bool]) -> dict[str, Any]:
         for delete in adds:
             batch.stop_replicas(2, [TP], delete=delete)
 
-    told = _of(_built(_context(), new), LeaderAndIsrRequest)[2]
-    stopped = _of(_built(_context(), stop), StopReplicaRequest)[2]
+    leader_and_isr = _by_broker(_build(_context(), new), LeaderAndIsrRequest)[2]
+    stopped = _by_broker(_build(_context(), stop), StopReplicaRequest)[2]
     return {
-        "is_new": _entry(told[-1]).is_new,
+        "is_new": _entry(leader_and_isr[-1]).is_new,
         "delete": _entry(stopped[-1]).delete_partition,
-        "requests": max(len(told), len(stopped)),
+        "requests": max(len(leader_and_isr), len(stopped)),
     }
 
 
 def _to_targets(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """Each kind of request to the targets, in a batch of its own: all kinds go to the same brokers."""
+    """Sends each request type to the targets in a separate batch. All types must reach the same brokers."""
     targets, dead = inputs["targets"], inputs.get("dead", ())
     context = _context(broker for broker in targets if broker >= 0 and broker not in dead)
     for broker in inputs.get("shutting_down", ()):
@@ -102,24 +102,24 @@ def _to_targets(inputs: Mapping[str, Any]) -> dict[str, Any]:
         for broker in targets:
             batch.stop_replicas(broker, [TP], delete=False)
 
-    led = _built(context, lambda batch: batch.leader_and_isr(targets, TP, STATE, is_new=False))
-    updated = _built(context, lambda batch: batch.update_metadata(targets, [TP]))
+    led = _build(context, lambda batch: batch.leader_and_isr(targets, TP, STATE, is_new=False))
+    updated = _build(context, lambda batch: batch.update_metadata(targets, [TP]))
     sent_to = [
-        sorted(_of(led, LeaderAndIsrRequest)),
-        sorted(_of(updated, UpdateMetadataRequest)),
-        sorted(_of(_built(context, stop), StopReplicaRequest)),
+        sorted(_by_broker(led, LeaderAndIsrRequest)),
+        sorted(_by_broker(updated, UpdateMetadataRequest)),
+        sorted(_by_broker(_build(context, stop), StopReplicaRequest)),
     ]
     return {
         "sent_to": sent_to[0] if all(brokers == sent_to[0] for brokers in sent_to) else sent_to,
-        "update_metadata_sent_to": sorted(_of(led, UpdateMetadataRequest)),
+        "update_metadata_sent_to": sorted(_by_broker(led, UpdateMetadataRequest)),
         "live_brokers": [broker.id for broker in updated[0][1].live_brokers],
     }
 
 
 def _implied(brokers: Sequence[int]) -> dict[str, Any]:
-    sent = _built(_context(), lambda batch: batch.leader_and_isr(brokers, TP, STATE, is_new=False))
-    updates = _of(sent, UpdateMetadataRequest)
-    led = _of(sent, LeaderAndIsrRequest)
+    sent = _build(_context(), lambda batch: batch.leader_and_isr(brokers, TP, STATE, is_new=False))
+    updates = _by_broker(sent, UpdateMetadataRequest)
+    led = _by_broker(sent, LeaderAndIsrRequest)
     counts = [len(updates.get(broker, ())) for broker in BROKERS] + [len(led.get(broker, ())) for broker in brokers]
     return {"update_metadata": max(counts[: len(BROKERS)]), "one_request_per_broker": set(counts) == {1}}
 
@@ -129,7 +129,7 @@ def _without_leadership(inputs: Mapping[str, Any]) -> dict[str, Any]:
     context.add_topic("foo", None)
     tps = context.assign("foo", {number: Assignment(BROKERS) for number in range(inputs["partitions"])})
     context.set_leadership(dict.fromkeys(tps[: inputs["leadership"]], STATE))
-    request = _built(context, lambda batch: batch.update_metadata(BROKERS, tps))[0][1]
+    request = _build(context, lambda batch: batch.update_metadata(BROKERS, tps))[0][1]
     return {
         "partitions_in_request": sum(len(topic.partition_states) for topic in request.topic_states),
         "live_brokers": [broker.id for broker in request.live_brokers],
@@ -137,11 +137,11 @@ def _without_leadership(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _metadata_of_queued(queued: Sequence[str]) -> dict[str, Any]:
-    """Of foo and bar, of which some are to be deleted."""
+    """Builds UpdateMetadata for the topics foo and bar, some of which are queued for deletion."""
     context = _context(topics=("foo", "bar"))
     context.deletions.queue(queued)
     tps = list(context.partitions())
-    request = _built(context, lambda batch: batch.update_metadata(BROKERS, tps))[0][1]
+    request = _build(context, lambda batch: batch.update_metadata(BROKERS, tps))[0][1]
     entries = {topic.topic_name: topic.partition_states[0] for topic in request.topic_states}
     normal = entries["bar"].leader == STATE.leader and entries["bar"].isr == STATE.isr
     return {
@@ -151,13 +151,13 @@ def _metadata_of_queued(queued: Sequence[str]) -> dict[str, Any]:
     }
 
 
-def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """A StopReplica for foo and bar is answered without an error: whose deletion is that an event of?"""
+def _on_response(inputs: Mapping[str, Any]) -> dict[str, Any]:
+    """Reports which topics get a deletion event after a successful StopReplica response for foo and bar."""
     context = _context(topics=("foo", "bar"))
     context.deletions.queue([*inputs.get("queued", ()), *inputs.get("started", ())])
     context.deletions.start(inputs.get("started", ()))
     tps = list(context.partitions())
-    ((_, request),) = _built(context, lambda batch: batch.stop_replicas(2, tps, delete=inputs["delete"]))
+    ((_, request),) = _build(context, lambda batch: batch.stop_replicas(2, tps, delete=inputs["delete"]))
     event = deletion_response_event(context, 2, request, response_to(request, {}))
     topics = [] if event is None else list(dict.fromkeys(tp.topic for tp in event.errors))
     epochs = {topic.topic_name: topic.partition_states[0].leader_epoch for topic in request.topic_states}
@@ -169,14 +169,14 @@ def _answered(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _mixed() -> int:
-    """How many StopReplicas become of one that deletes and one that does not, for the same broker."""
+    """Counts the StopReplica requests built from one deleting and one non-deleting entry for the same broker."""
 
     def add(batch: Batch) -> None:
         for tp, delete in zip(context.partitions(), (True, False), strict=True):
             batch.stop_replicas(2, [tp], delete=delete)
 
     context = _context(topics=("foo", "bar"))
-    return len(_of(_built(context, add), StopReplicaRequest)[2])
+    return len(_by_broker(_build(context, add), StopReplicaRequest)[2])
 
 
 def _order() -> list[str]:
@@ -185,12 +185,12 @@ def _order() -> list[str]:
         batch.update_metadata([1], [TP])
         batch.leader_and_isr([1], TP, STATE, is_new=False)
 
-    sent = _built(_context(), add)
+    sent = _build(_context(), add)
     return [type(request).__name__.removesuffix("Request") for broker, request in sent if broker == 1]
 
 
-def _after(previous: str) -> dict[str, Any]:
-    """A new batch while another one has been filled and not sent, in the turn of an event."""
+def _after_previous_batch(previous: str) -> dict[str, Any]:
+    """An event opens a new batch while the previous batch may still hold unsent requests."""
     with ControllerBox(brokers=BROKERS) as box:
         box.start()
         term = box.controller.term

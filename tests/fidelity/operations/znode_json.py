@@ -1,6 +1,6 @@
-"""znode_json: what znodes hold. Which znode a vector is about its keys say, and its source which version of it.
+"""znode_json: the JSON content of znodes. A vector's keys identify the znode, and its source identifies the version.
 
-What an older version of Kafka wrote is what ours writes without the keys that came later; and ours reads it.
+An older Kafka's content must equal the current encoding without the keys added later, and must still be decodable.
 """
 
 from __future__ import annotations
@@ -33,14 +33,14 @@ SINCE = {
     "controller": {(0, 8): (1, ()), (3, 4): (2, ("kraftControllerEpoch",))},
     "topic": {(0, 8): (1, ()), (2, 4): (2, ("adding_replicas", "removing_replicas")), (2, 8): (3, ("topic_id",))},
 }
-"""Znode -> the release with which a version came -> the version, and the keys that are new in it."""
+"""Znode -> Kafka release -> the format version that the release introduced, and its new keys."""
 TIMESTAMP = 1_700_000_000_000
 
 
 def observe(vector: Vector) -> dict[str, Any]:
     inputs, keys = vector.inputs, vector.expected.keys()
     if isinstance(inputs, str):
-        return _not_understood(inputs.encode())
+        return _invalid_reassignment(inputs.encode())
     if "brokerid" in keys:
         return _controller(inputs, vector.source)
     if "event" in keys:
@@ -49,18 +49,18 @@ def observe(vector: Vector) -> dict[str, Any]:
         return _state(inputs)
     if isinstance(inputs, Mapping) and all(key.isdigit() for key in inputs):
         return _topic(inputs, vector.source)
-    return _of_partitions(inputs)
+    return _partition_list(inputs)
 
 
-def _read_back(data: bytes, read: object, meant: object) -> dict[str, Any]:
-    """The content, if ours reads it as what was meant."""
-    assert read == meant, f"{data!r} is read as {read}"
+def _read_back(data: bytes, decoded: object, expected: object) -> dict[str, Any]:
+    """Returns the parsed content, after asserting that it decoded to the expected value."""
+    assert decoded == expected, f"{data!r} is read as {decoded}"
     value: dict[str, Any] = json.loads(data)
     return value
 
 
 def _as_of(znode: str, source: str, value: dict[str, Any]) -> dict[str, Any]:
-    """As the release wrote it that the source names first, `code 2.4-2.7`; the newest, if it names none."""
+    """Converts a value to the format of the first release named in `source` (`code 2.4-2.7`), or of the newest release."""
     named = re.search(r"(\d+)\.(\d+)", source)
     release = (int(named[1]), int(named[2])) if named else (99, 0)
     for since, (version, new) in SINCE[znode].items():
@@ -84,7 +84,7 @@ def _log_dir_event(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _state(inputs: Mapping[str, Any]) -> dict[str, Any]:
-    """What is not given is as it is at first; the key of the recovery is there while it goes on only."""
+    """Missing inputs take their initial values. The recovery key is present only during recovery."""
     state = LeaderAndIsr(
         leader=inputs.get("leader", 0),
         leader_epoch=inputs.get("leader_epoch", 0),
@@ -98,7 +98,7 @@ def _state(inputs: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _topic(inputs: Mapping[str, Any], source: str) -> dict[str, Any]:
-    """The topic id is optional: without one there is no key either."""
+    """The topic id is optional. A topic without an id has no `topic_id` key."""
     partitions = {int(number): Assignment(tuple(replicas)) for number, replicas in inputs.items()}
     value = json.loads(encode_topic(TopicState(name="t", topic_id="q8zHkq3VTyOqmVbGcUNWjA", partitions=partitions)))
     data = json.dumps(_as_of("topic", source, value)).encode()
@@ -107,8 +107,8 @@ def _topic(inputs: Mapping[str, Any], source: str) -> dict[str, Any]:
     return value | ({"topic_id": "<optional>"} if "topic_id" in value and "topic_id" not in without else {})
 
 
-def _of_partitions(inputs: Any) -> dict[str, Any]:
-    """With replicas, /admin/reassign_partitions; without, preferred elections and ISR changes."""
+def _partition_list(inputs: Any) -> dict[str, Any]:
+    """Encodes /admin/reassign_partitions if the inputs have replicas, otherwise a preferred election or ISR change."""
     if isinstance(inputs, Mapping):
         targets = {partition(name): tuple(replicas) for name, replicas in inputs.items()}
         data = encode_reassignments(targets)
@@ -118,15 +118,17 @@ def _of_partitions(inputs: Any) -> dict[str, Any]:
     return _read_back(data, decode_partitions(data, "/"), named)
 
 
-def _not_understood(data: bytes) -> dict[str, Any]:
-    """In /admin/reassign_partitions: nothing is moved by it, and it is said what is wrong."""
+def _invalid_reassignment(data: bytes) -> dict[str, Any]:
+    """Writes invalid data to /admin/reassign_partitions. The controller must move nothing and report the error."""
     with ControllerBox(brokers=(1, 2)) as box:
         box.create_topic("t", [[1]])
         box.start()
         box.forget()
         box.write(Create(REASSIGN_PARTITIONS, data))
-        said = [event["error"] for event in box.events("controller.event-failed")]
-        ignored = not box.states_written() and len(said) == 1 and REASSIGN_PARTITIONS in said[0]
+        errors = [event["error"] for event in box.events("controller.event-failed")]
+        ignored = not box.states_written() and len(errors) == 1 and REASSIGN_PARTITIONS in errors[0]
     return {
-        "error": "decode error; controller treats it as an empty reassignment with a warning" if ignored else str(said)
+        "error": "decode error; controller treats it as an empty reassignment with a warning"
+        if ignored
+        else str(errors)
     }

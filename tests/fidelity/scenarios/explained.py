@@ -1,4 +1,4 @@
-"""Where the recorded system is wrong, and ours is not: the table in docs/fidelity.md is compared with this."""
+"""Deliberate differences from the Kafka recordings. A table in docs/fidelity.md is generated from them."""
 
 from __future__ import annotations
 
@@ -14,33 +14,35 @@ ELECTION, REASSIGNMENT = "preferred_replica_election", "reassign_partitions"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ExplainedSteps:
-    """`records`: where it is seen, and from which step on; `differs` says whether a difference is of this kind."""
+    """A deliberate difference. `records` maps each affected recording to its first affected step; `differs` recognises
+    the difference.
+    """
 
     what: str
     why: str
     records: dict[str, int]
     differs: Callable[[Record, Difference], bool]
     mutant: str | None = None
-    """With it ours does the same; None: there is none."""
+    """The mutant that reproduces Kafka's behaviour, if there is one."""
 
 
 def _left_behind(znode: str, difference: Difference) -> bool:
-    """Below /admin, where the recorded system has it and ours does not."""
+    """Returns True if the znode exists under /admin only in the recording."""
     if difference.what != "children of /admin":
         return False
     return [name for name in difference.theirs if name not in difference.ours] == [znode]
 
 
-def _of_election(record: Record, difference: Difference) -> bool:
-    """The request stays, and every later one finds it there."""
+def _is_leftover_election(record: Record, difference: Difference) -> bool:
+    """Kafka leaves the election znode behind, so every later election request fails with NodeExists."""
     if difference.what == "answer":
-        in_the_way = (difference.theirs, difference.ours) == ("NodeExistsError", None)
-        return in_the_way and record.steps[difference.step][0] == "elect"
+        blocked = (difference.theirs, difference.ours) == ("NodeExistsError", None)
+        return blocked and record.steps[difference.step][0] == "elect"
     return _left_behind(ELECTION, difference)
 
 
 def _deleted_while_moved(record: Record, until: int) -> frozenset[str]:
-    """Topics that somebody deletes in the step `until` or before, while replicas of theirs are on the move."""
+    """Returns the topics that were deleted during a reassignment, up to and including step `until`."""
     moving: dict[str, bool] = {}
     deleted: list[str] = []
     for step, entry in zip(record.steps[: until + 1], record.log, strict=False):
@@ -53,8 +55,8 @@ def _deleted_while_moved(record: Record, until: int) -> frozenset[str]:
     return frozenset(deleted)
 
 
-def _of_deleted_while_moved(record: Record, difference: Difference) -> bool:
-    """What is done for it, and what is left of it and of its request."""
+def _is_deleted_while_moved(record: Record, difference: Difference) -> bool:
+    """Matches requests and writes for such a topic, and what remains of the topic and its reassignment request."""
     topics = _deleted_while_moved(record, difference.step)
     if not topics:
         return False
@@ -67,7 +69,7 @@ def _of_deleted_while_moved(record: Record, difference: Difference) -> bool:
 
 
 def _reassigned_before_led(record: Record, until: int) -> frozenset[str]:
-    """Partitions, as `t0-1`, that somebody reassigned by the step `until` before they had a state."""
+    """Returns the partitions (`t0-1`) that were reassigned before they had a state, up to and including step `until`."""
     led: dict[str, None] = {}
     found: list[str] = []
     for step, entry in zip(record.steps[: until + 1], record.log, strict=False):
@@ -86,12 +88,12 @@ def _partition_of(difference: Difference) -> str | None:
     return difference.what.rpartition(" ")[2] if difference.what.startswith(("stub ", "metadata of ")) else None
 
 
-def _of_replica_without_state(record: Record, difference: Difference) -> bool:
+def _is_replica_without_state(record: Record, difference: Difference) -> bool:
     """Kafka rejects every transition of a replica without a state, so any later step of its partition can differ."""
     return _partition_of(difference) in _reassigned_before_led(record, difference.step)
 
 
-def _of_rejected_alter_partition(record: Record, difference: Difference) -> bool:
+def _is_rejected_alter_partition(record: Record, difference: Difference) -> bool:
     """Only the offline replicas in the metadata differ, of a partition whose AlterPartition request was rejected."""
     theirs, ours = difference.theirs, difference.ours
     if not (difference.what.startswith("metadata of ") and theirs and ours):
@@ -110,9 +112,9 @@ def _of_rejected_alter_partition(record: Record, difference: Difference) -> bool
 EXPLAINED_STEPS = (
     ExplainedSteps(
         what="A preferred election of a partition that never had a leader",
-        why="Kafka 3.9.1 throws `NoSuchElementException: None.get` and leaves `/admin/preferred_replica_election` where it "
-        "is: later requests cannot be made, and every later controller resigns in its failover, without end (records 1002, "
-        "1026, 1032 are `restless` by it). Ours answers that there is nobody to elect, and takes the request away",
+        why="Kafka 3.9.1 throws `NoSuchElementException: None.get` and leaves `/admin/preferred_replica_election` in place. "
+        "Later requests fail, and every later controller resigns during failover, forever (recordings 1002, 1026 and 1032 "
+        "never settle). This controller reports that no leader can be elected, and deletes the znode",
         records={
             "1001": 15,
             "1002": 9,
@@ -128,47 +130,47 @@ EXPLAINED_STEPS = (
             "9009": 13,
             "9010": 9,
         },
-        differs=_of_election,
+        differs=_is_leftover_election,
         mutant="PREFERRED-ELECTION-LOOP",
     ),
     ExplainedSteps(
-        what="A topic is deleted while replicas of it are on the move",
-        why="Kafka 3.9.1 goes on with the reassignment, which a topic without leaders may never finish: in record 1011 its "
-        "deletion never ends, in 1029 the request of a topic that is gone stays in `/admin/reassign_partitions`, in the way "
-        "of the next one until the controller changes. Ours ends the reassignment and deletes the topic",
+        what="A topic is deleted during a reassignment",
+        why="Kafka 3.9.1 continues the reassignment, which may never finish for a topic without leaders. In recording 1011 "
+        "the deletion never completes. In 1029 the deleted topic's request stays in `/admin/reassign_partitions` and blocks "
+        "the next request until the controller changes. This controller cancels the reassignment and deletes the topic",
         records={"1002": 24, "1009": 15, "1011": 28, "1029": 28},
-        differs=_of_deleted_while_moved,
+        differs=_is_deleted_while_moved,
     ),
     ExplainedSteps(
         what="A partition that never had a leader is reassigned",
-        why="Kafka 3.9.1 gives up before its new replicas have got a state, and does not make up for that once it is led: "
-        "in record 1031 broker 104 leads `t1-4`, and is left out when the controller asks about its failed log directory. "
-        "Any later request or ISR change for such a replica can differ. "
-        "Ours has a state for each replica; without it a deletion of the topic would never end",
+        why="Kafka 3.9.1 aborts before the new replicas get a state, and does not assign one when the partition gets a "
+        "leader. In recording 1031, broker 104 leads `t1-4`, but that replica is omitted when the controller queries the "
+        "broker's failed log directory. Any later request or ISR change for such a replica can differ. "
+        "This controller gives every replica a state; otherwise deleting the topic would never complete",
         records={"1031": 29},
-        differs=_of_replica_without_state,
+        differs=_is_replica_without_state,
     ),
     ExplainedSteps(
         what="An AlterPartition request is rejected",
         why="Kafka 3.9.1 sends UpdateMetadata for every partition of the request, which refreshes its offline replicas, for "
-        "example during a controlled shutdown. Ours sends it only for accepted partitions (record 9009, step 21): a node "
-        "retries as soon as it receives UpdateMetadata, so a rejection would start a loop",
+        "example during a controlled shutdown. This controller sends it only for accepted partitions "
+        "(recording 9009, step 21): a node retries as soon as it receives UpdateMetadata, so a rejection would start a loop",
         records={},
-        differs=_of_rejected_alter_partition,
+        differs=_is_rejected_alter_partition,
     ),
 )
 
 
 def explained(record: Record) -> Explains:
-    """Whether a difference of this record is explained."""
-    return lambda difference: any(one.differs(record, difference) for one in EXPLAINED_STEPS)
+    """Returns a predicate that is true for the explained differences of this recording."""
+    return lambda difference: any(known.differs(record, difference) for known in EXPLAINED_STEPS)
 
 
-def seen_in(record: Record, differences: list[Difference]) -> dict[str, Any]:
-    """Kind of explanation -> the first step in which it was needed."""
+def first_steps(record: Record, differences: list[Difference]) -> dict[str, Any]:
+    """Returns the first step at which each explanation applies."""
     found: dict[str, Any] = {}
     for difference in differences:
-        for one in EXPLAINED_STEPS:
-            if one.differs(record, difference):
-                found.setdefault(one.what, difference.step)
+        for known in EXPLAINED_STEPS:
+            if known.differs(record, difference):
+                found.setdefault(known.what, difference.step)
     return found

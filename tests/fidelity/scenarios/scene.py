@@ -1,6 +1,7 @@
-"""A scene: two nodes of ours that hold no partitions, stub brokers that do, and what admins and brokers do there.
+"""A test cluster of two built-in nodes without partitions and several stub brokers, with the steps of recorded
+scenarios.
 
-The steps are those of recorded scenarios; each returns when it has been done, not when everybody has acted on it: `settle`.
+A step returns once its action is done. Call `settle` to wait until the cluster has reacted.
 """
 
 from __future__ import annotations
@@ -49,25 +50,25 @@ from pytest_kcontroller.zookeeper.znodes import (
 
 SESSION_MS, STUB_SESSION_MS = 6000, 30_000
 CHILDREN = (DELETE_TOPICS, TOPICS, "/admin")
-FIRST_STUB, NOBODY = 101, 999
+FIRST_STUB, PLACEHOLDER_ID = 101, 999
 
 
-class Ground(Protocol):
-    """What a scenario is played on: two nodes of ours that hold no partitions, and room for stub brokers."""
+class Backend(Protocol):
+    """A simulated or real cluster of two built-in nodes, to which stub brokers can be added."""
 
     @property
     def cluster(self) -> Cluster: ...
     def stub(self, number: int) -> StubBroker: ...
     def address_of(self, node: int) -> tuple[Transport, Address]:
-        """Where a node takes requests."""
+        """Returns the transport and address for requests to a node."""
         ...
 
     async def settle(self, stubs: Sequence[StubBroker]) -> bool:
-        """Until nobody has anything to do. False: that time does not come."""
+        """Waits until the cluster is idle. Returns False on timeout."""
         ...
 
     async def end_session(self, node: int) -> None:
-        """ZooKeeper ends the session of a node that has been killed: nobody has to wait for that."""
+        """Ends a killed node's ZooKeeper session without waiting for the session timeout."""
         ...
 
     async def txns(self) -> Sequence[Txn]:
@@ -76,9 +77,9 @@ class Ground(Protocol):
 
 
 class Scene:
-    def __init__(self, ground: Ground, stubs: int) -> None:
-        self.ground = ground
-        self.stubs = {number: ground.stub(number) for number in range(FIRST_STUB, FIRST_STUB + stubs)}
+    def __init__(self, backend: Backend, stubs: int) -> None:
+        self.backend = backend
+        self.stubs = {number: backend.stub(number) for number in range(FIRST_STUB, FIRST_STUB + stubs)}
 
     async def start(self) -> None:
         for stub in self.stubs.values():
@@ -90,15 +91,15 @@ class Scene:
             await stub.stop()
 
     async def settle(self) -> bool:
-        return await self.ground.settle(list(self.stubs.values()))
+        return await self.backend.settle(list(self.stubs.values()))
 
     # --- ZooKeeper
 
     async def zk(self, request: Request) -> Any:
-        await self.ground.cluster.admin.submit(request)
+        await self.backend.cluster.admin.submit(request)
 
     async def node(self, path: str) -> Node:
-        node = await self.ground.cluster.admin.submit(GetData(path))
+        node = await self.backend.cluster.admin.submit(GetData(path))
         assert isinstance(node, Node)
         return node
 
@@ -107,7 +108,7 @@ class Scene:
         return value
 
     async def names(self, path: str) -> list[str]:
-        return list(getattr(await self.ground.cluster.admin.submit(GetChildren(path)), "names", ()))
+        return list(getattr(await self.backend.cluster.admin.submit(GetChildren(path)), "names", ()))
 
     async def children(self) -> dict[str, list[str]]:
         found: dict[str, list[str]] = {}
@@ -140,35 +141,35 @@ class Scene:
         await self.zk(SetData(topic_path(topic), json.dumps(value).encode()))
 
     async def bounce(self, stub: int) -> None:
-        """Its end is seen before its return, as when it was recorded."""
+        """Lets the controller see the stop before the start, as in the recordings."""
         await self.stubs[stub].stop()
         await self.settle()
         await self.stubs[stub].start()
 
     async def depose(self) -> None:
         await self.zk(Delete(CONTROLLER))
-        await self.ground.cluster.wait_for_controller(timeout_s=scaled(20))
+        await self.backend.cluster.wait_for_controller(timeout_s=scaled(20))
 
     @asynccontextmanager
     async def without_controller(self) -> AsyncIterator[None]:
-        """Somebody who does nothing holds /controller meanwhile; then ours are elected."""
-        nobody = Create(CONTROLLER, encode_controller(NOBODY, 0), ephemeral=True)
-        await self.zk(Multi((Delete(CONTROLLER), nobody)))
+        """Holds /controller with an inactive placeholder during the block. A real node is elected afterwards."""
+        placeholder = Create(CONTROLLER, encode_controller(PLACEHOLDER_ID, 0), ephemeral=True)
+        await self.zk(Multi((Delete(CONTROLLER), placeholder)))
         await self.settle()
         yield
         await self.depose()
 
     async def kill(self) -> None:
-        """Its registration goes when its session expires; then it comes back."""
-        cluster = self.ground.cluster
+        """Kills the controller, ends its session, and restarts it once its registration is removed."""
+        cluster = self.backend.cluster
         node = decode_controller((await self.node(CONTROLLER)).data)
         await cluster.kill(node)
         await self.zk(Delete(CONTROLLER))
         await cluster.wait_for_controller(timeout_s=scaled(20))
-        await self.ground.end_session(node)
+        await self.backend.end_session(node)
 
         async def registered() -> str | None:
-            return "it is" if await cluster.broker_owner(node) else None
+            return "it is still registered" if await cluster.broker_owner(node) else None
 
         await cluster.wait_until(f"node {node} is not registered any more", registered, timeout_s=scaled(30))
         await self.settle()
@@ -192,7 +193,7 @@ class Scene:
         await self.zk(Create("/config/changes/config_change_", json.dumps(change).encode(), sequence=True))
 
     async def isr(self, topic: str, partition: int, isr: Sequence[int]) -> None:
-        """As a leader did before Kafka 2.7: the state, then a notification."""
+        """Changes the ISR as a leader did before Kafka 2.7: writes the state, then a notification."""
         path = state_path(TopicPartition(topic, partition))
         state = await self.json(path) | {"isr": list(isr)}
         await self.zk(SetData(path, json.dumps(state).encode()))
@@ -209,9 +210,9 @@ class Scene:
             new_isr=tuple(isr),
             partition_epoch=node.stat.version,
         )
-        asked = AlterPartitionTopic(topic_name=topic, partitions=[item])
-        request = AlterPartitionRequest(broker_id=state["leader"], broker_epoch=leader.czxid, topics=[asked])
-        answer = await self.ask(request, version=1)
+        topic_data = AlterPartitionTopic(topic_name=topic, partitions=[item])
+        request = AlterPartitionRequest(broker_id=state["leader"], broker_epoch=leader.czxid, topics=[topic_data])
+        response = await self.request(request, version=1)
         partitions = [
             [
                 p.partition_index,
@@ -222,10 +223,10 @@ class Scene:
                 p.leader_recovery_state,
                 p.partition_epoch,
             ]
-            for each in answer.topics
+            for each in response.topics
             for p in each.partitions
         ]
-        return ["alter", answer.error_code, [[each.topic_name, partitions] for each in answer.topics]]
+        return ["alter", response.error_code, [[each.topic_name, partitions] for each in response.topics]]
 
     async def logdir(self, broker: int) -> None:
         value = {"version": 1, "broker": broker, "event": 1}
@@ -234,14 +235,14 @@ class Scene:
 
     async def shutdown(self, broker: int) -> list[Any]:
         epoch = (await self.node(broker_path(broker))).stat.czxid
-        answer = await self.ask(ControlledShutdownRequest(broker_id=broker, broker_epoch=epoch))
-        remaining = sorted([p.topic_name, p.partition_index] for p in answer.remaining_partitions)
-        return ["shutdown", answer.error_code, remaining]
+        response = await self.request(ControlledShutdownRequest(broker_id=broker, broker_epoch=epoch))
+        remaining = sorted([p.topic_name, p.partition_index] for p in response.remaining_partitions)
+        return ["shutdown", response.error_code, remaining]
 
-    async def ask(self, request: Any, version: int = 3) -> Any:
-        """One request to the controller."""
+    async def request(self, request: Any, version: int = 3) -> Any:
+        """Sends one request to the controller and returns the response."""
         controller = decode_controller((await self.node(CONTROLLER)).data)
-        client = RequestClient(*self.ground.address_of(controller))
+        client = RequestClient(*self.backend.address_of(controller))
         try:
             return await client.request(request, version=version, timeout_us=30_000_000)
         finally:

@@ -1,4 +1,4 @@
-"""A scenario in simulated time: nodes, ZooKeeper and stub brokers in one world."""
+"""Runs scenarios with simulated nodes, ZooKeeper and stub brokers."""
 
 from __future__ import annotations
 
@@ -18,20 +18,20 @@ from pytest_kcontroller.stubs.broker import StubBroker
 from pytest_kcontroller.zookeeper.session import Exists
 from pytest_kcontroller.zookeeper.txn import Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER
-from tests.fidelity.scenarios.player import Player
 from tests.fidelity.scenarios.records import Entry, Record
+from tests.fidelity.scenarios.replay import Replay
 from tests.fidelity.scenarios.scene import SESSION_MS, STUB_SESSION_MS
 
 T = TypeVar("T")
 
 STUB_PORT = 9092
-QUIET_US, GIVEN_UP_US = 800_000, 20_000_000
-"""ZooKeeper and the stubs have to be quiet for so long; after so long a system does not come to rest."""
-LOOK_S = 0.1
+QUIET_US, TIMEOUT_US = 800_000, 20_000_000
+"""The cluster has settled when ZooKeeper and the stubs have been quiet for QUIET_US. Waiting stops after TIMEOUT_US."""
+POLL_S = 0.1
 
 
-class SimulatedGround:
-    """See scene.Ground."""
+class SimulatedBackend:
+    """A scene.Backend in simulation."""
 
     def __init__(self, world: World, cluster: SimCluster, loop: SimLoop) -> None:
         self._world, self.cluster, self._loop = world, cluster, loop
@@ -45,19 +45,19 @@ class SimulatedGround:
         return self.cluster.route("player", str(node))
 
     async def settle(self, stubs: Sequence[StubBroker]) -> bool:
-        """As when scenarios are recorded: nobody is asked, and time costs nothing here."""
+        """Waits for a quiet period, as the recorder did. Waiting is free in simulated time."""
         clock, admin = self._world.clock, self.cluster.admin
-        began = changed = clock.now_us()
+        started = changed = clock.now_us()
         zxid = admin.last_zxid
         while True:
-            await asyncio.sleep(LOOK_S)
+            await asyncio.sleep(POLL_S)
             await admin.submit(Exists(CONTROLLER))
             now = clock.now_us()
             if admin.last_zxid != zxid:
                 zxid, changed = admin.last_zxid, now
             if now - max(changed, *(stub.requests[-1].at_us for stub in stubs if stub.requests)) > QUIET_US:
                 return True
-            if now - began > GIVEN_UP_US:
+            if now - started > TIMEOUT_US:
                 return False
 
     async def end_session(self, node: int) -> None:
@@ -68,23 +68,23 @@ class SimulatedGround:
 
 
 def run_simulated(
-    act: Callable[[SimulatedGround], Awaitable[T]], directory: Path, *, config: Mapping[str, Any] | None = None
+    action: Callable[[SimulatedBackend], Awaitable[T]], directory: Path, *, config: Mapping[str, Any] | None = None
 ) -> T:
-    """What `act` gives, on nodes with this configuration."""
-    given: list[T] = []
+    """Starts a cluster with this configuration and returns the result of `action`."""
+    results: list[T] = []
 
-    async def live() -> None:
+    async def main() -> None:
         settings = ClusterSettings(nodes=2, session_timeout_ms=SESSION_MS, config=config or {})
         cluster = await SimCluster.start(world, settings, directory, on_exit=lambda *_: None, loop=loop)
-        given.append(await act(SimulatedGround(world, cluster, loop)))
+        results.append(await action(SimulatedBackend(world, cluster, loop)))
         await cluster.stop()
 
     with Scheduler() as scheduler, unscaled():
         world, loop = World(scheduler, seed=1), scheduler.process("player")
-        scheduler.run_until_complete(loop.create_task(live(), name="player"))
-    return given[0]
+        scheduler.run_until_complete(loop.create_task(main(), name="player"))
+    return results[0]
 
 
-def play_simulated(record: Record, directory: Path) -> list[Entry]:
-    """What ours did, as a record's log has it."""
-    return run_simulated(lambda ground: Player(ground, record).play(), directory)
+def replay_simulated(record: Record, directory: Path) -> list[Entry]:
+    """Replays a recording and returns the log."""
+    return run_simulated(lambda backend: Replay(backend, record).run(), directory)

@@ -1,6 +1,6 @@
-"""Vectors whose inputs are steps in words: each is a scene, played in simulated time and on a real ZooKeeper alike.
+"""Scenes: vectors whose inputs describe steps in prose. Each runs both in simulation and with a real ZooKeeper.
 
-A scene is found by what its vector's inputs are called. It gives what is observed under the keys that vectors expect.
+A vector's input keys select its scene. The scene returns the observed values under the vector's keys.
 """
 
 from __future__ import annotations
@@ -8,44 +8,44 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
-from tests.fidelity.scenarios.scene import Ground, Scene
+from tests.fidelity.scenarios.scene import Backend, Scene
 from tests.fidelity.scenes import deletion, reassignment, sequences
 from tests.fidelity.vectors import Vector
 
-Play = Callable[[Scene, Mapping[str, Any]], Awaitable[dict[str, Any]]]
+SceneFunction = Callable[[Scene, Mapping[str, Any]], Awaitable[dict[str, Any]]]
 
 STUBS = 4
-_OF: Mapping[str, Callable[[Mapping[str, Any]], Play | None]] = {
+_FINDERS: Mapping[str, Callable[[Mapping[str, Any]], SceneFunction | None]] = {
     "integration_sequences": sequences.scene_of,
     "deletion": deletion.scene_of,
     "reassignment": reassignment.scene_of,
-    "alter_partition": lambda inputs: sequences.unclean_after_all_have_gone if "steps" in inputs else None,
+    "alter_partition": lambda inputs: sequences.unclean_after_all_stopped if "steps" in inputs else None,
 }
 REBALANCING = {"auto.leader.rebalance.enable": True, "leader.imbalance.check.interval.seconds": 1}
 
 
-def scene_of(vector: Vector) -> Play | None:
-    """None: it is no scene, or in words that nobody knows."""
-    find = _OF.get(vector.operation)
+def scene_of(vector: Vector) -> SceneFunction | None:
+    """Returns the function that implements a vector, or None if the vector is not a known scene."""
+    find = _FINDERS.get(vector.operation)
     return None if find is None or not isinstance(vector.inputs, Mapping) else find(vector.inputs)
 
 
 def config_of(vector: Vector) -> Mapping[str, Any]:
-    """What the nodes of a scene have to be configured with."""
+    """Returns the node configuration that a vector's scene needs."""
     return REBALANCING if scene_of(vector) is sequences.rebalanced else {}
 
 
-def on_stage(vector: Vector) -> Callable[[Ground], Awaitable[dict[str, Any]]]:
-    """The scene of a vector, on the ground that it is given."""
-    play = scene_of(vector)
-    assert play is not None
+def scene_action(vector: Vector) -> Callable[[Backend], Awaitable[dict[str, Any]]]:
+    """Returns a coroutine function that runs the vector's scene on a backend."""
+    run_scene = scene_of(vector)
+    assert run_scene is not None
 
-    async def act(ground: Ground) -> dict[str, Any]:
-        scene = Scene(ground, STUBS)
+    async def action(backend: Backend) -> dict[str, Any]:
+        scene = Scene(backend, STUBS)
         try:
             await scene.start()
-            return await play(scene, vector.inputs)
+            return await run_scene(scene, vector.inputs)
         finally:
             await scene.stop()
 
-    return act
+    return action

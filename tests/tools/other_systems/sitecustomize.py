@@ -14,7 +14,7 @@ import sys
 from types import ModuleType
 
 PLATFORM = os.environ["PRETEND_PLATFORM"]
-OURS = ("pytest_kcontroller", "kcontroller_", "__main__")
+PROJECT_MODULES = ("pytest_kcontroller", "kcontroller_", "__main__")
 LINUX_ONLY = {
     os: "sched_getaffinity sched_setaffinity pidfd_open memfd_create eventfd pipe2 fdatasync posix_fadvise posix_fallocate "
     "getrandom getxattr setxattr splice copy_file_range waitid P_PIDFD O_PATH O_TMPFILE O_DIRECT O_NOATIME",
@@ -38,7 +38,7 @@ class _Sys(ModuleType):
     @property
     def platform(self):
         """Libraries get the real value: they would load extension modules that exist only on the other system."""
-        return PLATFORM if _caller().startswith(OURS) else vars(self)["platform"]
+        return PLATFORM if _caller().startswith(PROJECT_MODULES) else vars(self)["platform"]
 
 
 def _hide_proc_and_prctl(event, arguments):

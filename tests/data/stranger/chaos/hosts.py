@@ -1,3 +1,3 @@
-"""This project's own idea of chaos."""
+"""A module in the user project's own `chaos` package."""
 
 HOSTS = ("a", "b")

@@ -1,4 +1,4 @@
-"""A selector of this project's own: the last live replica that is in sync leads, not the first."""
+"""A custom selector that elects the last live in-sync replica instead of the first."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""This project's own reports have nothing to do with ours."""
+"""A module in the user project's own `reports` package."""
 
 
 def weekly(failures: int) -> str:

@@ -1,6 +1,6 @@
-// What the API tests of toxiproxy's own module (api_test.go, which is put beside this file) need to run on a server that
-// runs already: SERVER is its HOST:PORT. Addresses in the tests are on HOST instead of localhost, since their ports are fixed.
-// Each of their strings with an address goes through `placed`; VERSION is the server's, which they take for built from source.
+// Lets toxiproxy's own API tests (api_test.go, copied next to this file) run against the server at SERVER (HOST:PORT).
+// The tests use fixed ports, so `placed` rewrites their addresses from localhost to HOST.
+// VERSION is the server's version; the tests otherwise expect a build from source.
 package toxiproxy_test
 
 import (

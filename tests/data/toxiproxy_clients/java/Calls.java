@@ -8,7 +8,7 @@ import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
 
-/** Every call of the Java client toxiproxy-java, on the server at SERVER (HOST:PORT): a line each, with what it gave. */
+/** Makes every toxiproxy-java call against SERVER (HOST:PORT) and prints one line per result. */
 public class Calls {
     static final String UPSTREAM = "127.0.0.1:1", ANY = "127.0.0.1:0";
     static final ToxicDirection UP = ToxicDirection.UPSTREAM, DOWN = ToxicDirection.DOWNSTREAM;

@@ -1,4 +1,4 @@
-// Every call of the Node client toxiproxy-node-client, on the server at SERVER (HOST:PORT): a line each, with what it gave.
+// Makes every toxiproxy-node-client call against SERVER (HOST:PORT) and prints one line per result.
 //     NODE_PATH=.../node_modules node calls.cjs
 const { Toxiproxy } = require("toxiproxy-node-client");
 

@@ -1,4 +1,4 @@
-"""What scenes have in common: brokers by the names that vectors give them, and looks at what is there."""
+"""Helpers for scenes: broker name mapping, common actions and state queries."""
 
 from __future__ import annotations
 
@@ -18,14 +18,12 @@ from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, decode_stat
 from tests.fidelity.scenarios.scene import FIRST_STUB, Scene
 from tests.fidelity.stage import error_name
 
-NEXT = "fidelity-topics"
 
-
-class Cast:
-    """Which stub plays which broker of a vector: `o`, `c`, 0, 100. Names that mean a broker that is down end in `(down)`."""
+class BrokerNames:
+    """Maps a vector's broker names (`o`, `c`, 0, 100) to stub ids. The name of a stopped broker ends in `(down)`."""
 
     def __init__(self, scene: Scene, names: Iterable[Any]) -> None:
-        self._stub = {name: FIRST_STUB + place for place, name in enumerate(dict.fromkeys(map(_plain, names)))}
+        self._stub = {name: FIRST_STUB + index for index, name in enumerate(dict.fromkeys(map(_plain, names)))}
         self._name = {stub: name for name, stub in self._stub.items()}
         self.scene = scene
 
@@ -36,7 +34,7 @@ class Cast:
         return [self.stub(name) for name in names]
 
     def name(self, stub: int) -> Any:
-        """-1: nobody."""
+        """Returns the vector's name for a stub. Other ids, such as -1 (no leader), are returned unchanged."""
         return self._name.get(stub, stub)
 
     def names(self, stubs: Iterable[int]) -> list[Any]:
@@ -48,7 +46,7 @@ def _plain(name: Any) -> Any:
 
 
 class Topics:
-    """Each scene has topics of its own: names that nobody has used before, on a ZooKeeper that several scenes share."""
+    """Generates unique topic names, because several scenes share one ZooKeeper."""
 
     def __init__(self) -> None:
         self._count = 0
@@ -96,7 +94,7 @@ async def exists(scene: Scene, path: str) -> bool:
 
 
 async def catch_up(scene: Scene, topic: str, partition: int = 0) -> None:
-    """The leader takes all live replicas into the ISR; where there is none, nothing happens."""
+    """Makes the leader add all live replicas to the ISR. Does nothing if there is no leader."""
     state = await find_state(scene, topic, partition)
     if state is None or state.leader < 0:
         return
@@ -111,7 +109,7 @@ async def catch_up(scene: Scene, topic: str, partition: int = 0) -> None:
 async def reassign_by_request(
     scene: Scene, targets: Mapping[tuple[str, int], Sequence[int] | None]
 ) -> dict[tuple[str, int], str | None]:
-    """Partition -> the error's name; None: accepted. A target None cancels."""
+    """Returns each partition's error name, or None if it was accepted. A target of None cancels the reassignment."""
     topics: dict[str, list[ReassignablePartition]] = {}
     for (topic, partition), target in targets.items():
         replicas = None if target is None else tuple(target)
@@ -119,13 +117,13 @@ async def reassign_by_request(
     request = AlterPartitionReassignmentsRequest(
         topics=[ReassignableTopic(name=name, partitions=partitions) for name, partitions in topics.items()]
     )
-    answer = await scene.ask(request, version=0)
+    response = await scene.request(request, version=0)
     await scene.settle()
-    if answer.error_code != ErrorCode.NONE:
-        return dict.fromkeys(targets, error_name(answer.error_code))
+    if response.error_code != ErrorCode.NONE:
+        return dict.fromkeys(targets, error_name(response.error_code))
     return {
         (topic.name, partition.partition_index): error_name(partition.error_code)
-        for topic in answer.responses
+        for topic in response.responses
         for partition in topic.partitions
     }
 
@@ -135,12 +133,12 @@ async def reassign_by_znode(scene: Scene, targets: Mapping[tuple[str, int], Sequ
     await scene.settle()
 
 
-async def request_gone(scene: Scene) -> bool:
+async def reassign_znode_removed(scene: Scene) -> bool:
     return not await exists(scene, REASSIGN_PARTITIONS)
 
 
-async def everybody_back(scene: Scene) -> None:
-    """For the next scene."""
+async def start_all_stubs(scene: Scene) -> None:
+    """Starts every stopped stub, ready for the next scene."""
     for stub in scene.stubs.values():
         if not stub.registered:
             await stub.start()
@@ -148,7 +146,7 @@ async def everybody_back(scene: Scene) -> None:
 
 
 def deleted_on(stub: StubBroker, topic: str) -> list[int]:
-    """The partitions of a topic that it was told to delete."""
+    """Returns the partitions of a topic that the stub was instructed to delete."""
     return sorted(
         tp.partition
         for request in stub.requests

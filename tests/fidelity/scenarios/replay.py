@@ -1,4 +1,4 @@
-"""Plays the steps of a scenario on a cluster of ours with stub brokers, and writes down what a record has."""
+"""Replays a recorded scenario on built-in nodes with stub brokers, and logs the results in the recording's format."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ from pytest_kcontroller.zookeeper.znodes import (
     topic_path,
 )
 from tests.fidelity.scenarios.records import Entry, Record, Step
-from tests.fidelity.scenarios.scene import Ground, Scene
+from tests.fidelity.scenarios.scene import Backend, Scene
 
 
-class Player:
-    def __init__(self, ground: Ground, record: Record) -> None:
-        self._scene, self._record = scene, record = Scene(ground, record.stubs), record
+class Replay:
+    def __init__(self, backend: Backend, record: Record) -> None:
+        self._scene, self._record = scene, record = Scene(backend, record.stubs), record
         self._log: list[Entry] = []
         self._steps: Mapping[str, Callable[..., Awaitable[Any]]] = {
             "create": scene.create,
@@ -53,42 +53,44 @@ class Player:
             "nothing": _nothing,
         }
 
-    async def play(self) -> list[Entry]:
+    async def run(self) -> list[Entry]:
         try:
-            await self._play()
+            await self._run_steps()
         finally:
             await self._scene.stop()
         return json.loads(json.dumps(self._log))  # type: ignore[no-any-return]
 
-    async def _play(self) -> None:
+    async def _run_steps(self) -> None:
         await self._scene.start()
         for step in self._record.steps:
-            await self._play_step(step)
+            await self._run_step(step)
             if self._log[-1].get("restless"):
                 break
-        self._add_znodes(await self._scene.ground.txns())
+        self._add_znodes(await self._scene.backend.txns())
 
-    async def _play_step(self, step: Step) -> None:
+    async def _run_step(self, step: Step) -> None:
         before = {number: len(stub.requests) for number, stub in self._scene.stubs.items()}
-        step = await self._decided(step)
-        answer: Any = None
+        step = await self._resolve(step)
+        response: Any = None
         try:
-            answer = await self._steps[step[0]](*step[1:])
-        except (NodeExistsError, NoNodeError, ConnectionClosedError) as failed:
-            answer = type(failed).__name__
-        rests = await self._scene.settle()
+            response = await self._steps[step[0]](*step[1:])
+        except (NodeExistsError, NoNodeError, ConnectionClosedError) as error:
+            response = type(error).__name__
+        settled = await self._scene.settle()
         self._log.append(
             {
-                **({} if rests else {"restless": True}),
+                **({} if settled else {"restless": True}),
                 "step": step,
-                "ans": answer,
-                "upto": self._scene.ground.cluster.admin.last_zxid,
+                "ans": response,
+                "upto": self._scene.backend.cluster.admin.last_zxid,
                 "got": {
-                    number: [entry for request in stub.requests[before[number] :] for entry in got(request)]
+                    number: [
+                        entry for request in stub.requests[before[number] :] for entry in partition_entries(request)
+                    ]
                     for number, stub in self._scene.stubs.items()
                 },
                 "cache": {
-                    number: {str(tp): _shown(state) for tp, state in stub.metadata.items()}
+                    number: {str(tp): _as_dict(state) for tp, state in stub.metadata.items()}
                     for number, stub in self._scene.stubs.items()
                 },
                 "nodes": await self._scene.children(),
@@ -96,14 +98,16 @@ class Player:
         )
 
     def _add_znodes(self, txns: Sequence[Txn]) -> None:
-        """To each entry what was written in its step, by whomever."""
+        """Adds to each log entry the znode writes made during its step, by any client."""
         after = 0
         for entry in self._log:
             entry["znodes"] = written([txn for txn in txns if after < txn.zxid <= entry["upto"]])
             after = entry["upto"]
 
-    async def _decided(self, step: Step) -> Step:
-        """A leader asks for all live replicas, whoever they are by now; where nobody leads there is nothing to ask."""
+    async def _resolve(self, step: Step) -> Step:
+        """Resolves an ISR step to all replicas that are live now. The step becomes a no-op if the partition has no
+        leader.
+        """
         if step[0] not in ("isr", "alter"):
             return step
         kind, topic, partition = step[:3]
@@ -121,10 +125,10 @@ async def _nothing() -> None:
     return
 
 
-def got(request: ReceivedRequest) -> list[list[Any]]:
-    """What a stub was asked for of each partition, but by UpdateMetadata."""
+def partition_entries(request: ReceivedRequest) -> list[list[Any]]:
+    """Returns the per-partition entries of a LeaderAndIsr or StopReplica request."""
     return [
-        [_KIND[type(state)], tp.topic, tp.partition, _shown(state)]
+        [_KIND[type(state)], tp.topic, tp.partition, _as_dict(state)]
         for tp, state in request.states
         if type(state) in _KIND
     ]
@@ -133,8 +137,8 @@ def got(request: ReceivedRequest) -> list[list[Any]]:
 _KIND = {LeaderAndIsrPartitionState: "LeaderAndIsr", StopReplicaPartitionState: "StopReplica"}
 
 
-def _shown(state: State) -> dict[str, Any]:
-    """Under the names that records have for it."""
+def _as_dict(state: State) -> dict[str, Any]:
+    """Converts a partition state to the field names of the recordings."""
     if isinstance(state, StopReplicaPartitionState):
         return {"le": state.leader_epoch, "delete": state.delete_partition}
     common = {
@@ -156,7 +160,7 @@ def _shown(state: State) -> dict[str, Any]:
 
 
 def written(txns: Sequence[Txn]) -> dict[str, list[Any]]:
-    """Path -> every value of a partition's state, in order, and of a topic once it has been created."""
+    """Returns, by path and in order, every write to a partition state and every update of a topic znode."""
     found: dict[str, list[Any]] = {}
     for op in (op for txn in txns if not txn.rejected for op in txn.ops):
         path = op.path or ""
