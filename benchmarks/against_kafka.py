@@ -1,19 +1,19 @@
-"""Our controller and Apache Kafka's own, timed from outside, among stub brokers on a ZooKeeper: the same for both.
+"""Compares the built-in controller with Apache Kafka's, timed from outside with the same stub brokers.
 
     python benchmarks/against_kafka.py [--release 3.9.1] [--topics 2000] [--partitions 50] [--replication 2] [--json]
 
-Stub brokers register, answer each request with success, and note when it came; they decode nothing, so that what is timed is
-the controller. What is timed begins with a change in ZooKeeper, or a request, and ends with the last request that the
-controller sends because of it (or its answer). After that nothing comes for --quiet seconds, which do not count.
+Stub brokers register, respond to each request with success, and record its arrival time. They decode nothing, so the times
+are the controller's. A measurement starts with a ZooKeeper change or a request, and ends with the last resulting controller
+request or the response. The following --quiet seconds without requests are not counted.
 
-    first start         a controller finds topics of which no partition has a state yet, and makes all of them
-    failover            a second one is there; the first is killed, and its /controller deleted
-    controlled shutdown a stub asks to be relieved, until it is answered: 2/5 of the partitions have a replica there
-    broker failure      the session of another stub ends
+    first start         a controller finds topics without partition states, and creates all states
+    failover            with a second node running, the first is killed and /controller is deleted
+    controlled shutdown a stub that holds replicas of 2/5 of the partitions sends ControlledShutdown
+    broker failure      another stub's session is closed
 
-Kafka's brokers have the JVM's options of Kafka's own scripts and a heap of 3 GB; releases come from where the fixture
-`kafka_release` has them. Each system has a ZooKeeper of its own (a JVM, in this run), one after the other. Absolute times
-are this machine's, at its load; ratios of one run are what counts. The machine's speed is printed before and after each.
+Kafka runs with the JVM options of its own scripts and a 3 GB heap. Releases come from the same place as for the
+`kafka_release` fixture. The systems run in turn, each with a new ZooKeeper. Absolute times depend on the machine and its
+load, so compare ratios within one run. A CPU speed check is printed for before and after each system.
 """
 
 from __future__ import annotations
@@ -71,23 +71,23 @@ from pytest_kcontroller.zookeeper.znodes import (
 )
 
 SESSION_MS = 60_000
-"""Longer than a system may be busy: what is timed is no expiry."""
-LIMIT_S = 600.0
+"""Longer than either system can be busy, so that no session expires during a measurement."""
+TIMEOUT_S = 600.0
 FIRST_STUB = 101
-ANSWERS = {4: LeaderAndIsrResponse(error_code=0), 5: StopReplicaResponse(error_code=0, partition_errors=[])}
-ANSWERS |= {6: UpdateMetadataResponse(error_code=0)}
-KAFKAS_JVM = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.awt.headless=true")
+RESPONSES = {4: LeaderAndIsrResponse(error_code=0), 5: StopReplicaResponse(error_code=0, partition_errors=[])}
+RESPONSES |= {6: UpdateMetadataResponse(error_code=0)}
+KAFKA_JVM_OPTIONS = ("-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-Djava.awt.headless=true")
 ROWS = ("first start", "failover", "controlled shutdown", "broker failure", "failover, CPU", "memory, MB")
 
 
 @dataclass
 class Stub:
-    """A broker that answers success; `last_s` and `requests` are of what it has received."""
+    """A broker that responds with success, and records the count, size and last arrival time of its requests."""
 
     id: int
     last_s: float = 0.0
     requests: int = 0
-    octets: int = 0
+    size_bytes: int = 0
     store: Store | None = None
     epoch: int = 0
 
@@ -102,10 +102,10 @@ class Stub:
         try:
             while True:
                 payload = await read_frame(stream)
-                self.last_s, self.requests, self.octets = now_s(), self.requests + 1, self.octets + len(payload)
+                self.last_s, self.requests, self.size_bytes = now_s(), self.requests + 1, self.size_bytes + len(payload)
                 key, version = int.from_bytes(payload[:2], "big"), int.from_bytes(payload[2:4], "big")
                 tagged = version >= APIS[key].flexible_from
-                body = encode(ANSWERS[key], version)
+                body = encode(RESPONSES[key], version)
                 stream.write(framed_response(int.from_bytes(payload[4:8], "big"), body, tagged=tagged))
                 await stream.drain()
         except ConnectionClosedError:
@@ -116,7 +116,9 @@ class Stub:
 
 @dataclass
 class Bench:
-    """One system, with its ZooKeeper and the stubs; `start` makes its broker `id` and gives the process."""
+    """One system under test, with its ZooKeeper and stubs. `start` starts the broker with a given id and returns its
+    process.
+    """
 
     options: argparse.Namespace
     zookeeper: EmbeddedZooKeeper
@@ -154,22 +156,22 @@ class Bench:
         for stub in self.stubs:
             await stub.start(str(self.zookeeper.address), clock)
 
-    async def settle(self, began_s: float) -> float:
-        """Seconds from `began_s` to the last request of all that came; waits until nothing has come for a while."""
+    async def settle(self, started_s: float) -> float:
+        """Waits for a quiet period, then returns the seconds from `started_s` to the last request."""
         while True:
             await asyncio.sleep(0.05)
             last_s, now = max(stub.last_s for stub in self.stubs), now_s()
-            if last_s > began_s and now - last_s > self.options.quiet:
-                return last_s - began_s
-            if now - began_s > LIMIT_S:
-                raise SystemExit(f"nothing more to be timed: not done within {LIMIT_S:g} s")
+            if last_s > started_s and now - last_s > self.options.quiet:
+                return last_s - started_s
+            if now - started_s > TIMEOUT_S:
+                raise SystemExit(f"the controller did not finish within {TIMEOUT_S:g} s")
 
-    async def until(self, wanted: Callable[[], Awaitable[object]], what: str) -> None:
-        began_s = now_s()
-        while not await wanted():
+    async def until(self, condition: Callable[[], Awaitable[object]], what: str) -> None:
+        started_s = now_s()
+        while not await condition():
             await asyncio.sleep(0.1)
-            if now_s() - began_s > LIMIT_S:
-                raise SystemExit(f"not within {LIMIT_S:g} s: {what}")
+            if now_s() - started_s > TIMEOUT_S:
+                raise SystemExit(f"timed out after {TIMEOUT_S:g} s waiting until {what}")
 
     async def znodes(self) -> int:
         lines = (await self.zookeeper.four_letter_word("mntr", 30.0)).splitlines()
@@ -179,51 +181,52 @@ class Bench:
         node = await self.admin.get(CONTROLLER)
         return None if node is None else decode_controller(node.data)
 
-    # --- what is timed
+    # --- measurements
 
     async def first_start(self) -> tuple[float, Any]:
-        before, began_s = await self.znodes(), now_s()
+        before, started_s = await self.znodes(), now_s()
         first = await self.start(self, 0)
-        wanted = before + 2 * self.partitions + self.options.topics  # a partition and its state, and `partitions`
+        # two znodes per partition, and `partitions` per topic
+        expected = before + 2 * self.partitions + self.options.topics
 
-        async def made() -> bool:
-            return await self.znodes() >= wanted
+        async def all_created() -> bool:
+            return await self.znodes() >= expected
 
-        await self.until(made, "every partition has a state")
-        return await self.settle(began_s), first
+        await self.until(all_created, "every partition has a state")
+        return await self.settle(started_s), first
 
     async def failover(self, first: Any) -> tuple[float, float, Any]:
-        began_s = now_s()
+        started_s = now_s()
         second = await self.start(self, 1)
-        await self.settle(began_s)
+        await self.settle(started_s)
         cpu_s = cpu_of(second.pid)
         await first.kill()
-        began_s = now_s()
+        started_s = now_s()
         await self.admin.session.submit(Delete(CONTROLLER))
-        took_s = await self.settle(began_s)
+        elapsed_s = await self.settle(started_s)
         assert await self.controller() == 1
-        return took_s, cpu_of(second.pid) - cpu_s, second
+        return elapsed_s, cpu_of(second.pid) - cpu_s, second
 
     async def controlled_shutdown(self) -> float:
         node = await self.admin.get(broker_path(1))
         assert node is not None
         client = RequestClient(SocketTransport(), decode_broker(1, node.data, node.stat.czxid).address)
-        stub, began_s = self.stubs[0], now_s()
+        stub, started_s = self.stubs[0], now_s()
         request = ControlledShutdownRequest(broker_id=stub.id, broker_epoch=stub.epoch)
-        answer = await client.request(request, timeout_us=round(LIMIT_S * 1e6))
-        took_s = now_s() - began_s
+        response = await client.request(request, timeout_us=round(TIMEOUT_S * 1e6))
+        elapsed_s = now_s() - started_s
         client.close()
-        if answer.error_code or answer.remaining_partitions:
-            raise SystemExit(f"the controlled shutdown was answered {answer.error_code}, or partitions remained")
-        await self.settle(began_s)
-        return took_s
+        if response.error_code or response.remaining_partitions:
+            raise SystemExit(f"controlled shutdown failed: error code {response.error_code}, or partitions remain")
+        await self.settle(started_s)
+        return elapsed_s
 
     async def broker_failure(self) -> float:
         store = self.stubs[1].store
         assert store is not None
-        began_s = now_s()
+        started_s = now_s()
         await store.session.close()
-        return await self.settle(began_s)
+        return await self.settle(started_s)
 
 
 async def start_kafka(bench: Bench, id_: int, jars: Path) -> KafkaBroker:
@@ -235,7 +238,7 @@ async def start_kafka(bench: Bench, id_: int, jars: Path) -> KafkaBroker:
         zookeeper=str(bench.zookeeper.address),
         directory=bench.directory / f"kafka-{id_}",
         heap="3g",
-        jvm=KAFKAS_JVM,
+        jvm=KAFKA_JVM_OPTIONS,
         config={
             "zookeeper.session.timeout.ms": str(SESSION_MS),
             "controller.socket.timeout.ms": "120000",
@@ -247,7 +250,7 @@ async def start_kafka(bench: Bench, id_: int, jars: Path) -> KafkaBroker:
     return broker
 
 
-async def start_ours(bench: Bench, id_: int) -> Supervised:
+async def start_builtin(bench: Bench, id_: int) -> Supervised:
     directory = bench.directory / f"node-{id_}"
     directory.mkdir()
     file = bench.directory / f"node-{id_}.json"
@@ -271,25 +274,25 @@ async def start_ours(bench: Bench, id_: int) -> Supervised:
 
 
 async def measure(options: argparse.Namespace, system: str) -> dict[str, float]:
-    """Seconds and MB by the names in ROWS."""
+    """Returns seconds and MB, keyed by the names in ROWS."""
     with session_directory() as directory:
         log = directory / "zookeeper.log"
-        start: Callable[[Bench, int], Awaitable[Any]] = start_ours
+        start: Callable[[Bench, int], Awaitable[Any]] = start_builtin
         if system == "Kafka":
             start = partial(start_kafka, jars=await release_jars(options.release, KafkaJarPaths.of()))
         zookeeper = await EmbeddedZooKeeper.start(directory / "zookeeper", log=log, tick_ms=2000, heap="2g")
         bench, running = Bench(options, zookeeper, directory, start), list[Any]()
         try:
             await bench.prepare()
-            found = dict[str, float]()
-            found["first start"], first = await bench.first_start()
+            results = dict[str, float]()
+            results["first start"], first = await bench.first_start()
             running.append(first)
-            found["failover"], found["failover, CPU"], second = await bench.failover(first)
+            results["failover"], results["failover, CPU"], second = await bench.failover(first)
             running.append(second)
-            found["memory, MB"] = memory_of(second.pid)
-            found["controlled shutdown"] = await bench.controlled_shutdown()
-            found["broker failure"] = await bench.broker_failure()
-            return found
+            results["memory, MB"] = memory_of(second.pid)
+            results["controlled shutdown"] = await bench.controlled_shutdown()
+            results["broker failure"] = await bench.broker_failure()
+            return results
         finally:
             for process in running:
                 await process.kill()
@@ -301,7 +304,7 @@ async def open_store(zookeeper: str) -> Store:
 
 
 def _ignore(store: Store, event: SessionEvent) -> None:
-    """Nobody watches."""
+    """The benchmark needs no session events."""
 
 
 def now_s() -> float:
@@ -314,16 +317,16 @@ def cpu_of(pid: int | None) -> float:
 
 
 def memory_of(pid: int | None) -> float:
-    """The most that it has had, in MB."""
+    """Returns the peak resident memory in MB."""
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith("VmHWM")) / 1024
 
 
 def table(systems: Mapping[str, Mapping[str, float]]) -> str:
-    names = [*systems, "ours / Kafka"]
+    names = [*("built-in" if name == "ours" else name for name in systems), "ratio"]
     lines = ["".join([f"{'':<22}", *(f"{name:>14}" for name in names)])]
     for row in ROWS:
-        values = [found[row] for found in systems.values()]
+        values = [results[row] for results in systems.values()]
         cells = [f"{value:.0f}" if row.startswith("memory") else f"{value:.1f}" for value in values]
         cells.append(f"{systems['ours'][row] / systems['Kafka'][row]:.2f}" if len(systems) == 2 else "")
         lines.append("".join([f"{row:<22}", *(f"{cell:>14}" for cell in cells)]))
@@ -338,7 +341,9 @@ def main() -> None:
     parser.add_argument("--replication", type=int, default=2)
     parser.add_argument("--stubs", type=int, default=5)
     parser.add_argument("--quiet", type=float, default=4.0)
-    parser.add_argument("--only", choices=("ours", "Kafka"), help="one of the two")
+    parser.add_argument(
+        "--only", choices=("ours", "Kafka"), help="measure only the built-in controller (ours) or Kafka's"
+    )
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
@@ -352,8 +357,8 @@ def main() -> None:
         return
     partitions = options.topics * options.partitions
     print(
-        f"Kafka {options.release} and ours, {partitions:,} partitions in {options.topics:,} topics, "
-        f"replication {options.replication}, {options.stubs} stub brokers; seconds but for memory\n"
+        f"Kafka {options.release} and the built-in controller, {partitions:,} partitions in {options.topics:,} topics, "
+        f"replication {options.replication}, {options.stubs} stub brokers; times in seconds\n"
     )
     print(table(systems))
     print(
@@ -365,6 +370,6 @@ def main() -> None:
 if __name__ == "__main__":
     try:
         main()
-    except KControllerError as failed:
-        print(failed, file=sys.stderr)
-        sys.exit(failed.exit_status)
+    except KControllerError as error:
+        print(error, file=sys.stderr)
+        sys.exit(error.exit_status)

@@ -1,21 +1,18 @@
-"""What the controller's own work costs: failover, a broker's failure, controlled shutdown, a new topic, changed topics.
+"""Measures the controller's CPU time for failover, broker failure, controlled shutdown, and topic creation and changes.
 
     python benchmarks/controller.py [--partitions 10000 100000] [--against REV] [--repeat 1] [--json]
 
-The real controller and the real store, in CPU seconds; no ZooKeeper (a session over dictionaries, whose own cost is not
-counted) and no sockets. 5 brokers, replication factor 2, topics of 50 partitions. Counted is also what sending costs but for
-the sockets: each request is encoded and framed for each broker, its answer (made by the benchmark, not counted) is decoded
-and handled; and the history, which is written line by line to a file.
+The real controller and store run without sockets, on an in-memory ZooKeeper session whose cost is not counted. There are
+5 brokers, replication factor 2 and 50 partitions per topic. The times include encoding and framing each request, decoding
+and handling each response, and writing the history to a file. Creating the responses is not counted.
 
-`--against REV` measures an older revision too, in a worktree that is made for it and removed, and prints both with ratios.
-The garbage collector looks as often as in a node of that revision. The output ends with the machine's own speed: what ten
-million additions took, before and after; where others want the core, CPU seconds are longer, and these too.
+`--against REV` also measures an older revision in a temporary worktree, and prints both with ratios. The garbage collector
+is configured as in a node of the measured revision. `--repeat` alternates the revisions and keeps each row's fastest result.
+The output ends with a CPU speed check (ten million additions), because contention for a core also inflates CPU seconds.
 
-`--repeat` measures so often, both in turns, and takes the fastest of each row.
-
-Columns: `load` reads and decodes; `replicas` and `partitions` are the state machines; `write` is Store.write_each; `build`
-makes the requests, `encode` their bytes, `send` frames them; `answers` are decoded and handled; `history` makes JSON of it.
-Each has what it took itself, and the total is their sum.
+Columns: `load` reads and decodes znodes; `replicas` and `partitions` are the state machines; `write` is Store.write_each;
+`build` creates requests, `encode` serialises them and `send` frames them; `answers` decodes and handles responses; `history`
+writes JSON. Each column excludes nested phases, and the total is their sum.
 """
 
 from __future__ import annotations
@@ -80,16 +77,15 @@ BROKERS = 5
 NODE = 1
 PER_TOPIC = 50
 EPOCHS = 997
-"""So many leader epochs there are: no two states of a topic are alike."""
+"""The number of distinct leader epochs, so that no two states of a topic are equal."""
 CHANGED_TOPICS = 20
 COLUMNS = ("load", "replicas", "partitions", "write", "build", "encode", "send", "answers", "history", OTHER)
-NOT_COUNTED = ("zookeeper", "brokers")
 FAILED = "controller.event-failed"
 TURNS = 50
-"""Of the loop, in which what an event has left behind is done: it waits for nothing but for others to have their turns."""
+"""Event loop iterations that are enough to finish an event's follow-up work, which waits for no I/O."""
 
 CONTROLLER = "pytest_kcontroller.controller"
-PLACES: Mapping[str, Sequence[str]] = {
+PHASE_FUNCTIONS: Mapping[str, Sequence[str]] = {
     "load": [
         f"{CONTROLLER}.failover:load",
         *(
@@ -117,30 +113,31 @@ PLACES: Mapping[str, Sequence[str]] = {
     "write": ["pytest_kcontroller.zookeeper.store:Store.write_each"],
     "build": [f"{CONTROLLER}.batch:Batch.build"],
 }
-"""What is counted as what (see phases.Phases.wrap_all); the last of each phase are of before the controller had rooms."""
+"""The functions of each phase (see phases.Phases.wrap_all). The last entries of a phase exist only in older revisions.
+"""
 
 
-# --- what stands around the controller --------------------------------------------------------------------------------
+# --- the controller's environment
 
 
 class Clock:
-    """See ports.Clock: the time stands still."""
+    """A ports.Clock that never advances."""
 
     def now_us(self) -> int:
         return 0
 
     def jump(self, by_ms: int) -> None:
-        """Nobody sets it."""
+        """Not used."""
 
     def wall_ms(self) -> int:
         return 0
 
     async def sleep_us(self, duration_us: int) -> None:
-        raise RuntimeError("the benchmark waits for nothing")
+        raise RuntimeError("the controller must not sleep in this benchmark")
 
 
 class BenchmarkRuntime:
-    """See ports.Runtime, as far as a controller uses it."""
+    """The part of ports.Runtime that the controller uses."""
 
     def __init__(self, phases: Phases, history: Path) -> None:
         self.clock = Clock()
@@ -149,7 +146,7 @@ class BenchmarkRuntime:
         self.transport = None
 
     def record(self, event: Any, /, **fields: Any) -> None:
-        """An event of the history; of an older revision its kind and its fields."""
+        """Records a history event. Older revisions pass a kind and fields instead."""
         if FAILED in (event, getattr(event, "kind", None)):
             raise RuntimeError(f"the controller failed: {fields or event}")
         with self._phases.phase("history"):
@@ -157,10 +154,10 @@ class BenchmarkRuntime:
 
 
 class CountingChannels:
-    """See channels.ChannelManager: everything but the socket. Answers wait until `answer_all`."""
+    """A channels.ChannelManager without sockets. Responses are held until `respond_all`."""
 
-    def __init__(self, phases: Phases, answered: Callable[[int, Any, Any], None]) -> None:
-        self._phases, self._answered = phases, answered
+    def __init__(self, phases: Phases, on_response: Callable[[int, Any, Any], None]) -> None:
+        self._phases, self._on_response = phases, on_response
         self._brokers: dict[int, None] = {}
         self._waiting: list[tuple[int, Any]] = []
         self.requests = self.sent_bytes = 0
@@ -173,7 +170,7 @@ class CountingChannels:
         self._brokers[broker.id] = None
 
     def move(self, broker: Broker) -> None:
-        """It is not reached by its address."""
+        """Addresses are not used."""
 
     def remove(self, broker: int) -> None:
         self._brokers.pop(broker, None)
@@ -193,23 +190,23 @@ class CountingChannels:
         self.sent_bytes += len(framed)
         self._waiting.append((broker, request))
 
-    def answer_all(self) -> None:
+    def respond_all(self) -> None:
         waiting, self._waiting = self._waiting, []
         for broker, request in waiting:
             api = APIS[request.API_KEY]
             with self._phases.phase("brokers"):
-                answer = _body(encode(_answer_to(request), api.max_version))
+                response = _body(encode(_response_to(request), api.max_version))
             with self._phases.phase("answers"):
-                self._answered(broker, request, decode(api.response, answer, api.max_version))
+                self._on_response(broker, request, decode(api.response, response, api.max_version))
 
 
 def _body(encoded: bytes) -> Any:
-    """As decode wants it: a memoryview at revisions whose messages are kafka-python's."""
+    """Older revisions, whose messages are kafka-python's, decode from a memoryview."""
     return memoryview(encoded) if "body" in inspect.signature(decode).parameters else encoded
 
 
-def _answer_to(request: Any) -> Any:
-    """Everything was done."""
+def _response_to(request: Any) -> Any:
+    """Returns a successful response."""
     if isinstance(request, LeaderAndIsrRequest):
         topics = [
             LeaderAndIsrTopicError(
@@ -233,7 +230,7 @@ def _answer_to(request: Any) -> Any:
 
 
 class Bench:
-    """A cluster of `partitions` in a tree, and a controller that has no other neighbours."""
+    """An in-memory ZooKeeper tree with `partitions` partitions, and a controller on it."""
 
     def __init__(self, phases: Phases, partitions: int, history: Path) -> None:
         self.phases, self._history = phases, history
@@ -254,18 +251,18 @@ class Bench:
         self.controller = self._make_controller()
 
     def _make_controller(self) -> Controller:
-        stock = load_plugins(installed=False).selectors_for({})
+        builtin = load_plugins(installed=False).selectors_for({})
         runtime: Any = BenchmarkRuntime(self.phases, self._history)
         if "channels" in inspect.signature(Controller.__init__).parameters:
-            return Controller(runtime, NODE, {}, stock, stock, lambda _: None, channels=self._make_channels)
+            return Controller(runtime, NODE, {}, builtin, builtin, lambda _: None, channels=self._make_channels)
         controller_module.Channels = lambda *args, **_: self._make_channels(args[4])
-        return Controller(runtime, NODE, {}, stock, stock, lambda _: None)
+        return Controller(runtime, NODE, {}, builtin, builtin, lambda _: None)
 
-    def _make_channels(self, answered: Callable[[int, Any, Any], None]) -> CountingChannels:
-        self.channels = CountingChannels(self.phases, answered)
+    def _make_channels(self, on_response: Callable[[int, Any, Any], None]) -> CountingChannels:
+        self.channels = CountingChannels(self.phases, on_response)
         return self.channels
 
-    # --- what others do in ZooKeeper
+    # --- external changes in ZooKeeper
 
     def create_topic(self, number: int, *, with_states: bool = False) -> None:
         topic = _topic(number, PER_TOPIC)
@@ -292,7 +289,7 @@ class Bench:
     # --- measuring
 
     async def measure(self, begin: Callable[[], Any]) -> dict[str, float]:
-        """What comes of `begin`, until all that was sent is answered."""
+        """Calls `begin` and measures until every resulting request has been answered."""
         gc.collect()
         self.session.read.clear()
         requests, sent_bytes = self._sent()
@@ -300,19 +297,19 @@ class Bench:
         begin()
         await self._until_idle()
         if self.channels is not None:
-            self.channels.answer_all()
+            self.channels.respond_all()
             await self._until_idle()
         seconds = self.phases.stop()
         if self.consumer is not None and self.consumer.done():
-            self.consumer.result()  # it has failed
-        found = {column: seconds.get(column, 0.0) for column in COLUMNS}
-        found["total"] = sum(found.values())
-        found["requests"], found["mb"] = self._sent()[0] - requests, (self._sent()[1] - sent_bytes) / 1e6
-        found["reads"] = len(self.session.read)
-        return found
+            self.consumer.result()  # raises the consumer's exception
+        results = {column: seconds.get(column, 0.0) for column in COLUMNS}
+        results["total"] = sum(results.values())
+        results["requests"], results["mb"] = self._sent()[0] - requests, (self._sent()[1] - sent_bytes) / 1e6
+        results["reads"] = len(self.session.read)
+        return results
 
     async def _until_idle(self) -> None:
-        """A revision that cannot say whether it is idle does all in the turns that it is given."""
+        """Older revisions have no `pending`; they finish within TURNS iterations."""
         for _ in range(TURNS):
             await asyncio.sleep(0)
         unanswered = 0 if self.channels is None else self.channels.unanswered
@@ -334,7 +331,7 @@ def _topic(number: int, partitions: int) -> TopicState:
 
 
 def _replicas(number: int) -> tuple[int, int]:
-    """Of the partition with this number in the whole cluster: leaders and followers are spread evenly."""
+    """Returns the replicas of the cluster's nth partition, spreading leaders and followers evenly."""
     leader = number % BROKERS
     follower = (leader + 1 + number // BROKERS % (BROKERS - 1)) % BROKERS
     return leader + 1, follower + 1
@@ -344,7 +341,7 @@ def _replicas(number: int) -> tuple[int, int]:
 
 
 async def measure(phases: Phases, partitions: int) -> dict[str, dict[str, float]]:
-    """Row -> column -> CPU seconds and counts. Two controllers are elected; a failover is the faster of theirs."""
+    """Returns row -> column -> CPU seconds or count. Two controllers are elected, and the faster failover is reported."""
     with tempfile.TemporaryDirectory() as directory:
         history = Path(directory) / "node-1.jsonl"
         first = await run(Bench(phases, partitions, history), _first_rows)
@@ -355,18 +352,18 @@ async def measure(phases: Phases, partitions: int) -> dict[str, dict[str, float]
 
 async def run(bench: Bench, rows: Callable[[Bench], Any]) -> dict[str, dict[str, float]]:
     gc.collect()
-    gc.freeze()  # the tree is ZooKeeper's
+    gc.freeze()  # in production the tree is in ZooKeeper, so do not scan it
     consumer = bench.consumer = asyncio.create_task(bench.controller.run())
     await asyncio.sleep(0)
     starting: list[asyncio.Task[None]] = []
     elected = bench.controller.on_new_session
     failover = await bench.measure(lambda: starting.append(asyncio.create_task(elected(bench.store, 1))))
     assert bench.controller.phase == "active"
-    found = {"failover": failover, **await rows(bench)}
+    results = {"failover": failover, **await rows(bench)}
     consumer.cancel()
     await asyncio.gather(consumer, return_exceptions=True)
     gc.unfreeze()
-    return found
+    return results
 
 
 async def _first_rows(bench: Bench) -> dict[str, dict[str, float]]:
@@ -376,7 +373,7 @@ async def _first_rows(bench: Bench) -> dict[str, dict[str, float]]:
         bench.create_topic(created)
         bench.notify(WatchKind.CHILDREN, TOPICS)
 
-    found = {"one topic created": await bench.measure(create)}
+    results = {"one topic created": await bench.measure(create)}
     assert bench.state(TopicPartition(_topic(created, 1).name, PER_TOPIC - 1)) is not None
 
     def change() -> None:
@@ -385,35 +382,35 @@ async def _first_rows(bench: Bench) -> dict[str, dict[str, float]]:
             bench.tree.set_data(path, encode_topic(_topic(number, PER_TOPIC + 1)))
         bench.notify(WatchKind.CHANGED, *paths)
 
-    found[f"{CHANGED_TOPICS} topics changed"] = await bench.measure(change)
+    results[f"{CHANGED_TOPICS} topics changed"] = await bench.measure(change)
     assert bench.state(TopicPartition(_topic(CHANGED_TOPICS - 1, 1).name, PER_TOPIC)) is not None
 
     def fail() -> None:
         bench.tree.delete(broker_path(BROKERS))
         bench.notify(WatchKind.CHILDREN, BROKER_IDS)
 
-    found["broker failure"] = await bench.measure(fail)
-    _assert_nobody_follows(bench, BROKERS)
-    return found
+    results["broker failure"] = await bench.measure(fail)
+    _assert_broker_removed(bench, BROKERS)
+    return results
 
 
 async def _second_rows(bench: Bench) -> dict[str, dict[str, float]]:
-    answers: list[asyncio.Task[Any]] = []
+    responses: list[asyncio.Task[Any]] = []
 
-    def ask() -> None:
+    def shut_down() -> None:
         request = ControlledShutdownRequest(broker_id=BROKERS, broker_epoch=-1)
         handler = bench.controller.handlers()[ControlledShutdownRequest.API_KEY]
-        answers.append(asyncio.create_task(handler(request)))
+        responses.append(asyncio.create_task(handler(request)))
 
-    found = {"controlled shutdown": await bench.measure(ask)}
-    assert answers[0].result().error_code == 0
-    assert not answers[0].result().remaining_partitions
-    _assert_nobody_follows(bench, BROKERS)
-    return found
+    results = {"controlled shutdown": await bench.measure(shut_down)}
+    assert responses[0].result().error_code == 0
+    assert not responses[0].result().remaining_partitions
+    _assert_broker_removed(bench, BROKERS)
+    return results
 
 
-def _assert_nobody_follows(bench: Bench, broker: int) -> None:
-    """All partitions of `broker` have another leader and an ISR without it."""
+def _assert_broker_removed(bench: Bench, broker: int) -> None:
+    """Asserts, for a sample of topics, that `broker` is neither a leader nor in an ISR."""
     for number in range(0, bench.topics, max(1, bench.topics // 20)):
         topic = _topic(number, PER_TOPIC)
         for index in topic.partitions:
@@ -425,79 +422,79 @@ def _assert_nobody_follows(bench: Bench, broker: int) -> None:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="the controller's own work, without ZooKeeper and sockets")
+    parser = argparse.ArgumentParser(description="measure the controller's CPU time, without ZooKeeper and sockets")
     parser.add_argument("--partitions", type=int, nargs="+", default=[10_000, 100_000], metavar="N")
     parser.add_argument("--against", metavar="REV", help="also measure this revision of the repository")
-    parser.add_argument("--repeat", type=int, default=1, metavar="TIMES", help="take the fastest of so many")
-    parser.add_argument("--json", action="store_true", help="one object instead of tables")
+    parser.add_argument(
+        "--repeat", type=int, default=1, metavar="TIMES", help="number of repetitions; the fastest is reported"
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON instead of tables")
     args = parser.parse_args()
-    if hasattr(node_process, "collect_garbage"):  # as this revision's nodes have it: between events, and seldom
+    if hasattr(node_process, "collect_garbage"):  # as in this revision's nodes, which collect only between events
         gc.disable()
     gc.set_threshold(*getattr(node_process, "GARBAGE", gc.get_threshold()))
-    found: dict[str, Any] = {"python": platform.python_version(), "now": {}, "before": {}}
+    results: dict[str, Any] = {"python": platform.python_version(), "now": {}, "before": {}}
     phases = Phases()
-    phases.wrap_all(PLACES)
+    phases.wrap_all(PHASE_FUNCTIONS)
     additions = [additions_s()]
     for _ in range(args.repeat):
-        keep_fastest(found["now"], measured(phases, args.partitions))
+        keep_fastest(results["now"], measured(phases, args.partitions))
         additions.append(additions_s())
         if args.against:
-            keep_fastest(found["before"], measured_at(args.against, args.partitions))
+            keep_fastest(results["before"], measured_at(args.against, args.partitions))
             additions.append(additions_s())
-    found["additions_s"] = [round(one, 2) for one in additions]
+    results["additions_s"] = [round(one, 2) for one in additions]
     if args.json:
-        print(json.dumps(found))
+        print(json.dumps(results))
         return
     print(
-        f"CPU seconds, Python {found['python']}; {BROKERS} brokers, replication factor 2, {PER_TOPIC} partitions a topic"
+        f"CPU seconds, Python {results['python']}; {BROKERS} brokers, replication factor 2, {PER_TOPIC} partitions per topic"
     )
-    for lines in tables(found, args.against):
+    for lines in tables(results, args.against):
         print(lines)
-    print(
-        f"\nten million additions, before and after each turn: {', '.join(map(str, found['additions_s']))} CPU seconds"
-    )
+    print(f"\nten million additions, between repetitions: {', '.join(map(str, results['additions_s']))} CPU seconds")
 
 
 Tables = dict[str, dict[str, dict[str, float]]]
-"""Number of partitions (as text, for JSON) -> row -> column -> value."""
+"""Partition count (a string, for JSON) -> row -> column -> value."""
 
 
 def measured(phases: Phases, counts: Iterable[int]) -> Tables:
     return {str(count): asyncio.run(measure(phases, count)) for count in counts}
 
 
-def keep_fastest(found: Tables, more: Tables) -> None:
+def keep_fastest(results: Tables, more: Tables) -> None:
     for count, rows in more.items():
-        kept = found.setdefault(count, {})
+        kept = results.setdefault(count, {})
         for name, row in rows.items():
             kept[name] = min(kept.get(name, row), row, key=lambda one: one["total"])
 
 
 def measured_at(revision: str, counts: Sequence[int]) -> Tables:
-    """The same of an older revision, by this script."""
+    """Runs this script against an older revision."""
     with worktree(revision) as tree:
         tables: Tables = measured_in(tree, __file__, "--partitions", *map(str, counts))["now"]
         return tables
 
 
-def tables(found: Mapping[str, Any], revision: str | None) -> Iterator[str]:
+def tables(results: Mapping[str, Any], revision: str | None) -> Iterator[str]:
     columns = (*COLUMNS, "total", "requests", "mb", "reads")
-    for count, rows in found["now"].items():
+    for count, rows in results["now"].items():
         yield f"\n{int(count):,} partitions"
         yield f"{'':<28}" + "".join(f"{column:>11}" for column in columns)
         for name, row in rows.items():
             yield _line(name, row, columns)
             if revision:
-                before = found["before"][count][name]
+                before = results["before"][count][name]
                 yield _line(f"  at {revision}", before, columns)
                 ratio = before["total"] / row["total"]
-                yield f"  {ratio:.1f} times as fast, {before['reads']} reads became {row['reads']}"
+                yield f"  {ratio:.1f} times as fast, reads: {before['reads']} before, {row['reads']} now"
 
 
 def _line(name: str, row: Mapping[str, float], columns: Sequence[str]) -> str:
-    whole = ("requests", "reads")
+    counts = ("requests", "reads")
     return f"{name:<28}" + "".join(
-        f"{row[column]:>11,.0f}" if column in whole else f"{row[column]:>11.3f}" for column in columns
+        f"{row[column]:>11,.0f}" if column in counts else f"{row[column]:>11.3f}" for column in columns
     )
 
 

@@ -1,7 +1,7 @@
-"""A ZooKeeper session over dictionaries, for a controller that is measured without ZooKeeper.
+"""An in-memory ZooKeeper session, for measuring the controller without ZooKeeper.
 
-Every request is done and answered when it is submitted, so that an event of the controller runs through without waiting;
-what that costs counts for the phase `zookeeper`. There are no watches: whoever changes the tree tells of it.
+Each request completes when it is submitted, so controller events never wait. Its cost is counted as the phase
+`zookeeper`. There are no watches: the code that changes the tree notifies the controller.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ SESSION = 0x1000_0000_0000_0001
 
 
 class MemoryTree:
-    """Paths, and what is there."""
+    """Znodes by path."""
 
     def __init__(self) -> None:
         self.nodes: dict[str, Node] = {"/": Node(b"", _stat(0, 0, 0))}
@@ -83,7 +83,7 @@ class MemoryTree:
 
 
 class MemorySession:
-    """See session.ZkSession."""
+    """Implements session.ZkSession."""
 
     session_id, password, timeout_ms, state = SESSION, b"", 60_000, SessionState.CONNECTED
 
@@ -95,11 +95,11 @@ class MemorySession:
     def submit(self, request: Any) -> asyncio.Future[object]:
         with self._phases.phase("zookeeper"):
             future: asyncio.Future[object] = asyncio.get_running_loop().create_future()
-            answer = self._do(request)
-            if isinstance(answer, NoNodeError) and not isinstance(request, MultiRead):
-                future.set_exception(answer)
+            result = self._execute(request)
+            if isinstance(result, NoNodeError) and not isinstance(request, MultiRead):
+                future.set_exception(result)
             else:
-                future.set_result(answer)
+                future.set_result(result)
             return future
 
     @property
@@ -107,11 +107,11 @@ class MemorySession:
         return self.tree.zxid
 
     async def close(self) -> None:
-        """Nothing is open."""
+        """There is nothing to close."""
 
-    def _do(self, request: Any) -> object:
+    def _execute(self, request: Any) -> object:
         if isinstance(request, MultiRead):
-            return tuple([self._do(read) for read in request.reads])
+            return tuple([self._execute(read) for read in request.reads])
         if isinstance(request, Multi):
             return self._multi(request.ops)
         if isinstance(request, GetData | GetChildren | Exists):
@@ -129,17 +129,17 @@ class MemorySession:
         return node.stat if isinstance(request, Exists) else Children(tuple(sorted(self.tree.names[path])), node.stat)
 
     def _multi(self, ops: Sequence[WriteOp]) -> tuple[object, ...]:
-        """All or nothing."""
+        """Applies all operations or none."""
         results: list[object] = []
         before = {op.path: self.tree.nodes.get(op.path) for op in ops}
         for op in ops:
             try:
                 results.append(self._write(op))
-            except ZkError as refused:
+            except ZkError as error:
                 self._roll_back(before)
                 return (
                     *[RolledBackError()] * len(results),
-                    refused,
+                    error,
                     *[RolledBackError()] * (len(ops) - len(results) - 1),
                 )
         return tuple(results)
@@ -164,7 +164,7 @@ class MemorySession:
             self.tree.find(op.path, op.version)
             self.tree.delete(op.path)
             return None
-        raise TypeError(f"the benchmark has no {type(op).__name__}")
+        raise TypeError(f"the benchmark does not support {type(op).__name__}")
 
 
 def _stat(czxid: int, version: int, owner: int) -> Stat:

@@ -1,7 +1,7 @@
-"""CPU seconds by phase: what runs counts for the innermost phase that is open.
+"""Attributes CPU seconds to the innermost open phase.
 
-Functions are wrapped, so nothing is guessed: plain ones, coroutines and generators. A coroutine may be wrapped only if it
-never really waits while it is measured, since whatever ran meanwhile would count for it.
+Functions, coroutines and generators are wrapped, not sampled. Wrap a coroutine only if it never suspends while it is
+measured, or other tasks' time is attributed to it.
 """
 
 from __future__ import annotations
@@ -18,18 +18,18 @@ from typing import Any
 
 OTHER = "other"
 ADDITIONS = compile("n = 0\nfor i in range(10_000_000): n += 1", "additions", "exec")
-"""As a module's own code, not a function's, which is twice as fast."""
+"""Compiled as module-level code. Inside a function the loop would be twice as fast."""
 
 
 def additions_s() -> float:
-    """CPU seconds of ten million additions: how fast the core is now."""
-    began = time.process_time()
+    """Returns the CPU seconds for ten million additions, as a measure of the core's current speed."""
+    started = time.process_time()
     exec(ADDITIONS, {})
-    return time.process_time() - began
+    return time.process_time() - started
 
 
 class Phases:
-    """One at a time is open; `seconds` has what each took itself."""
+    """A stack of open phases. `seconds` holds each phase's time, excluding nested phases."""
 
     def __init__(self) -> None:
         self.seconds: Counter[str] = Counter()
@@ -37,7 +37,7 @@ class Phases:
         self._since_s = time.process_time()
 
     def start(self) -> None:
-        """Forgets what was before."""
+        """Resets the counters."""
         self.seconds.clear()
         self._since_s = time.process_time()
 
@@ -61,7 +61,7 @@ class Phases:
         self._since_s = now_s
 
     def wrap(self, name: str, function: Callable[..., Any]) -> Callable[..., Any]:
-        """`function`, counted as phase `name`."""
+        """Returns a wrapper that counts `function` as the phase `name`."""
         if inspect.iscoroutinefunction(function):
 
             @functools.wraps(function)
@@ -92,16 +92,16 @@ class Phases:
 
         return plain
 
-    def wrap_all(self, places: Mapping[str, Sequence[str]]) -> None:
-        """`places`: phase -> `module:function` or `module:Class.method`; those that a revision does not have are left out.
+    def wrap_all(self, functions: Mapping[str, Sequence[str]]) -> None:
+        """Wraps each phase's functions, given as `module:function` or `module:Class.method`. Missing ones are skipped.
 
-        Raises LookupError if a phase has none: then the list is out of date.
+        Raises LookupError if all functions of a phase are missing, which means that the list is out of date.
         """
-        for name, targets in places.items():
-            if not [target for target in targets if self._wrap_place(name, target)]:
-                raise LookupError(f"none of the places of the phase {name!r} is there: {', '.join(targets)}")
+        for name, targets in functions.items():
+            if not [target for target in targets if self._wrap_target(name, target)]:
+                raise LookupError(f"no function of the phase {name!r} exists: {', '.join(targets)}")
 
-    def _wrap_place(self, name: str, target: str) -> bool:
+    def _wrap_target(self, name: str, target: str) -> bool:
         module_name, _, path = target.partition(":")
         owner, _, attribute = path.rpartition(".")
         try:
@@ -119,7 +119,7 @@ class Phases:
 
 
 def _replace_everywhere(old: object, new: object) -> None:
-    """A function is bound in each module that has imported it by name."""
+    """Rebinds a function in every module that imported it by name."""
     for name, module in list(sys.modules.items()):
         if name.startswith("pytest_kcontroller"):
             for attribute, value in list(vars(module).items()):

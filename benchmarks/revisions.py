@@ -1,4 +1,4 @@
-"""Older revisions of the repository, measured by today's scripts."""
+"""Runs the current benchmark scripts against older revisions of the repository."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[1]
 
 @contextmanager
 def worktree(revision: str) -> Iterator[Path]:
-    """A checkout of it, removed at the end."""
+    """Yields a temporary checkout of the revision."""
     with tempfile.TemporaryDirectory() as directory:
         tree = Path(directory) / "tree"
         git = ["git", "-C", str(ROOT), "worktree"]
@@ -29,7 +29,7 @@ def worktree(revision: str) -> Iterator[Path]:
 
 
 def measured_in(tree: Path, script: str, *arguments: str) -> Any:
-    """What `script --json` of today prints when it imports the packages of `tree`."""
+    """Runs `script --json` with the packages of `tree`, and returns its parsed output."""
     paths = [str(tree), *(str(tree / name) for name in ("plugins", "chaos", "reports"))]
     env = {**os.environ, "PYTHONPATH": os.pathsep.join(paths)}
     command = [sys.executable, script, "--json", *arguments]

@@ -1,12 +1,12 @@
-"""How fast virtual time runs: the same two programs on our scheduler, on detangle's loop, and on plain asyncio.
+"""Compares the speed of the built-in scheduler, detangle's loop and plain asyncio on two programs.
 
     python benchmarks/scheduler.py [--rounds 20000] [--repeat 7] [--json]
 
-`streams`: two processes; 64 bytes go to the other one and come back, over one connection. The simulated networks delay
-each write by 50 to 500 us; asyncio's is the loopback interface, as fast as it is.
-`timers`: two tasks of one process hand a number to each other through queues, and sleep 50 to 500 us before each time.
+`streams`: two processes echo 64 bytes over one connection. The simulated networks delay each write by 50 to 500 us;
+asyncio uses the loopback interface without delays.
+`timers`: two tasks of one process pass a number through queues, and sleep 50 to 500 us before each hand-over.
 
-Both programs are written once, on this project's ports; detangle and asyncio run the transport that real nodes have.
+Both programs use this project's ports. On detangle and asyncio they use the socket transport of real nodes.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from pytest_kcontroller.sim.network import SimNetwork
 MESSAGE = b"x" * 64
 SERVER = Address("127.0.0.1", 0)
 ASYNCIO_ROUNDS = 500
-"""At most so many where asyncio really sleeps."""
+"""The maximum number of rounds on asyncio, which sleeps in real time."""
 SEED = 1
 
 
@@ -58,22 +58,22 @@ async def ping(transport: Transport, address: Address, rounds: int) -> None:
 
 
 async def timers(rounds: int) -> None:
-    there: asyncio.Queue[int] = asyncio.Queue()
+    forward: asyncio.Queue[int] = asyncio.Queue()
     back: asyncio.Queue[int] = asyncio.Queue()
-    drawn = NamedRng(SEED).stream("sleeps")
+    rng = NamedRng(SEED).stream("sleeps")
 
-    async def side(hears: asyncio.Queue[int], says: asyncio.Queue[int]) -> None:
+    async def side(inbox: asyncio.Queue[int], outbox: asyncio.Queue[int]) -> None:
         for _ in range(rounds):
-            number = await hears.get()
-            await asyncio.sleep(drawn.randint(MIN_DELAY_US, MAX_DELAY_US) / 1e6)
-            says.put_nowait(number + 1)
+            number = await inbox.get()
+            await asyncio.sleep(rng.randint(MIN_DELAY_US, MAX_DELAY_US) / 1e6)
+            outbox.put_nowait(number + 1)
 
     back.put_nowait(0)
-    await asyncio.gather(side(back, there), side(there, back))
+    await asyncio.gather(side(back, forward), side(forward, back))
 
 
 async def both_ends(rounds: int) -> None:
-    """`streams` where all processes share a loop."""
+    """Runs `streams` with both ends on one loop."""
     transport, served = SocketTransport(), asyncio.Event()
 
     async def serve(stream: Stream) -> None:
@@ -88,13 +88,13 @@ async def both_ends(rounds: int) -> None:
     await listening.close()
 
 
-# --- where they run ---------------------------------------------------------------------------------------------------
+# --- the loops
 
 Work = tuple[int, int]
-"""Simulated microseconds and callbacks of one run; 0: not known here."""
+"""Simulated microseconds and callbacks of one run; 0 means unknown."""
 
 
-def ours(program: str, rounds: int) -> Work:
+def run_builtin(program: str, rounds: int) -> Work:
     with Scheduler() as world:
         network = SimNetwork(world, NamedRng(SEED))
         left, right = world.process("left"), world.process("right")
@@ -106,8 +106,8 @@ def ours(program: str, rounds: int) -> Work:
         return world.now_us, world.ran
 
 
-def peer(program: str, rounds: int) -> Work:
-    """detangle in asyncio's own order (it explores others), with our delays and without its limit of steps."""
+def run_detangle(program: str, rounds: int) -> Work:
+    """Runs on detangle in asyncio's event order (no exploration), with the same delays and no step limit."""
     latency = detangle.NetConfig(
         latency=(MIN_DELAY_US / 1e6, MAX_DELAY_US / 1e6), latency_steps=MAX_DELAY_US - MIN_DELAY_US + 1
     )
@@ -120,21 +120,21 @@ def peer(program: str, rounds: int) -> Work:
     return work
 
 
-def plain(program: str, rounds: int) -> Work:
+def run_asyncio(program: str, rounds: int) -> Work:
     asyncio.run(timers(rounds) if program == "timers" else both_ends(rounds))
     return 0, 0
 
 
-OURS = "pytest-kcontroller"
+BUILTIN = "pytest-kcontroller"
 LOOPS: dict[str, Callable[[str, int], Work]] = {
-    OURS: ours,
-    f"detangle {version('detangle')}": peer,
-    "asyncio": plain,
+    BUILTIN: run_builtin,
+    f"detangle {version('detangle')}": run_detangle,
+    "asyncio": run_asyncio,
 }
 
 
 def callbacks_of_asyncio(program: str, rounds: int) -> int:
-    """Counted in a run that is not timed."""
+    """Counts callbacks in a separate, untimed run."""
     ran, run = 0, asyncio.Handle._run
 
     def counting(handle: asyncio.Handle) -> None:
@@ -143,7 +143,7 @@ def callbacks_of_asyncio(program: str, rounds: int) -> int:
         run(handle)
 
     with mock.patch.object(asyncio.Handle, "_run", counting):
-        plain(program, rounds)
+        run_asyncio(program, rounds)
     return ran
 
 
@@ -156,7 +156,7 @@ class Result:
     loop: str
     rounds: int
     wall_s: float
-    """Of the fastest repetition: what is slower was disturbed by something else on the machine."""
+    """The fastest repetition. Slower ones were disturbed by other load."""
     spread: float
     """(slowest - fastest) / fastest."""
     virtual_per_wall: float
@@ -164,22 +164,22 @@ class Result:
     callbacks_per_round: float
     callbacks_per_s: float
     ours_is_faster: float
-    """Rounds per second on our scheduler by those on this loop."""
+    """Rounds per second on the built-in scheduler, divided by those on this loop."""
 
 
 def measure(program: str, rounds: int, repeat: int) -> list[Result]:
-    """The loops take turns, so that whatever else the machine does strikes all of them."""
+    """Alternates the loops, so that background load affects all of them equally."""
     walls: dict[str, list[float]] = {loop: [] for loop in LOOPS}
     works: dict[str, Work] = {}
     rounds_of = {loop: min(rounds, ASYNCIO_ROUNDS) if loop == "asyncio" else rounds for loop in LOOPS}
     for _ in range(repeat):
         for loop, run in LOOPS.items():
             gc.collect()
-            began = time.perf_counter()  # noqa: TID251 - what is measured is real time
+            started = time.perf_counter()  # noqa: TID251 - the benchmark measures real time
             works[loop] = run(program, rounds_of[loop])
-            walls[loop].append(time.perf_counter() - began)  # noqa: TID251
+            walls[loop].append(time.perf_counter() - started)  # noqa: TID251
     works["asyncio"] = 0, callbacks_of_asyncio(program, rounds_of["asyncio"])
-    our_rate = rounds / min(walls[OURS])
+    builtin_rate = rounds / min(walls[BUILTIN])
     results = []
     for loop, (virtual_us, callbacks) in works.items():
         wall_s, count = min(walls[loop]), rounds_of[loop]
@@ -194,7 +194,7 @@ def measure(program: str, rounds: int, repeat: int) -> list[Result]:
                 rounds_per_s=count / wall_s,
                 callbacks_per_round=callbacks / count,
                 callbacks_per_s=callbacks / wall_s,
-                ours_is_faster=our_rate * wall_s / count,
+                ours_is_faster=builtin_rate * wall_s / count,
             )
         )
     return results
@@ -225,17 +225,17 @@ def table(results: list[Result]) -> str:
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="virtual time: our scheduler, detangle's loop, plain asyncio")
+    parser = argparse.ArgumentParser(description="compare the built-in scheduler, detangle's loop and plain asyncio")
     parser.add_argument("--rounds", type=int, default=20_000)
     parser.add_argument("--repeat", type=int, default=7)
-    parser.add_argument("--json", action="store_true", help="one object instead of the table")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     arguments = parser.parse_args()
     results = [row for program in ("streams", "timers") for row in measure(program, arguments.rounds, arguments.repeat)]
-    where = {"python": platform.python_version(), "machine": platform.machine(), "system": platform.system()}
+    host = {"python": platform.python_version(), "machine": platform.machine(), "system": platform.system()}
     if arguments.json:
-        print(json.dumps({**where, "results": [asdict(result) for result in results]}, indent=1))
+        print(json.dumps({**host, "results": [asdict(result) for result in results]}, indent=1))
     else:
-        print(f"Python {where['python']}, {where['system']} {where['machine']}; fastest of {arguments.repeat}\n")
+        print(f"Python {host['python']}, {host['system']} {host['machine']}; fastest of {arguments.repeat}\n")
         print(table(results))
 
 

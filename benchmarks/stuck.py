@@ -1,13 +1,14 @@
-"""How long a cluster takes to recover with a leader selector that gives no answer, beside the stock selectors.
+"""Compares recovery time with broken leader selectors and with the built-in ones.
 
     python benchmarks/stuck.py [--rounds 5] [--session-ms 6000] [--limit 1.0] [--json]
 
-Campaigns on real nodes and a real ZooKeeper: the broker that is the controller is killed, and the next one elects leaders of
-30 partitions. `stock`: with the stock selectors. The others ask a plugin that loops for ever, sleeps in C, raises, answers
-garbage; `later` loops only for the campaign's topic, not when it is tried at the start of a node. Recovery is from the
-moment at which the session is gone until all have heard of their new leaders, as `kcontroller campaign run` says it; the
-outage is from the kill until then, so with the session's time-out in it; `bad` counts runs in which ZooKeeper's log has a
-leader that was not in the ISR. Medians; a round is all kinds one after the other, with one seed.
+Each campaign runs on real nodes and ZooKeeper. The controller is killed, and its successor elects leaders for 30 partitions.
+`stock` uses the built-in selectors. The others use a plugin that loops forever, sleeps in C, raises, or returns garbage.
+`later` passes the node's start-up check and loops only for the campaign's topic.
+
+Recovery is the time from session expiry until all brokers know their new leaders, as `kcontroller campaign run` reports it.
+The outage starts at the kill, so it includes the session timeout. `bad` counts runs in which ZooKeeper's log shows a leader
+from outside the ISR. A round runs every case with one seed, and the medians are printed.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ kind = "kill"
 target = "controller"
 at_s = 1
 """
-MINE = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
+PLUGIN_SELECTORS = 'selectors = { offline = "mine", preferred = "mine", controlled_shutdown = "mine" }'
 
 
 class Measured(NamedTuple):
@@ -75,23 +76,23 @@ class Measured(NamedTuple):
     bad: bool
 
 
-def one(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) -> Measured:
+def run_case(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) -> Measured:
     body = KINDS[kind]
     plugin = f"kct_{kind}"
     (directory / f"{plugin}.py").write_text(PLUGIN.format(body=body or "pass"))
     campaign = directory / f"{kind}.toml"
-    selectors = MINE if body else ""
+    selectors = PLUGIN_SELECTORS if body else ""
     text = CAMPAIGN.format(
         kind=kind, duration_s=3 * session_ms / 1000, session_ms=session_ms, limit_s=limit_s, selectors=selectors
     )
     campaign.write_text(text)
     command = [Path(sys.executable).with_name("kcontroller"), "campaign", "run", campaign, "--backend", "process"]
     command += ["--seeds", str(seed), "--out", directory / "runs", *(["--plugin", plugin] if body else [])]
-    ran = subprocess.run(
+    result = subprocess.run(
         command, env={**os.environ, "PYTHONPATH": str(directory)}, capture_output=True, text=True, check=False
     )
-    if ran.returncode not in {0, 1}:  # 1: the invariant selectors-answer is violated
-        sys.exit(f"{kind}: status {ran.returncode}\n{ran.stdout}\n{ran.stderr}")
+    if result.returncode not in {0, 1}:  # 1: the invariant selectors-answer is violated
+        sys.exit(f"{kind}: status {result.returncode}\n{result.stdout}\n{result.stderr}")
     (path,) = directory.glob(f"runs/{kind}/*/verdicts.json")
     verdicts = json.loads(path.read_text())
     shutil.rmtree(directory / "runs")
@@ -102,47 +103,47 @@ def one(directory: Path, kind: str, seed: int, session_ms: int, limit_s: float) 
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(
-        description="how long a cluster takes to recover with a selector that gives no answer"
-    )
+    parser = argparse.ArgumentParser(description="measure recovery time with a broken leader selector")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--session-ms", type=int, default=6000)
-    parser.add_argument("--limit", type=float, default=1.0, help="plugin_limit_s, the time that a plugin has")
-    parser.add_argument("--json", action="store_true", help="one object instead of a table")
+    parser.add_argument(
+        "--limit", type=float, default=1.0, help="plugin_limit_s: the time limit for a plugin call, in seconds"
+    )
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
-    taken: dict[str, list[Measured]] = {kind: [] for kind in KINDS}
-    with tempfile.TemporaryDirectory() as place:
+    samples: dict[str, list[Measured]] = {kind: [] for kind in KINDS}
+    with tempfile.TemporaryDirectory() as directory:
         for seed in range(1, args.rounds + 1):
-            for kind, found in taken.items():
-                found.append(one(Path(place), kind, seed, args.session_ms, args.limit))
-    stock_s = statistics.median(run.recovery_s for run in taken["stock"])
-    stock_outage_s = statistics.median(run.outage_s for run in taken["stock"])
+            for kind, runs in samples.items():
+                runs.append(run_case(Path(directory), kind, seed, args.session_ms, args.limit))
+    builtin_s = statistics.median(run.recovery_s for run in samples["stock"])
+    builtin_outage_s = statistics.median(run.outage_s for run in samples["stock"])
     rows = []
-    for kind, found in taken.items():
-        seconds = [run.recovery_s for run in found]
-        median, outage_s = statistics.median(seconds), statistics.median(run.outage_s for run in found)
+    for kind, runs in samples.items():
+        seconds = [run.recovery_s for run in runs]
+        median, outage_s = statistics.median(seconds), statistics.median(run.outage_s for run in runs)
         rows.append(
             {
                 "kind": kind,
                 "recovery_s": median,
                 "longest_s": max(seconds),
-                "of_stock": median / stock_s,
+                "of_stock": median / builtin_s,
                 "outage_s": outage_s,
-                "outage_of_stock": outage_s / stock_outage_s,
-                "bad": sum(run.bad for run in found),
+                "outage_of_stock": outage_s / builtin_outage_s,
+                "bad": sum(run.bad for run in runs),
             }
         )
-    about = {
+    settings = {
         "rounds": args.rounds,
         "session_ms": args.session_ms,
         "plugin_limit_s": args.limit,
         "load": os.getloadavg()[0],
     }
     if args.json:
-        print(json.dumps({**about, "rows": rows}))
+        print(json.dumps({**settings, "rows": rows}))
         return
-    print(", ".join(f"{name} {value:g}" for name, value in about.items()))
-    print(f"\n{'':<8}{'recovery s':>11}{'longest':>9}{'of stock':>10}{'outage s':>10}{'of stock':>10}{'bad':>5}")
+    print(", ".join(f"{name} {value:g}" for name, value in settings.items()))
+    print(f"\n{'':<8}{'recovery s':>11}{'longest':>9}{'ratio':>10}{'outage s':>10}{'ratio':>10}{'bad':>5}")
     for row in rows:
         print(
             f"{row['kind']:<8}{row['recovery_s']:>11.2f}{row['longest_s']:>9.2f}{row['of_stock']:>10.2f}"

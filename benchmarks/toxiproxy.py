@@ -1,11 +1,11 @@
-"""What the embedded toxiproxy costs, beside the real one.
+"""Compares the embedded toxiproxy with the real server.
 
-    KCONTROLLER_TOXIPROXY_SERVER=PATH python benchmarks/toxiproxy.py [--json]     # without the variable: ours alone
+    KCONTROLLER_TOXIPROXY_SERVER=PATH python benchmarks/toxiproxy.py [--json]     # without the variable: embedded only
 
-A client and a server of this process, one proxy between them: 256 MB in one direction, without toxics and with some, over
-one connection and over 200 at once, and bytes that go there and back, on one connection and on 200 at once, also without a
-proxy (`direct`): the difference is what it adds. The servers take turns; the fastest round counts. CPU seconds are the least
-of the proxy itself, so that what else the machine does matters less.
+A client and a server in this process communicate through one proxy, over 1 or 200 connections. Throughput is measured with
+256 MB in one direction, with and without toxics. Round trips are also measured without a proxy (`direct`), to show the added
+latency. The servers alternate, and the fastest round is reported. CPU seconds are the proxy process's minimum, which
+depends less on background load.
 """
 
 from __future__ import annotations
@@ -39,29 +39,29 @@ TOXICS: dict[str, dict[str, int]] = {
 }
 PACED = (1_000, 20_000, 100_000)
 TICK_S = 0.01
-"""The kernel counts CPU time in such steps."""
+"""The resolution of the kernel's CPU time accounting."""
 MANY = 200
-"""Connections at once."""
-CROWDS = ("none", "latency", "ping-pong")
-"""Of these also with MANY."""
+"""The number of concurrent connections."""
+CONCURRENT_CASES = ("none", "latency", "ping-pong")
+"""The cases that are also measured with MANY connections."""
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="what a proxy costs")
-    parser.add_argument("--json", action="store_true", help="one object instead of a table")
+    parser = argparse.ArgumentParser(description="compare the embedded toxiproxy with the real server")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
     with ExitStack() as stack:
         servers = {"embedded": stack.enter_context(embedded())}
         if REAL:
             servers["real"] = stack.enter_context(real())
-        alone: tuple[str | int, ...] = (*TOXICS, *PACED, "ping-pong")
-        rows = [measured(servers, what, 1) for what in alone]
-        rows += [measured(servers, what, MANY) for what in CROWDS]
+        single: tuple[str | int, ...] = (*TOXICS, *PACED, "ping-pong")
+        rows = [measured(servers, case, 1) for case in single]
+        rows += [measured(servers, case, MANY) for case in CONCURRENT_CASES]
     if args.json:
         print(json.dumps({"python": platform.python_version(), "rows": rows}))
         return
     print(f"Python {platform.python_version()}, {platform.system()} {platform.machine()}; fastest of {ROUNDS}\n")
-    print("what                 server     best        CPU s    ours / real    per CPU second")
+    print("case                 server     best        CPU s    ratio to real  per CPU second")
     for row in rows:
         for name in [name for name in (*servers, "direct") if name in row]:
             best, unit = row[name]["best"], row["unit"]
@@ -72,44 +72,46 @@ def main() -> None:
             )
 
 
-def measured(servers: dict[str, Server], what: str | int, connections: int) -> dict[str, Any]:
-    """`ratio`: ours by the real one's, of throughput or of time; `cpu_ratio`: of throughput for each of its CPU seconds."""
+def measured(servers: dict[str, Server], case: str | int, connections: int) -> dict[str, Any]:
+    """Measures one case. `ratio` is embedded / real, for throughput or time; `cpu_ratio` compares throughput per CPU
+    second.
+    """
     rounds: dict[str, list[tuple[float, float]]] = {name: [] for name in servers}
-    for _ in range(ROUNDS if isinstance(what, str) else 2):
+    for _ in range(ROUNDS if isinstance(case, str) else 2):
         for name, server in servers.items():
-            rounds[name].append(one_round(server, what, connections))
-    if what == "ping-pong":
+            rounds[name].append(one_round(server, case, connections))
+    if case == "ping-pong":
         rounds["direct"] = [(direct_us(connections), 0.0) for _ in range(ROUNDS)]
-    is_time = what == "ping-pong" or isinstance(what, int)
+    is_time = case == "ping-pong" or isinstance(case, int)
     row: dict[str, Any] = {
-        "what": (f"1 s at {what} KB/s" if isinstance(what, int) else what)
+        "what": (f"1 s at {case} KB/s" if isinstance(case, int) else case)
         + (f", {connections}" if connections > 1 else ""),
-        "unit": "us" if what == "ping-pong" else "ms" if is_time else "MB/s",
+        "unit": "us" if case == "ping-pong" else "ms" if is_time else "MB/s",
     }
-    for name, found in rounds.items():
-        best = (min if is_time else max)(best for best, _ in found)
-        row[name] = {"best": best, "cpu_s": min(cpu_s for _, cpu_s in found)}
+    for name, samples in rounds.items():
+        best = (min if is_time else max)(best for best, _ in samples)
+        row[name] = {"best": best, "cpu_s": min(cpu_s for _, cpu_s in samples)}
     if "real" in row:
         row["ratio"] = row["embedded"]["best"] / row["real"]["best"]
         row["cpu_ratio"] = row["real"]["cpu_s"] / max(row["embedded"]["cpu_s"], TICK_S)
     return row
 
 
-def one_round(server: Server, what: str | int, connections: int) -> tuple[float, float]:
+def one_round(server: Server, case: str | int, connections: int) -> tuple[float, float]:
     upstream = Upstream()
-    wanted = {"name": "p", "listen": "127.0.0.1:0", "upstream": upstream.address}
-    listen = server.call("POST", "/proxies", wanted).json()["listen"]
-    if isinstance(what, int):
-        add(server, "bandwidth", {"rate": what})
-    elif what not in ("none", "ping-pong"):
-        add(server, what, TOXICS[what])
+    proxy = {"name": "p", "listen": "127.0.0.1:0", "upstream": upstream.address}
+    listen = server.call("POST", "/proxies", proxy).json()["listen"]
+    if isinstance(case, int):
+        add(server, "bandwidth", {"rate": case})
+    elif case not in ("none", "ping-pong"):
+        add(server, case, TOXICS[case])
     pairs = [upstream.connect(listen) for _ in range(connections)]
     process = psutil.Process(server.process.pid)
     before = process.cpu_times()
-    if what == "ping-pong":
+    if case == "ping-pong":
         best = statistics.median(round_trips(pairs)) * 1e6
-    elif isinstance(what, int):
-        best = transfer(pairs, what * 1000) * 1000
+    elif isinstance(case, int):
+        best = transfer(pairs, case * 1000) * 1000
     else:
         best = BULK / transfer(pairs, BULK) / MEGABYTE
     after = process.cpu_times()
@@ -119,11 +121,11 @@ def one_round(server: Server, what: str | int, connections: int) -> tuple[float,
 
 
 def direct_us(connections: int) -> float:
-    """A byte there and back without a proxy."""
+    """Returns the median one-byte round trip without a proxy."""
     upstream = Upstream()
-    found = statistics.median(round_trips([upstream.connect(upstream.address) for _ in range(connections)]))
+    samples = statistics.median(round_trips([upstream.connect(upstream.address) for _ in range(connections)]))
     upstream.close()
-    return found * 1e6
+    return samples * 1e6
 
 
 def add(server: Server, kind: str, attributes: dict[str, int]) -> None:
@@ -132,24 +134,24 @@ def add(server: Server, kind: str, attributes: dict[str, int]) -> None:
 
 
 Pairs = list[tuple[socket.socket, socket.socket]]
-"""The ends of connections, near and far."""
+"""The client and upstream ends of each connection."""
 
 
 def transfer(pairs: Pairs, size: int) -> float:
-    """Seconds until all has arrived, as much on each."""
+    """Returns the seconds needed to transfer `size` bytes, split evenly across the connections."""
     block, buffer, share = bytes(MEGABYTE), bytearray(MEGABYTE), size // len(pairs)
-    left = {near: share for near, _ in pairs}
+    remaining = {near: share for near, _ in pairs}
 
     def send() -> None:
         with selectors.DefaultSelector() as ready:
-            for near in left:
+            for near in remaining:
                 near.setblocking(False)
                 ready.register(near, selectors.EVENT_WRITE)
             while ready.get_map():
                 for key, _ in ready.select():
                     assert isinstance(key.fileobj, socket.socket)
-                    left[key.fileobj] -= key.fileobj.send(memoryview(block)[: left[key.fileobj]])
-                    if not left[key.fileobj]:
+                    remaining[key.fileobj] -= key.fileobj.send(memoryview(block)[: remaining[key.fileobj]])
+                    if not remaining[key.fileobj]:
                         ready.unregister(key.fileobj)
 
     sender = threading.Thread(target=send)
@@ -157,19 +159,19 @@ def transfer(pairs: Pairs, size: int) -> float:
         for _, far in pairs:
             ready.register(far, selectors.EVENT_READ)
         missing = share * len(pairs)
-        began = now()
+        started = now()
         sender.start()
         while missing > 0:
             for key, _ in ready.select():
                 assert isinstance(key.fileobj, socket.socket)
                 missing -= key.fileobj.recv_into(buffer)
-        seconds = now() - began
+        seconds = now() - started
     sender.join()
     return seconds
 
 
 def round_trips(pairs: Pairs) -> list[float]:
-    """Of each byte, in seconds: one on each connection, all at once, again and again."""
+    """Returns round-trip times in seconds. Each round sends one byte on every connection concurrently."""
     rounds = PINGS // len(pairs)
 
     def echo() -> None:
@@ -185,7 +187,7 @@ def round_trips(pairs: Pairs) -> list[float]:
 
     echoing = threading.Thread(target=echo)
     echoing.start()
-    found = []
+    samples = []
     with selectors.DefaultSelector() as ready:
         for near, _ in pairs:
             ready.register(near, selectors.EVENT_READ)
@@ -198,13 +200,13 @@ def round_trips(pairs: Pairs) -> list[float]:
                 for key, _ in ready.select():
                     assert isinstance(key.fileobj, socket.socket)
                     key.fileobj.recv(1)
-                    found.append(now() - sent.pop(key.fileobj))
+                    samples.append(now() - sent.pop(key.fileobj))
     echoing.join()
-    return found
+    return samples
 
 
 def now() -> float:
-    return time.perf_counter()  # noqa: TID251 - what is measured is real time
+    return time.perf_counter()  # noqa: TID251 - the benchmark measures real time
 
 
 if __name__ == "__main__":

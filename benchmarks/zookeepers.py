@@ -1,11 +1,14 @@
-"""How long a ZooKeeper takes until a client has its session, and what that costs: ours beside what others use in tests.
+"""Compares the start-up time and CPU cost of this project's ZooKeeper servers with other test harnesses.
 
     python benchmarks/zookeepers.py [--rounds 5] [--image IMAGE] [--json]
 
-embedded: the JVM that the fixture `zookeeper` starts. kazoo: kazoo's own harness (kazoo.testing), on the same jars. Curator:
-TestingServer and TestingCluster, in a JVM that runs already, as a test's does; needs Maven and a JDK. container: IMAGE,
-which is there already. Each with one server and with three; each start is in a process of its own. Seconds from the call
-until a session is granted, and CPU seconds of all processes that were started for it until then; medians.
+    embedded    the JVM that the `zookeeper` fixture starts
+    kazoo       kazoo's test harness (kazoo.testing), on the same jars
+    Curator     TestingServer and TestingCluster in an already running JVM; needs Maven and a JDK
+    container   IMAGE, which must already be present
+
+Each starts one server and three servers, in a new process every time. The results are the median seconds until a client
+has a session, and the median CPU seconds of all processes started for it.
 """
 
 from __future__ import annotations
@@ -33,15 +36,15 @@ from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 
 HERE = Path(__file__).parent
 MARK = "KC_BENCHMARK_START"
-LIMIT_S = 120.0
+TIMEOUT_S = 120.0
 
 
 def now_s() -> float:
-    return time.perf_counter()  # noqa: TID251 - what is measured is real time
+    return time.perf_counter()  # noqa: TID251 - the benchmark measures real time
 
 
 def cpu_s() -> float:
-    """Of all processes that carry this start's mark: it is in their environment."""
+    """Returns the CPU seconds of all processes that have this measurement's marker in their environment."""
     total = 0.0
     for process in psutil.process_iter():
         try:
@@ -53,26 +56,28 @@ def cpu_s() -> float:
     return total
 
 
-async def ours(servers: int, image: str | None) -> tuple[float, float]:
+async def ensemble_start(servers: int, image: str | None) -> tuple[float, float]:
     client = docker.from_env() if image else None
-    before = {found.id for found in client.containers.list()} if client else set()
-    with tempfile.TemporaryDirectory() as place:
-        began = now_s()
-        ensemble = await Ensemble.start(servers, image, Path(place, "zookeeper"), logs=Path(place))
+    before = {container.id for container in client.containers.list()} if client else set()
+    with tempfile.TemporaryDirectory() as directory:
+        started = now_s()
+        ensemble = await Ensemble.start(servers, image, Path(directory, "zookeeper"), logs=Path(directory))
         session(ensemble.connect_string)
-        taken = now_s() - began
-        used = cpu_s()
+        elapsed_s = now_s() - started
+        used_cpu_s = cpu_s()
         if client:
-            for found in client.containers.list():
-                if found.id not in before:
-                    used += cast(Any, found.stats(stream=False))["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9
+            for container in client.containers.list():
+                if container.id not in before:
+                    used_cpu_s += (
+                        cast(Any, container.stats(stream=False))["cpu_stats"]["cpu_usage"]["total_usage"] / 1e9
+                    )
         await ensemble.stop()
-    return taken, used
+    return elapsed_s, used_cpu_s
 
 
 def session(connect_string: str) -> None:
     client = KazooClient(connect_string)
-    client.start(LIMIT_S)
+    client.start(TIMEOUT_S)
     client.stop()
 
 
@@ -82,25 +87,25 @@ def kazoo(servers: int) -> tuple[float, float]:
         "ZOOKEEPER_VERSION": "3.9.0",
         "ZOOKEEPER_CLUSTER_SIZE": str(servers),
     }
-    from kazoo.testing import KazooTestHarness  # reads them when it is imported
+    from kazoo.testing import KazooTestHarness  # reads these variables at import
 
     harness = KazooTestHarness()
-    began = now_s()
+    started = now_s()
     harness.setup_zookeeper()
-    taken = now_s() - began
-    used = cpu_s()
+    elapsed_s = now_s() - started
+    used_cpu_s = cpu_s()
     harness.teardown_zookeeper()
-    return taken, used
+    return elapsed_s, used_cpu_s
 
 
 def curator(servers: int, classes: Path) -> tuple[float, float]:
     command = ["java", "-cp", f"{classes}:{classes}/*", "Start", str(servers)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as java:
         assert java.stdin and java.stdout
-        taken = float(java.stdout.readline())
-        used = cpu_s()
+        elapsed_s = float(java.stdout.readline())
+        used_cpu_s = cpu_s()
         java.stdin.close()
-    return taken, used
+    return elapsed_s, used_cpu_s
 
 
 def build_curator(to: Path) -> None:
@@ -110,28 +115,28 @@ def build_curator(to: Path) -> None:
         subprocess.run(command, cwd=to, check=True)
 
 
-def one(kind: str, servers: int, image: str, classes: Path) -> tuple[float, float]:
+def time_start(kind: str, servers: int, image: str, classes: Path) -> tuple[float, float]:
     match kind:
         case "kazoo":
             return kazoo(servers)
         case "Curator":
             return curator(servers, classes)
         case "container":
-            return asyncio.run(ours(servers, image))
+            return asyncio.run(ensemble_start(servers, image))
         case _:
-            return asyncio.run(ours(servers, None))
+            return asyncio.run(ensemble_start(servers, None))
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="how long a ZooKeeper takes until a client has its session")
+    parser = argparse.ArgumentParser(description="measure how long ZooKeeper takes to grant its first session")
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--image", default="", help="of ZooKeeper; none: no containers")
-    parser.add_argument("--json", action="store_true", help="one object instead of a table")
+    parser.add_argument("--image", default="", help="ZooKeeper container image (default: skip containers)")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     parser.add_argument("--one", nargs=3, help=argparse.SUPPRESS)
     args = parser.parse_args()
     if args.one:
         kind, servers, classes = args.one
-        print(json.dumps(one(kind, int(servers), args.image, Path(classes))))
+        print(json.dumps(time_start(kind, int(servers), args.image, Path(classes))))
         return
     kinds = ["embedded", "kazoo"]
     with tempfile.TemporaryDirectory() as classes:
@@ -140,26 +145,26 @@ def main() -> None:
             kinds.append("Curator")
         if args.image:
             kinds.append("container")
-        taken: dict[tuple[str, int], list[tuple[float, float]]] = {(k, n): [] for n in (1, 3) for k in kinds}
+        samples: dict[tuple[str, int], list[tuple[float, float]]] = {(k, n): [] for n in (1, 3) for k in kinds}
         for _ in range(args.rounds):
-            for (kind, servers), found in taken.items():
+            for (kind, servers), runs in samples.items():
                 command = [sys.executable, __file__, "--image", args.image, "--one", kind, str(servers), classes]
                 environment = {**os.environ, MARK: uuid.uuid4().hex}
-                with tempfile.TemporaryDirectory() as place:  # kazoo's harness writes where it stands
-                    ran = subprocess.run(
-                        command, cwd=place, env=environment, capture_output=True, text=True, timeout=LIMIT_S
+                with tempfile.TemporaryDirectory() as directory:  # kazoo's harness writes to the current directory
+                    result = subprocess.run(
+                        command, cwd=directory, env=environment, capture_output=True, text=True, timeout=TIMEOUT_S
                     )
-                if ran.returncode:
-                    sys.exit(f"{kind}, {servers} servers:\n{ran.stderr}")
-                found.append(tuple(json.loads(ran.stdout.splitlines()[-1])))
+                if result.returncode:
+                    sys.exit(f"{kind}, {servers} servers:\n{result.stderr}")
+                runs.append(tuple(json.loads(result.stdout.splitlines()[-1])))
     rows = [
         {
             "kind": kind,
             "servers": servers,
-            "ready_s": statistics.median(s for s, _ in found),
-            "cpu_s": statistics.median(c for _, c in found),
+            "ready_s": statistics.median(s for s, _ in runs),
+            "cpu_s": statistics.median(c for _, c in runs),
         }
-        for (kind, servers), found in taken.items()
+        for (kind, servers), runs in samples.items()
     ]
     if args.json:
         print(json.dumps({"load": os.getloadavg()[0], "rows": rows}))

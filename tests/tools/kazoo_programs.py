@@ -233,13 +233,13 @@ def concurrent_consumers(a: Any, b: Any) -> list[Any]:
 
 def create_with_stat(a: Any, b: Any) -> list[Any]:
     """The stat that a create returns does not include requests pipelined after it."""
-    asked = [
+    pending = [
         a.create_async("/n", b"1", include_data=True),
         a.set_async("/n", b"two"),
         a.delete_async("/n"),
         a.create_async("/p/q", b"", include_data=True, makepath=True, ephemeral=True),
     ]
-    return [shown(result.get(timeout=TIMEOUT_S)) for result in asked]
+    return [shown(result.get(timeout=TIMEOUT_S)) for result in pending]
 
 
 def order_of_children(a: Any, b: Any) -> list[Any]:
@@ -435,7 +435,7 @@ def timeouts(a: Any, b: Any) -> list[Any]:
 
 
 RECIPES: tuple[Program, ...] = (
-    lock, semaphore, election, queues, counter, concurrent_counters, concurrent_consumers, create_with_stat, order_of_children,
-    oversized_request, retries, barrier, double_barrier, party, watchers, watcher_that_writes, plain_watches, tree_cache,
-    user_lock, partitioner, after_stop, timeouts,
+    lock, semaphore, election, queues, counter, concurrent_counters, concurrent_consumers, create_with_stat,
+    order_of_children, oversized_request, retries, barrier, double_barrier, party, watchers, watcher_that_writes,
+    plain_watches, tree_cache, user_lock, partitioner, after_stop, timeouts,
 )  # fmt: skip

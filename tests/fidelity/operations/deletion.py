@@ -222,7 +222,11 @@ class _Deletion:
     @contextmanager
     def _counting_calls(self) -> Iterator[None]:
         on = self._on
-        move, transition, update = topic_deletion._move, on.term.partitions.transition, on.term.requests.update_metadata
+        move, transition, update = (
+            topic_deletion._transition,
+            on.term.partitions.transition,
+            on.term.requests.update_metadata,
+        )
 
         async def counting_move(term: Any, replicas: Any, target: ReplicaState) -> None:
             self._calls[target.value] += 1
@@ -238,11 +242,11 @@ class _Deletion:
 
         on.term.partitions.transition = counting_transition  # type: ignore[method-assign]
         on.term.requests.update_metadata = counting_update  # type: ignore[method-assign]
-        topic_deletion._move = counting_move
+        topic_deletion._transition = counting_move
         try:
             yield
         finally:
-            topic_deletion._move = move
+            topic_deletion._transition = move
 
     def _snapshot(self) -> dict[str, Any]:
         context = self._on.context
