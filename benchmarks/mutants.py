@@ -1,16 +1,14 @@
-"""How long a hunt takes until it finds each known bug: schedules and CPU seconds, the median of disjoint ranges of seeds.
+"""Measures how many schedules and CPU seconds a hunt needs to find each mutant, as the median over disjoint seed ranges.
 
     python benchmarks/mutants.py [KAFKA-1096 ...] [--ranges 3] [--from-seed 1] [--limit-s 20] [--jobs 1] [--against REV]
         [--json]
 
-Each range is one hunt of explore.toml in one process on one core, from its own seed, a thousand seeds away from the next. It
-ends when it has found a violation, or after the limit: then the mutant `survived`, or was `not reached`, if what it changes
-never ran. What is found where, and by which invariants, is the same each time (schedules); CPU seconds depend on the
-machine.
-`--jobs` hunts for so many mutants side by side.
+Each range is one single-process hunt of explore.toml, and ranges start 1,000 seeds apart. A hunt stops at the first
+violation or at the time limit. At the limit the mutant has `survived`, or was `not reached` if its code never ran.
+Schedule counts and violated invariants are reproducible; CPU seconds depend on the machine.
 
-`--against REV` hunts for the same mutants with an older revision too, mutant by mutant, in a worktree that is made for it
-and removed, and prints both with the ratio of the medians. What survived counts with the time that it was hunted for.
+`--against REV` hunts each mutant with an older revision too, in a temporary worktree, and prints the ratio of the medians.
+A mutant that survives counts with the full time of its hunt.
 """
 
 from __future__ import annotations
@@ -35,29 +33,33 @@ import kcontroller_chaos
 from kcontroller_chaos.mutants import kcontroller_mutants
 
 CAMPAIGN = Path(kcontroller_chaos.__file__).parents[1] / "campaigns" / "explore.toml"
-APART = 1000
-"""Seeds between the beginnings of two ranges: more than any hunt plays in its time."""
+RANGE_STEP = 1000
+"""The distance between the first seeds of two ranges. No hunt runs that many seeds within its limit."""
 
 Hunts = list[dict[str, Any]]
-"""Of each range: `found`, `fate`, `by` (the invariants that were violated), `schedules`, `cpu_s`."""
+"""One entry per range: `found`, `fate`, `by` (the violated invariants), `schedules` and `cpu_s`."""
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="how long known bugs live")
+    parser = argparse.ArgumentParser(description="measure how long a hunt takes to find each mutant")
     parser.add_argument("mutants", nargs="*", metavar="MUTANT", help="default: all")
+    parser.add_argument("--ranges", type=int, default=3, metavar="N", help="hunts per mutant (default: %(default)s)")
+    parser.add_argument("--from-seed", type=int, default=1, metavar="SEED", help="first seed of the first range")
     parser.add_argument(
-        "--ranges", type=int, default=3, metavar="N", help="how many hunts of each (default: %(default)s)"
+        "--limit-s",
+        type=float,
+        default=20,
+        metavar="S",
+        help="CPU time limit per hunt, in seconds (default: %(default)s)",
     )
-    parser.add_argument("--from-seed", type=int, default=1, metavar="SEED", help="where the first begins")
     parser.add_argument(
-        "--limit-s", type=float, default=20, metavar="S", help="CPU seconds of one (default: %(default)s)"
+        "--jobs", type=int, default=1, metavar="N", help="mutants to hunt in parallel (default: %(default)s)"
     )
-    parser.add_argument("--jobs", type=int, default=1, metavar="N", help="processes (default: %(default)s)")
     parser.add_argument("--against", metavar="REV", help="also measure this revision of the repository")
-    parser.add_argument("--json", action="store_true", help="one object instead of lines")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of text")
     args = parser.parse_args()
     names = args.mutants or sorted(mutant.name for mutant in kcontroller_mutants())
-    ranges = [args.from_seed + number * APART for number in range(args.ranges)]
+    ranges = [args.from_seed + number * RANGE_STEP for number in range(args.ranges)]
     with ExitStack() as stack:
         workers = stack.enter_context(ProcessPoolExecutor(args.jobs))
         hunts = zip(names, workers.map(partial(hunts_of, ranges, args.limit_s), names), strict=True)
@@ -77,17 +79,17 @@ def hunts_of(ranges: Sequence[int], limit_s: float, mutant: str) -> Hunts:
 
 
 def hunt(mutant: str, seed: int, limit_s: float) -> dict[str, Any]:
-    hunter, gone, reached, schedules, began = new_hunter(mutant), False, False, 0, time.process_time()
+    hunter, found, reached, schedules, started = new_hunter(mutant), False, False, 0, time.process_time()
     by: Sequence[str] = ()
-    while not gone and time.process_time() - began < limit_s:
-        seen = hunter(seed + schedules)
-        gone, by = seen.verdict == "violated", getattr(seen, "violated", ())
-        reached = reached or any((seen.counts if hasattr(seen, "counts") else seen.mutant_calls).values())
+    while not found and time.process_time() - started < limit_s:
+        result = hunter(seed + schedules)
+        found, by = result.verdict == "violated", getattr(result, "violated", ())
+        reached = reached or any((result.counts if hasattr(result, "counts") else result.mutant_calls).values())
         schedules += 1
-    cpu_s = time.process_time() - began
+    cpu_s = time.process_time() - started
     gc.collect()
-    fate = "found" if gone else "survived" if reached else "not reached"
-    return {"found": gone, "fate": fate, "by": list(by), "schedules": schedules, "cpu_s": cpu_s}
+    fate = "found" if found else "survived" if reached else "not reached"
+    return {"found": found, "fate": fate, "by": list(by), "schedules": schedules, "cpu_s": cpu_s}
 
 
 def new_hunter(mutant: str) -> Any:
@@ -118,9 +120,9 @@ def lines(name: str, now: Hunts, revision: str | None, before: Hunts | None) -> 
 def summary(hunts: Hunts) -> str:
     fates = Counter(one["fate"] for one in hunts)
     by = ", ".join(sorted({name for one in hunts for name in one["by"]}))
-    said = ", ".join(f"{fates[fate]} {fate}" for fate in ("found", "survived", "not reached") if fates[fate])
+    outcomes = ", ".join(f"{fates[fate]} {fate}" for fate in ("found", "survived", "not reached") if fates[fate])
     return (
-        f"{said:<12} median {median(hunts, 'schedules'):5.0f} schedules, {median(hunts, 'cpu_s'):6.2f} CPU s"
+        f"{outcomes:<12} median {median(hunts, 'schedules'):5.0f} schedules, {median(hunts, 'cpu_s'):6.2f} CPU s"
         f"{f'  by {by}' if by else ''}"
     )
 

@@ -1,10 +1,10 @@
-"""How fast whole clusters run in simulated time, and where the time goes.
+"""Measures the speed of simulated clusters, and profiles where the time goes.
 
     python benchmarks/simulation.py [FILE] [--seeds 30] [--json]
 
-Plays a campaign's seeds in one process on one core, judged and not kept, as `kcontroller hunt` does; CPU seconds, so that
-what else the machine does matters less. Then some of them again under cProfile: the seconds that functions took
-themselves, by the part of the program that they are in (a built-in function's are its caller's).
+Runs and evaluates a campaign's seeds in one process without storing them, as `kcontroller hunt` does. Times are CPU
+seconds, which depend less on background load. Some seeds then run again under cProfile, and each function's own time is
+summed by component. A built-in function's time counts for its caller.
 """
 
 from __future__ import annotations
@@ -26,50 +26,50 @@ from kcontroller_chaos.search.worker import GC_THRESHOLDS
 CAMPAIGNS = Path(__file__).parents[1] / "chaos" / "campaigns"
 PROFILED = 5
 PARTS = (
-    ("codec of requests", ("/pytest_kcontroller/wire/",)),
-    ("loops: scheduler, asyncio", ("/runtime/scheduler.py", "/asyncio/", "/runtime/nursery.py", "/contextvars")),
+    ("request codec", ("/pytest_kcontroller/wire/",)),
+    ("event loops (scheduler, asyncio)", ("/runtime/scheduler.py", "/asyncio/", "/runtime/nursery.py", "/contextvars")),
     ("network", ("/sim/network.py", "/sim/link.py")),
     ("ZooKeeper and its clients", ("/sim/zookeeper", "/pytest_kcontroller/zookeeper/")),
     ("controller", ("/pytest_kcontroller/controller/", "/kcontroller_plugins/")),
     ("broker and node", ("/pytest_kcontroller/broker/", "/pytest_kcontroller/node/")),
-    ("judging", tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "judge/", "checking"))),
+    ("evaluation", tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "evaluation/", "checking"))),
     ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_process.py", "/model/history/")),
-    ("engine, faults and waits of the harness", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
+    ("harness (engine, faults, waits)", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
 )
-REST = "all else (json, sorting, enum, ...)"
+REST = "other (json, sorting, enum, ...)"
 Function = tuple[str, int, str]
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="virtual time of whole clusters")
+    parser = argparse.ArgumentParser(description="measure and profile simulated clusters")
     parser.add_argument("file", nargs="?", type=Path, default=CAMPAIGNS / "smoke.toml", metavar="FILE")
-    parser.add_argument("--seeds", type=int, default=30, metavar="N", help="how many (default: %(default)s)")
-    parser.add_argument("--json", action="store_true", help="one object instead of a table")
+    parser.add_argument("--seeds", type=int, default=30, metavar="N", help="number of seeds (default: %(default)s)")
+    parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
     spec = RunSpec.from_file(args.file, backend=backends.simulated().name, keep=False)
     campaign, executor = spec.load_campaign(), InProcessExecutor()
-    run(spec, [0], executor=executor)  # what is loaded and made once
+    run(spec, [0], executor=executor)  # warm up imports and caches
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
-    found = {"python": platform.python_version(), "campaign": campaign.name, "nodes": campaign.cluster.nodes}
-    found |= speed(spec, executor, args.seeds)
-    found["percent"] = shares(spec, executor)
+    results = {"python": platform.python_version(), "campaign": campaign.name, "nodes": campaign.cluster.nodes}
+    results |= speed(spec, executor, args.seeds)
+    results["percent"] = shares(spec, executor)
     if args.json:
-        print(json.dumps(found))
+        print(json.dumps(results))
         return
-    for name, value in found.items():
+    for name, value in results.items():
         if name != "percent":
             print(f"{name:<26}{value:,.1f}" if isinstance(value, float) else f"{name:<26}{value}")
-    for part, percent in found["percent"].items():
+    for part, percent in results["percent"].items():
         print(f"  {part:<42}{percent:5.1f} %")
 
 
 def speed(spec: RunSpec, executor: InProcessExecutor, seeds: int) -> dict[str, float]:
-    began, simulated_s, callbacks = time.process_time(), 0.0, 0
+    started, simulated_s, callbacks = time.process_time(), 0.0, 0
     for seed in range(1, seeds + 1):
         (summary,) = run(spec, [seed], executor=executor)
         simulated_s, callbacks = simulated_s + summary.simulated_us / 1e6, callbacks + summary.callbacks
-    cpu_s = time.process_time() - began
+    cpu_s = time.process_time() - started
     return {
         "schedules": seeds,
         "schedules_per_s": seeds / cpu_s,
@@ -94,12 +94,12 @@ def shares(spec: RunSpec, executor: InProcessExecutor) -> dict[str, float]:
             continue
         for caller, (_, _, own_for_caller, _) in callers.items():
             seconds[part(caller)] += own_for_caller
-    whole = sum(seconds.values())
-    return {name: 100 * spent / whole for name, spent in seconds.most_common()}
+    total = sum(seconds.values())
+    return {name: 100 * spent / total for name, spent in seconds.most_common()}
 
 
 def part(function: Function) -> str:
-    return next((name for name, places in PARTS if any(place in function[0] for place in places)), REST)
+    return next((name for name, paths in PARTS if any(place in function[0] for place in paths)), REST)
 
 
 if __name__ == "__main__":
