@@ -3,7 +3,7 @@
     python benchmarks/memory.py [--runs 1000] [--warm-up 200] [--pytest] [--json]
 
 Runs schedules of explore.toml in this process, as a worker of `kcontroller hunt` does. With `--pytest`, it runs a pytest
-session of `kcluster` tests on the `sim` backend instead, and the growth includes the reports that pytest keeps for each test.
+session of `kcluster` tests on the `sim` backend instead. The growth then includes the test reports that pytest keeps.
 Memory is sampled after the warm-up and again after `--runs` further runs, each time after a full garbage collection.
 """
 
@@ -59,7 +59,15 @@ def run_tests(count: int, after_run: Callable[[], None]) -> None:
     with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()) as output:
         file = Path(directory, "test_memory.py")
         file.write_text(TESTS.format(count=count))
-        isolation = ["-p", "no:cacheprovider", "-c", os.devnull, "--rootdir", directory, f"--basetemp={directory}/tmp"]
+        isolation = [
+            "-pno:cacheprovider",
+            "-pno:asyncio",
+            "-c",
+            os.devnull,
+            "--rootdir",
+            directory,
+            f"--basetemp={directory}/tmp",
+        ]
         status = pytest.main([*isolation, "-q", "-x", "--kc-backend=sim", str(file)], plugins=[Plugin()])
     if status:
         sys.exit(f"{output.getvalue()}\npytest exited with status {int(status)}")
