@@ -12,7 +12,7 @@ from hypothesis import settings
 
 from kcontroller_chaos.backends import Backend
 from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
-from tests.tools.required import not_here
+from tests.tools.required import skip_or_fail
 
 pytest_plugins = ["pytester"]
 
@@ -51,7 +51,7 @@ def pytester(pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch) -> pyte
 def browser() -> Iterator[Any]:
     program = next((found for name in BROWSERS if (found := shutil.which(name))), None)
     if program is None:
-        not_here("chromium", f"none of {', '.join(BROWSERS)} is on the path")
+        skip_or_fail("chromium", f"none of {', '.join(BROWSERS)} is on the path")
     sync_api = pytest.importorskip("playwright.sync_api")
     with sync_api.sync_playwright() as playwright:
         started = playwright.chromium.launch(executable_path=program, args=["--no-sandbox"])

@@ -16,7 +16,7 @@ sys.path.insert(0, str(Path(__file__).parent))  # pages.py
 from pages import Block
 
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools import left_sockets
+from tests.tools import leaked_sockets
 from tests.tools.programs import run_kcontroller, run_pytest
 
 Project = Callable[..., "DocsProject"]
@@ -25,7 +25,7 @@ LIMIT_S = 600
 
 KAFKA_PYTHON = """
 
-from left_sockets import IGNORED, left_sockets
+from leaked_sockets import IGNORED, leaked_sockets
 
 pytestmark = pytest.mark.filterwarnings(IGNORED)
 """
@@ -41,7 +41,7 @@ class DocsProject:
             module = [block for block in blocks if block.page == page and block.title is None]
             if python := [block for block in module if block.language == "python"]:
                 (path / f"test_{page.stem.lower()}.py").write_text(_module(python))
-        shutil.copy(left_sockets.__file__, path)
+        shutil.copy(leaked_sockets.__file__, path)
         for block in blocks:
             if block.title is not None:
                 (path / block.title).parent.mkdir(parents=True, exist_ok=True)

@@ -30,7 +30,7 @@ def picture(run: Path) -> str:
     margin = (end - begin) // 4
     view = View(max(timeline.from_us, begin - margin), min(timeline.to_us, end + margin), WIDE, window)
     kinds = FaultStyles([fault.kind for fault in timeline.faults])
-    svg = timeline_svg(timeline, kinds, view, label="two believe that they lead")
+    svg = timeline_svg(timeline, kinds, view, label="two nodes claim leadership")
     colours = re.findall(r"--[a-z0-9-]+: [^;]+;", STYLE.read_text(encoding="utf-8").partition("@media")[0])
     colours += [f"--node-{number}: hsl({hue} 45% 84%);" for number, hue in enumerate(node_hues(NODE_COLOURS))]
     style = f"svg {{ {' '.join(colours)} background: var(--page) }} text {{ stroke: none }}"

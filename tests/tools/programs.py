@@ -53,7 +53,7 @@ def run_in(pytester: pytest.Pytester, *arguments: object) -> pytest.RunResult:
     return pytest.RunResult(result.returncode, result.stdout.splitlines(), result.stderr.splitlines(), 0)
 
 
-def while_it_runs(process: subprocess.Popen[Any], poll: Callable[[], T | None]) -> T:
+def poll_while_running(process: subprocess.Popen[Any], poll: Callable[[], T | None]) -> T:
     """Polls until `poll` returns a truthy value, and returns that value. Fails if the process exits first."""
     for _ in range(round(scaled(TIMEOUT_S) / POLL_S)):
         if found := poll():

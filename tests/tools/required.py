@@ -10,7 +10,7 @@ from typing import NoReturn
 import pytest
 
 
-def not_here(name: str, reason: str) -> NoReturn:
+def skip_or_fail(name: str, reason: str) -> NoReturn:
     """Skips the test, or fails it if `name` is required."""
     if name in os.environ.get("KC_TEST_REQUIRE", "").split(","):
         pytest.fail(f"{reason}; KC_TEST_REQUIRE requires {name}")

@@ -21,7 +21,14 @@ with warnings.catch_warnings():
 from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, Versions
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 
-__all__ = ["KafkaPython", "OtherApiVersionsRequest", "OtherApiVersionsResponse", "from_json", "random_message", "whole"]
+__all__ = [
+    "KafkaPython",
+    "OtherApiVersionsRequest",
+    "OtherApiVersionsResponse",
+    "from_json",
+    "inline_structs",
+    "random_message",
+]
 
 TEXTS = ("", "t", "orders.eu-1", "h\u00f6st\u20ac", "x" * 126, "x" * 127, "y" * 20_000)
 
@@ -49,7 +56,7 @@ def snake_case(name: str) -> str:
     return re.sub(r"(?<!^)(?=[A-Z])", "_", name.replace("KRaft", "Kraft")).lower()
 
 
-def whole(content: Mapping[str, Any]) -> dict[str, Any]:
+def inline_structs(content: Mapping[str, Any]) -> dict[str, Any]:
     """Returns a JSON schema with every struct's fields inlined. The shipped schemas define a shared struct only once."""
     known = dict(_named_fields(content))
 
@@ -146,14 +153,14 @@ class KafkaPython:
         registered.update(before)
 
     @staticmethod
-    def class_of_response(api_key: int) -> str | None:
+    def response_class_name(api_key: int) -> str | None:
         """Returns the name of the class that kafka-python decodes a response with, or None. Raises ReferenceError if it
         was collected.
         """
         kind: Any = ResponseClassRegistry._response_class_registry.get(api_key)
         return None if kind is None else f"{kind.__module__}.{kind.__qualname__}"
 
-    def same_again(self, body: bytes, version: int) -> bytes:
+    def reencode(self, body: bytes, version: int) -> bytes:
         """Decodes and encodes `body`."""
         flexible, buffer = self._kind.flexible_version_q(version), EncodeBuffer(1024)
         layout = self._kind._struct

@@ -354,7 +354,7 @@ def _format_request(request: Request) -> str:
             return repr(request)
 
 
-async def play(steps: Sequence[Step], server: Server) -> list[str]:
+async def run_program(steps: Sequence[Step], server: Server) -> list[str]:
     """Runs a program on an empty root and returns its transcript."""
     owners: dict[int, str] = {}
     clients = {name: _Client(server, name, owners) for name in CLIENTS}
@@ -462,6 +462,6 @@ def run_on(zookeeper: SimZooKeeper, steps: Sequence[Step], timeout_ms: int = TIM
 
     async def run() -> list[str]:
         await server.make_root()
-        return await play(steps, server)
+        return await run_program(steps, server)
 
     return zookeeper.scheduler.run_until_complete(loop.create_task(run()))

@@ -10,7 +10,7 @@ import pytest
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
 from pytest_kcontroller import Chaos, KCluster
-from tests.tools.nothing_done import seen_where_nothing_is_done
+from tests.tools.noop_faults import observed_without_injection
 
 REAL = backends.BACKENDS[0]
 pytestmark = pytest.mark.kcontroller(nodes=3, session_timeout_ms=6000, backends=[REAL.name])
@@ -66,4 +66,4 @@ def test_concurrent_link_faults_are_observed(
 @pytest.mark.slow
 def test_no_fault_is_observed_without_injection(kcluster_module: KCluster) -> None:
     """test_every_fault.py checks the resulting verdict on the simulator."""
-    assert seen_where_nothing_is_done(kcluster_module.backend, SUPPORTED) == []
+    assert observed_without_injection(kcluster_module.backend, SUPPORTED) == []

@@ -19,8 +19,8 @@ from tests.tools.kafka_python import (
     TopicPartition,
     admin_client,
 )
-from tests.tools.left_sockets import IGNORED, left_sockets  # noqa: F401 (the second is a fixture)
-from tests.tools.required import not_here
+from tests.tools.leaked_sockets import IGNORED, leaked_sockets  # noqa: F401 (the second is a fixture)
+from tests.tools.required import skip_or_fail
 
 pytestmark = [pytest.mark.kcontroller(nodes=3, backends=["process"]), pytest.mark.filterwarnings(IGNORED)]
 LIMIT_S = 30
@@ -145,7 +145,7 @@ def kcat(kcluster: KCluster, *arguments: str) -> str:
 def run_kcat(servers: str, *arguments: str) -> subprocess.CompletedProcess[str]:
     command = shutil.which("kcat")
     if command is None:
-        not_here("kcat", "kcat is not installed (Debian: kcat)")
+        skip_or_fail("kcat", "kcat is not installed (Debian: kcat)")
     return subprocess.run(
         [command, "-b", servers, *arguments], capture_output=True, text=True, timeout=scaled(LIMIT_S), check=False
     )

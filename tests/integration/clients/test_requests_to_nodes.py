@@ -33,7 +33,7 @@ from pytest_kcontroller.wire.messages import (
     ReassignableTopic,
 )
 from tests.tools.client_world import ClientWorld, run_script
-from tests.tools.wire_messages import random_message, whole
+from tests.tools.wire_messages import inline_structs, random_message
 
 UNCLEAN = "unclean.leader.election.enable"
 TOPIC, BROKER = 2, 4
@@ -225,7 +225,7 @@ def test_serves_every_advertised_api_version(tmp_path: Path) -> None:
         assert sorted(advertised) == sorted(APIS), "nodes serve every API that has a schema"
         draw = NamedRng(1).stream("requests")
         for key, versions in advertised.items():
-            content = whole(json.loads((SCHEMAS / f"{APIS[key].request.__name__}.json").read_text()))
+            content = inline_structs(json.loads((SCHEMAS / f"{APIS[key].request.__name__}.json").read_text()))
             for version in versions:
                 request: Any = random_message(APIS[key].request, content, draw, version)
                 response = await world.send(request, version=version)
@@ -239,7 +239,8 @@ def test_random_and_corrupt_requests_do_no_harm(tmp_path: Path, seed: int) -> No
     """Each request gets a response or a closed connection, and all nodes and existing topics stay healthy."""
     draw = NamedRng(seed).stream("garbage")
     contents = {
-        key: whole(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text())) for key, api in APIS.items()
+        key: inline_structs(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text()))
+        for key, api in APIS.items()
     }
     clients = [key for key in contents if key not in INTER_BROKER_APIS]
 

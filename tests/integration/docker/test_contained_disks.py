@@ -17,7 +17,7 @@ from kcontroller_chaos.faults.memory_limit import MemoryLimit
 from pytest_kcontroller.broker.log_dir import CHECKPOINT
 from pytest_kcontroller.cluster.capabilities import DISKS
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.nothing_done import seen_where_nothing_is_done
+from tests.tools.noop_faults import observed_without_injection
 
 OFTEN = {"replica.high.watermark.checkpoint.interval.ms": 200}
 
@@ -40,7 +40,7 @@ def test_disks(kcluster, chaos):
     kcluster.create_topic("orders", partitions=1, replication_factor=2)
     kcluster.wait_until_converged()
     wait("the checkpoint is written", lambda: CHECKPOINT in disks.files(1))
-    assert seen_where_nothing_is_done(kcluster.backend, [DiskFull, Disconnect, MemoryLimit]) == []
+    assert observed_without_injection(kcluster.backend, [DiskFull, Disconnect, MemoryLimit]) == []
 
     had = written(disks)
     with chaos.fault("disk_full", target="node:1") as full:

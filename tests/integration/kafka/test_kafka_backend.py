@@ -23,7 +23,7 @@ from kcontroller_chaos.catalogue import load_catalogue
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import TopicPartition
-from tests.tools.nothing_done import seen_where_nothing_is_done
+from tests.tools.noop_faults import observed_without_injection
 
 LACKS = {*backends.backend("kafka").lacks}
 BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
@@ -78,7 +78,7 @@ def test_a_leader_moves_although_its_broker_lives(kcluster, chaos):
 
         call(cluster.wait_until(f"orders is led by {leaders}", check, timeout_s=scaled(30)))
 
-    assert len(HERE) > 10 and seen_where_nothing_is_done(kcluster.backend, HERE) == []
+    assert len(HERE) > 10 and observed_without_injection(kcluster.backend, HERE) == []
     for number in (0, 1):
         wait_until_hosted(kcluster.directory / "logs" / "node-1.log", f"orders-{number}")
     with chaos.fault("log_dir_failure", target="leader-of:orders-1") as fault:

@@ -51,8 +51,8 @@ from tests.tools.zookeeper_programs import (
     TIMEOUT_MS,
     Step,
     lossy_program,
-    play,
     program,
+    run_program,
     silent_program,
     simulated,
 )
@@ -113,7 +113,7 @@ async def _on_the_real_server(image: str | None, directory: Path) -> tuple[Trans
         program_server = RealServer(server.address, log, root, timeout_ms)
         try:
             async with within(scaled(LIMIT_S)):
-                return await play(steps, program_server)
+                return await run_program(steps, program_server)
         finally:
             await program_server.stop()
 
@@ -198,7 +198,7 @@ def test_transcripts_with_lost_connections_are_equal(
                 async with within(scaled(LIMIT_S)), AsyncExitStack() as stack:
                     proxies = {c: await stack.enter_async_context(cutting_proxy(server.address)) for c in CLIENTS}
                     lossy = LossyServer(server, log, f"/p{seed}", proxies)
-                    transcripts[seed] = await play(lossy_program(seed), lossy)
+                    transcripts[seed] = await run_program(lossy_program(seed), lossy)
             await admin.close()
         finally:
             await server.stop()

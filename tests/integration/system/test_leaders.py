@@ -23,7 +23,7 @@ import pytest
 
 from pytest_kcontroller.infra.cache import cache_directory
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.required import not_here
+from tests.tools.required import skip_or_fail
 
 EXAMPLES = Path(__file__).parents[3] / "docs/examples/leaders"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -63,7 +63,7 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Example], Path]
 
     def build(example: Example) -> Path:
         if missing := [tool for tool in example.needs if shutil.which(tool) is None]:
-            not_here(
+            skip_or_fail(
                 example.tool, f"{', '.join(missing)} is not on the path: the example of docs/leaders.md cannot be built"
             )
         source = EXAMPLES / example.name

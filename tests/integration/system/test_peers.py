@@ -23,7 +23,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
-from tests.tools.nothing_done import seen_where_nothing_is_done
+from tests.tools.noop_faults import observed_without_injection
 
 TALK = Path(__file__).parents[2] / "data" / "programs" / "talk.py"
 COMMAND = [sys.executable, TALK, "{zk}", "{id}", "{peers}", "{peer:0}"]
@@ -58,7 +58,7 @@ def assert_link_faults_are_observed(system: KSystem) -> None:
     for node in system.nodes:
         for other in {*system.nodes} - {node}:
             system.wait_for_message(node, hears=other)
-    assert seen_where_nothing_is_done(system.backend, [*ON_LINKS.values()]) == []
+    assert observed_without_injection(system.backend, [*ON_LINKS.values()]) == []
     for faults in TOGETHER:
         injected = [system.chaos.inject(kind, target=f"node:{node}", **given) for kind, node, given in faults]
         for fault in injected:

@@ -14,7 +14,7 @@ from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.generate.schema import SCHEMAS
 from pytest_kcontroller.wire.messages import APIS, ApiKey, StopReplicaPartitionState
-from tests.tools.wire_messages import random_message, whole
+from tests.tools.wire_messages import inline_structs, random_message
 
 REQUESTS = {APIS[api].request.__name__: api for api in SERVED}
 VERSIONS = [(name, version) for name, api in REQUESTS.items() for version in sorted(APIS[api].request.LAYOUTS)]
@@ -23,7 +23,7 @@ VERSIONS = [(name, version) for name, api in REQUESTS.items() for version in sor
 def received(name: str, version: int) -> list[ReceivedRequest]:
     """Returns random requests after an encode/decode round trip."""
     api, kind = ApiKey(REQUESTS[name]), APIS[REQUESTS[name]].request
-    content = whole(json.loads((SCHEMAS / f"{name}.json").read_text(encoding="utf-8")))
+    content = inline_structs(json.loads((SCHEMAS / f"{name}.json").read_text(encoding="utf-8")))
     generated = (random_message(kind, content, NamedRng(seed).stream("messages"), version) for seed in range(8))
     read = [decode(kind, encode(message, version), version) for message in generated]
     return [ReceivedRequest(api=api, version=version, at_us=0, message=message) for message in read]

@@ -24,9 +24,11 @@ from pytest_kcontroller.wire.messages import (
     StopReplicaResponse,
     UpdateMetadataRequest,
 )
-from tests.tools.wire_messages import KafkaPython, random_message, whole
+from tests.tools.wire_messages import KafkaPython, inline_structs, random_message
 
-CONTENTS = {path.stem: whole(json.loads(path.read_text(encoding="utf-8"))) for path in sorted(SCHEMAS.glob("*.json"))}
+CONTENTS = {
+    path.stem: inline_structs(json.loads(path.read_text(encoding="utf-8"))) for path in sorted(SCHEMAS.glob("*.json"))
+}
 SEEDS = 20
 """The number of messages of each type, spread over its versions with at least three per version."""
 
@@ -50,16 +52,16 @@ def bodies(name: str) -> Iterator[tuple[Any, int, bytes]]:
 def test_kafka_python_produces_the_same_bytes(name: str) -> None:
     other = KafkaPython(CONTENTS[name])
     for _, version, body in bodies(name):
-        assert other.same_again(body, version) == body
+        assert other.reencode(body, version) == body
 
 
 def test_comparison_does_not_affect_kafka_python_clients() -> None:
     """kafka-python finds response classes in a table of weak references, which every new class enters."""
-    before = {key: KafkaPython.class_of_response(key) for key in (0, 3, 18)}
+    before = {key: KafkaPython.response_class_name(key) for key in (0, 3, 18)}
     KafkaPython(CONTENTS["MetadataResponse"])
     KafkaPython(CONTENTS["ApiVersionsResponse"])
     gc.collect()
-    assert {key: KafkaPython.class_of_response(key) for key in before} == before
+    assert {key: KafkaPython.response_class_name(key) for key in before} == before
 
 
 @pytest.mark.parametrize("name", CONTENTS)

@@ -85,7 +85,7 @@ def test_every_type_encodes_as_in_kafka_python(everything: Any) -> None:
             if version == 2 and message.epochs is None:
                 continue  # only version 3 allows null here
             body = encode(message, version)
-            assert other.same_again(body, version) == body
+            assert other.reencode(body, version) == body
             assert encode(decode(everything, body, version), version) == body
             with pytest.raises(MalformedMessageError):
                 decode(everything, body[:-1], version)

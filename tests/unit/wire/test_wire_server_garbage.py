@@ -18,9 +18,11 @@ from pytest_kcontroller.wire.headers import framed_request
 from pytest_kcontroller.wire.messages import APIS
 from pytest_kcontroller.wire.rejections import error_response
 from pytest_kcontroller.wire.server import Service, serve
-from tests.tools.wire_messages import random_message, whole
+from tests.tools.wire_messages import inline_structs, random_message
 
-CONTENTS = {key: whole(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text())) for key, api in APIS.items()}
+CONTENTS = {
+    key: inline_structs(json.loads((SCHEMAS / f"{api.request.__name__}.json").read_text())) for key, api in APIS.items()
+}
 RESPONSES = {key: error_response(api.response, ErrorCode.NONE) for key, api in APIS.items()}
 
 

@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.tools.required import not_here
+from tests.tools.required import skip_or_fail
 from tests.tools.toxiproxy_clients import CLIENTS, PROGRAMMED, Client
 from tests.tools.toxiproxy_servers import Server
 
@@ -17,7 +17,7 @@ GO_TESTS = 34
 
 def _client(name: str) -> Client:
     if missing := CLIENTS[name].missing:
-        not_here(name, f"not on the path: {missing}")
+        skip_or_fail(name, f"not on the path: {missing}")
     return CLIENTS[name]
 
 

@@ -15,7 +15,7 @@ IGNORED = "ignore:unclosed <socket:ResourceWarning"
 
 
 @pytest.fixture(autouse=True)
-def left_sockets(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
+def leaked_sockets(caplog: pytest.LogCaptureFixture) -> Iterator[None]:
     """Clears pytest's captured log records first: logged exceptions keep their frames, and so the client, alive."""
     yield
     caplog.get_records("setup").clear()

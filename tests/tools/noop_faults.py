@@ -22,7 +22,7 @@ SEVERE: Mapping[str, Mapping[str, Any]] = {"latency": {"delay_ms": 1500}}
 """A busy machine can cause the default delay without any fault, so use a larger one."""
 
 
-def seen_where_nothing_is_done(backend: Backend, faults: Sequence[type[Fault]]) -> list[str]:
+def observed_without_injection(backend: Backend, faults: Sequence[type[Fault]]) -> list[str]:
     """Returns the faults that are wrongly observed on node 1 although they were not injected."""
     run = backend.run
     feed = run.feed()
