@@ -153,7 +153,7 @@ class _Worker:
     def __init__(self, context: tuple[Path, dict[str, str]]) -> None:
         self.context = context
         self._spec: RunSpec | None = None
-        self._output = tempfile.TemporaryFile("a+b", buffering=0)  # noqa: SIM115 - closed by kill()
+        self._output = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - closed by kill()
         self.process = subprocess.Popen(
             [sys.executable, "-u", "-m", "kcontroller_chaos.search.worker"],
             stdin=subprocess.PIPE,
@@ -168,7 +168,8 @@ class _Worker:
 
     def submit(self, spec: RunSpec) -> None:
         self._spec = spec
-        self._output.truncate(0)
+        self._output.seek(0)  # the worker shares this offset
+        self._output.truncate()
         self._send(spec.to_json())
 
     def result(self) -> RunSummary | KControllerError:

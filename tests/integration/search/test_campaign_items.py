@@ -102,7 +102,7 @@ def test_setup_only_runs_no_campaign(pytester: pytest.Pytester, option: str) -> 
 def test_crash_points_need_the_sim_backend(pytester: pytest.Pytester) -> None:
     project(pytester, "explore")
     result = run_in(pytester, "--collect-only", "-q", "--kc-seed=1")
-    result.stdout.fnmatch_lines(["*1 test is deselected, not for --kc-backend=process (*crash points)*"])
+    result.stdout.fnmatch_lines(["*1 test is deselected on --kc-backend=process (*crash points)*"])
     assert "smoke.toml" not in result.stdout.str()
     items = collected(pytester, "--kc-seed=1", "--kc-backend=sim")
     assert items == ["tests/test_plain.py::test_plain", "chaos/campaigns/smoke.toml::seed-1"]
@@ -144,7 +144,7 @@ def test_named_campaign_needs_no_ini_key(pytester: pytest.Pytester) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (b"[tool]\nname = 'x'\n", "*x.toml:1: `tool`: there is no section `tool`, and [[]campaign] is missing: *"),
+        (b"[tool]\nname = 'x'\n", "*x.toml:1: `tool`: unknown section `tool`, and [[]campaign] is missing: *"),
         (b"", "*x.toml:1: `campaign`: the section [[]campaign] is missing"),
         (b"[campaign]\n# caf\xe9\n", "*x.toml:2: is not UTF-8: byte 0xE9 in column 6"),
         (b"[ campaign ]\n", "*x.toml:1: `campaign.name`: the key `name` is missing*"),
@@ -255,7 +255,7 @@ def test_unsupported_campaign_fails_with_the_reason(pytester: pytest.Pytester) -
     (pytester.path / "x.toml").write_text(text)
     result = run_in(pytester, "x.toml")
     result.assert_outcomes(errors=1)
-    result.stdout.fnmatch_lines(["*x.toml: the backend process has no crash points*"])
+    result.stdout.fnmatch_lines(["*x.toml: backend 'process' does not support crash points*"])
 
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 2\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
@@ -314,14 +314,15 @@ def test_passing_verdicts_leave_no_directory(pytester: pytest.Pytester) -> None:
         pytester,
         held=HOLDS,
         missing=HOLDS + EXPECTED.format("epochs-grow"),
-        idle=HOLDS + '[[invariants]]\nkind = "one_owner"\npath = "/x"\n',
+        idle=HOLDS
+        + "".join(f'[[invariants]]\nkind = "one_owner"\npath = "{path}"\n' for path in ("/controller", "/x")),
         known=VIOLATES + EXPECTED.format("exists-after-healing(/missing)"),
     )
     result = run_in(pytester, *arguments, "-rPx")
     result.assert_outcomes(passed=3, xfailed=1, warnings=1)
     for line in (
         "*expected failure did not occur: epochs-grow: ISSUE-1*",
-        "*NeverExercisedWarning: idle.toml::seed-1: never exercised: one-owner(/x) (*",
+        "*NeverExercisedWarning: idle.toml::seed-1: never exercised: *one-owner(/x) (*",
         "XFAIL known.toml::seed-1 - exists-after-healing(/missing): ISSUE-1*",
     ):
         result.stdout.fnmatch_lines([line])
