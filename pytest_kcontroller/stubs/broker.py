@@ -105,9 +105,7 @@ class StubBroker:
         return self._store is not None and self._store.session.state in (SessionState.CONNECTED, SessionState.SUSPENDED)
 
     async def start(self) -> None:
-        """Listens and registers. Raises EnvironmentFailure if the port or id stays taken, or ZooKeeper does not
-        respond.
-        """
+        """Listens and registers. Raises EnvironmentFailure if the port or id is taken or ZooKeeper is unresponsive."""
         if self._listening is None:
             try:
                 self._listening = await self._runtime.transport.listen(self.address, self._serve)
@@ -133,9 +131,7 @@ class StubBroker:
         self._release()
 
     async def bounce(self) -> None:
-        """Re-registers in a new session so quickly that the controller may not see the broker leave. Raises like
-        `start`.
-        """
+        """Re-registers in a new session, so quickly that the controller may miss the gap. Raises like `start`."""
         new, old = await self._new_session(), self._store
         if old is not None:
             await old.session.close()
