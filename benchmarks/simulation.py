@@ -18,8 +18,10 @@ import pstats
 import time
 from collections import Counter
 from pathlib import Path
+from unittest import mock
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.backends import sim
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
 from kcontroller_chaos.search.worker import GC_THRESHOLDS
 
@@ -82,11 +84,13 @@ def speed(spec: RunSpec, executor: InProcessExecutor, seeds: int) -> dict[str, f
 
 
 def shares(spec: RunSpec, executor: InProcessExecutor) -> dict[str, float]:
-    profile = cProfile.Profile()
-    profile.enable()
-    for seed in range(1, PROFILED + 1):
-        run(spec, [seed], executor=executor)
-    profile.disable()
+    """Returns each component's share of the profiled time, in percent."""
+    # A simulation normally runs in another thread, to enforce its time limit. cProfile would not see it there.
+    inline = mock.patch.object(
+        sim, "simulate_within", lambda _, simulation: (simulation.execute(), simulation.history())
+    )
+    with inline, cProfile.Profile() as profile:
+        run(spec, range(1, PROFILED + 1), executor=executor)
     seconds: Counter[str] = Counter()
     for function, (_, _, own, _, callers) in pstats.Stats(profile).stats.items():  # type: ignore[attr-defined]
         if function[0] != "~" or not callers:
