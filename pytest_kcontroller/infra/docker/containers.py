@@ -150,9 +150,7 @@ def labels(cluster: str = "") -> dict[str, str]:
 
 
 class Container:
-    """The owner's handle on a container that container_supervisor runs. Create it with `start` and remove it with
-    `stop`.
-    """
+    """The owner's handle on a container that container_supervisor runs."""
 
     def __init__(self, name: str, process: asyncio.subprocess.Process, owner_pipe: int) -> None:
         self.name = name
@@ -162,9 +160,7 @@ class Container:
         self.pid: int | None = None
         """The pid of the container's first process as the engine sees it, once it runs."""
         self.pid_is_local = False
-        """Whether `pid` is valid on this machine. It is not if the engine is in a virtual machine or pytest is in a
-        container.
-        """
+        """Whether `pid` is valid here. It is not if the engine is in a virtual machine or pytest is in a container."""
         self.phase = "starting the container's supervisor"
         self.error: tuple[str, str] | None = None
         """The error message and hint, if the supervisor reported a failure."""

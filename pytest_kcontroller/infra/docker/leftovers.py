@@ -15,9 +15,7 @@ LABEL_FILTER = {"label": SESSION_LABEL}
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A Docker object with a session label. `owner_lives` is False for an orphan, and always True for another
-    machine's.
-    """
+    """A Docker object with a session label. `owner_lives` is False for an orphan, and always True for another machine's."""
 
     id: str
     name: str

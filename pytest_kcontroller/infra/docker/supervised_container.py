@@ -22,10 +22,7 @@ class SupervisedContainer:
     async def start(
         cls, name: str, spec: ContainerSpec, *, log: Path, output: Path | None = None, shell_command: str | None = None
     ) -> Self:
-        """Starts a container and waits until it runs or has exited. Raises StartError if the engine fails.
-
-        `shell_command` replaces the spec's command in that error.
-        """
+        """Starts a container. Raises StartError, showing `shell_command` or the spec's command, if the engine fails."""
         container = await Container.start(spec, log=log, output=output)
         try:
             await container.wait_running(
@@ -57,9 +54,7 @@ class SupervisedContainer:
         return self.returncode or 0
 
     async def stop(self, grace_s: float = 0) -> int:
-        """Stops and removes the container. Idempotent. `grace_s` is ignored, because the engine has its own grace
-        period.
-        """
+        """Stops and removes the container. Idempotent. `grace_s` is ignored, because the engine has its own grace period."""
         await self.container.stop()
         return self.returncode or 0
 

@@ -30,9 +30,7 @@ _log = logging.getLogger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class ClassData:
-    """A class-data archive. `cached` is its path in the cache, or None if caching is off. A JVM writes a new one to
-    `output`.
-    """
+    """A class-data archive: `cached` is its path in the cache (None if caching is off); a new one is written to `output`."""
 
     cached: Path | None
     output: Path
@@ -85,9 +83,7 @@ class ClassData:
 
 
 def _count_run(count: int, marks: Path) -> bool:
-    """Counts this JVM by appending a byte to `marks`. Returns True for the one that exceeds `count` and resets the
-    file.
-    """
+    """Counts this JVM by appending a byte to `marks`. Returns True for the one that exceeds `count` and resets the file."""
     try:
         marks.parent.mkdir(parents=True, exist_ok=True)
         with marks.open("ab") as file:

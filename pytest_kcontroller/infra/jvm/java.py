@@ -215,10 +215,7 @@ def _package(name: str) -> Path | None:
 
 
 def in_properties(value: object) -> str:
-    """Escapes a value for a Java properties file (Latin-1 with backslash escapes, see java.util.Properties.load).
-
-    Raises EnvironmentFailure if the value is not valid Unicode.
-    """
+    """Escapes a value for java.util.Properties.load (Latin-1). Raises EnvironmentFailure if it is not valid Unicode."""
     try:
         units = str(value).encode("utf-16-be")
     except UnicodeEncodeError:

@@ -79,10 +79,7 @@ class BrokerSettings:
 
     @property
     def properties(self) -> str:
-        """The content of server.properties. The broker listens on a free port, which it publishes in its registration.
-
-        Raises EnvironmentFailure if the directory name is not valid Unicode.
-        """
+        """The content of server.properties, with a free port. Raises EnvironmentFailure if a path is not valid Unicode."""
         values = {
             "broker.id": str(self.id),
             "listeners": "PLAINTEXT://127.0.0.1:0",

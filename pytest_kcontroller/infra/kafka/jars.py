@@ -36,9 +36,7 @@ GOAL = "dependency:copy-dependencies"
 
 @dataclass(frozen=True, slots=True)
 class KafkaJarPaths:
-    """Where releases are found. If `jars` (a directory of jars, or of such directories) is set, nothing is fetched into
-    `cache`.
-    """
+    """Where releases are found. If `jars` (a directory of jars or of releases) is set, nothing is fetched into `cache`."""
 
     jars: Path | None
     cache: Path

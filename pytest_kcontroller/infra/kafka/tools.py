@@ -46,21 +46,11 @@ class Tool:
     jars: Path
 
     async def run(self, arguments: Sequence[str], directory: Path, timeout_s: float = TOOL_S) -> str:
-        """Runs the tool in `directory`, which it may write to, and returns its output.
-
-        Raises UsageError if there is no such tool, and EnvironmentFailure if it fails or times out.
-        """
+        """Runs the tool in `directory` and returns its output. Raises UsageError, or EnvironmentFailure if it fails."""
         log_config, output_file = directory / "log4j.properties", directory / "output"
         log_config.write_text("log4j.rootLogger=OFF\n", encoding="utf-8")
         jvm = (*JVM, "-Xmx256m", f"-Dlog4j.configuration={log_config.as_uri()}")
-        command: list[str | Path] = [
-            self.java,
-            *jvm,
-            "-cp",
-            f"{self.jars}/*",
-            main_class(self.name, self.jars),
-            *arguments,
-        ]
+        command = [str(self.java), *jvm, "-cp", f"{self.jars}/*", main_class(self.name, self.jars), *arguments]
         process = await Supervised.start(
             self.name, command, log=output_file, cwd=directory, env=UTF_8, cleanup=[directory]
         )
@@ -79,9 +69,7 @@ class Tool:
 
 
 def main_class(tool: str, jars: Path) -> str:
-    """Returns the main class of a script; a class name is returned as is. Raises UsageError if the release lacks the
-    tool.
-    """
+    """Returns the main class of a script, or a class name as is. Raises UsageError if the release lacks the tool."""
     if tool not in TOOLS:
         if "." in tool:
             return tool

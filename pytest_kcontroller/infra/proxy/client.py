@@ -29,10 +29,7 @@ class NotToxiproxyError(EnvironmentFailure):
 
 
 class ToxiproxyClient:
-    """Sends requests to one toxiproxy server.
-
-    toxiproxy-python is not used: it supports only one server per process, and its calls have no timeout.
-    """
+    """A client of one server. toxiproxy-python is not used: it allows one server per process and has no timeouts."""
 
     def __init__(self, url: str) -> None:
         """Raises MissingExtraError if `requests` is not installed."""
@@ -47,10 +44,7 @@ class ToxiproxyClient:
         self._http.trust_env = False  # ignore HTTP_PROXY and similar variables
 
     def call(self, method: str, path: str, body: object | None = None) -> Any:
-        """Returns the decoded JSON response, or None if it is empty.
-
-        Raises ToxiproxyApiError, NotToxiproxyError, or EnvironmentFailure if there is no response.
-        """
+        """Returns the decoded JSON response, or None if it is empty. Raises EnvironmentFailure or a subclass above."""
         try:
             response = self._http.request(method, self.url + path, json=body, timeout=scaled(HTTP_TIMEOUT_S))
         except self._request_error as error:

@@ -91,20 +91,14 @@ def version_of(binary: str) -> str:
 
 
 async def find_server(log: Path, seed: int) -> tuple[ServerProcess | None, str]:
-    """Returns the configured server and its URL, starting it if necessary. The server is None if it is external.
-
-    Raises UsageError, StartError or MissingExtraError.
-    """
+    """Returns the configured server (None if external) and its URL. Raises UsageError, StartError or MissingExtraError."""
     choice = configured_server()
     check_packages(choice)
     return (None, choice.location) if choice.kind == "url" else await start_server(log, seed, choice)
 
 
 async def start_server(log: Path, seed: int, choice: ServerChoice | None = None) -> tuple[ServerProcess, str]:
-    """Starts a server and returns it with its URL. Raises StartError.
-
-    Only the embedded server uses `seed`; the real server's `-seed` has no effect.
-    """
+    """Returns a new server and its URL. Raises StartError. The real server ignores its seed; the embedded one uses it."""
     choice = choice or parse_choice("")
     port = ReservedPort()  # the real server cannot report a port that it picks itself
     try:

@@ -5,16 +5,12 @@ from __future__ import annotations
 import hashlib
 import re
 from dataclasses import dataclass
-from typing import Any, Protocol
 
+from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.supervision.processes import host, owner_lives, session_id
 
 NAME = re.compile(r"kcontroller-(\d+-\d+)-([0-9a-f]{8})-\d+(-[0-9a-z]+){3}")
 """A proxy name: session id, machine, cluster number within the session, and link."""
-
-
-class Client(Protocol):
-    def call(self, method: str, path: str, body: object | None = None) -> Any: ...
 
 
 def prefix(number: int) -> str:
@@ -36,7 +32,7 @@ class LeftoverProxy:
     toxics: int
 
 
-def leftover_proxies(client: Client) -> list[LeftoverProxy]:
+def leftover_proxies(client: ToxiproxyClient) -> list[LeftoverProxy]:
     """Returns the proxies that this package created, sorted by name. Raises what the client raises."""
     found = []
     for name, proxy in sorted(client.call("GET", "/proxies").items()):

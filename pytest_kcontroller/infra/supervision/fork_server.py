@@ -54,9 +54,7 @@ def main(fd: int) -> None:
 
 
 def _prepare() -> None:
-    """Does the start-up work that all forks share. Third-party plugins are left to each node: they may start threads or
-    hang.
-    """
+    """Does the shared start-up work. Third-party plugins are left to each node, as they may start threads or hang."""
     for module in PRELOADED:
         with contextlib.suppress(Exception):
             importlib.import_module(module)

@@ -40,9 +40,7 @@ SUPERVISOR = Path(__file__).with_name("supervisor.py")
 
 
 def session_id() -> str:
-    """Returns `<pid>-<start time>` of this process. The id is unique on the machine and shows whether its owner is
-    alive.
-    """
+    """Returns `<pid>-<start time>` of this process. The id is unique on the machine and shows whether its owner is alive."""
     return session_of(os.getpid())  # a fork of this process is a separate owner
 
 
@@ -187,10 +185,8 @@ class Supervised:
     def signal(self, number: int) -> None:
         """Sends a signal to the child, unless it has exited."""
         if self.returncode is None:
-            try:
+            with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, number)
-            except ProcessLookupError:
-                return
 
     def state(self) -> str | None:
         """Returns the child's state, as `state_of` does."""
@@ -350,9 +346,7 @@ def prestart_fork_server() -> None:
 
 @contextlib.contextmanager
 def _pipes(name: str) -> Iterator[tuple[int, int, int, int]]:
-    """Yields a guard's owner pipe and status pipe. The guard's ends, the first and the last, are closed after the
-    block.
-    """
+    """Yields a guard's owner pipe and status pipe. The guard's ends, the first and the last, are closed after the block."""
     read, write = os.pipe()  # not inheritable, so no sibling keeps the write end open
     status_read, status_write = os.pipe()
     try:

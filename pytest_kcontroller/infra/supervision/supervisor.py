@@ -91,9 +91,7 @@ def report(status: int, *numbers: int) -> bool:
 
 
 def prepare(is_set: int, keep_closed: tuple[int, ...]) -> None:
-    """Sets up the child's process group, default signal handlers and parent-death signal, then writes a byte to
-    `is_set`.
-    """
+    """Sets up the child's process group, default signal handlers and parent-death signal, then writes a byte to `is_set`."""
     os.setpgid(0, 0)
     signal.set_wakeup_fd(-1)
     for number in (signal.SIGINT, signal.SIGTERM, signal.SIGCHLD, signal.SIGPIPE, signal.SIGXFSZ):
@@ -183,15 +181,10 @@ def children() -> list[int]:
 def parent_of(pid: str) -> int:
     """Returns the parent's pid, or 0 if the process no longer exists."""
     try:
-        stat = os.open(f"/proc/{pid}/stat", os.O_RDONLY)
-    except OSError:
-        return 0
-    try:
-        return int(os.read(stat, 1024).rpartition(b")")[2].split()[1])
+        with open(f"/proc/{pid}/stat", "rb") as stat:  # noqa: PTH123 - avoids importing pathlib
+            return int(stat.read().rpartition(b")")[2].split()[1])
     except (OSError, IndexError):
         return 0
-    finally:
-        os.close(stat)
 
 
 def kill_group(child: int) -> None:

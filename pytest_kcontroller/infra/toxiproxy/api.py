@@ -170,9 +170,7 @@ class Api:
         return _json_response(_toxic_json(self._find_toxic(request)[1]))
 
     async def update_toxic(self, request: web.Request) -> web.Response:
-        """Updates the given attributes. An error changes nothing (the real server keeps the attributes before the bad
-        one).
-        """
+        """Updates the given attributes. An error changes nothing (the real server keeps those before the bad one)."""
         proxy, entry = self._find_toxic(request)
         kind = type(entry.toxic)
         target = Struct("", "struct", {"toxicity": "float32", "attributes": f"toxics.{kind.go_name}"})

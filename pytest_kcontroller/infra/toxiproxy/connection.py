@@ -41,9 +41,7 @@ class ToxicEntry:
 
 
 class Endpoint(asyncio.Protocol):
-    """One socket of a connection. It feeds `outgoing` and is written to by `incoming`; it reads nothing until both are
-    set.
-    """
+    """One socket of a connection. It feeds `outgoing`, and `incoming` writes to it. It reads only once both are set."""
 
     def __init__(self) -> None:
         self.outgoing: Pipeline | None = None
@@ -59,9 +57,7 @@ class Endpoint(asyncio.Protocol):
         asyncio.get_running_loop().call_soon(self._stay_paused)
 
     def _stay_paused(self) -> None:
-        """Pauses again, because Python before 3.11.4 starts reading after `connection_made` even if that paused
-        reading.
-        """
+        """Pauses again, because Python before 3.11.4 starts reading after `connection_made` even if that paused reading."""
         if self.outgoing is None and not self.transport.is_closing():
             self.transport.resume_reading()
             self.transport.pause_reading()

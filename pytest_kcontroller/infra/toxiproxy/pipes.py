@@ -30,9 +30,7 @@ class Sink(Protocol):
 
 
 class Pipe:
-    """The input queue of a stage. Writers wait while it holds `limit` chunks; `on_room` is called when it has room
-    again.
-    """
+    """The input queue of a stage. Writers wait while it holds `limit` chunks; `on_room` is called when it has room again."""
 
     def __init__(self, limit: int, on_room: Callable[[], None] | None = None) -> None:
         self._chunks: deque[Chunk | None] = deque()

@@ -72,9 +72,7 @@ class Proxy:
         self._accept_from(listening)
 
     async def stop(self) -> None:
-        """Stops listening and closes every connection: with RST if it was opened under a reset_peer toxic, otherwise
-        with FIN.
-        """
+        """Stops listening and closes every connection: with RST if opened under a reset_peer toxic, otherwise with FIN."""
         async with self._changes:
             self._stop()
 

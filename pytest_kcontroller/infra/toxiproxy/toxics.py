@@ -109,9 +109,7 @@ class Timeout(Toxic):
 
 @dataclass(slots=True)
 class ResetPeer(Toxic):
-    """Closes the connection `timeout` ms after the first data in this direction. The close is an RST if the connection
-    was opened after the toxic was added.
-    """
+    """Closes a connection `timeout` ms after its first data in this direction; with RST if it was opened under the toxic."""
 
     kind = "reset_peer"
     go_name = "ResetToxic"
@@ -129,9 +127,7 @@ class ResetPeer(Toxic):
 
 @dataclass(slots=True)
 class Bandwidth(Toxic):
-    """Limits throughput to `rate` KB/s (1 KB is 1000 bytes). A rate of 0 blocks all data, and any end of stream behind
-    it.
-    """
+    """Limits throughput to `rate` KB/s (1 KB is 1000 bytes). A rate of 0 blocks data and any end of stream behind it."""
 
     kind = "bandwidth"
     go_name = "BandwidthToxic"
@@ -190,9 +186,7 @@ class SlowClose(Toxic):
 
 @dataclass(slots=True)
 class LimitData(Toxic):
-    """Closes each connection after `bytes` bytes, counted from when the toxic was added. Updates do not reset the
-    count.
-    """
+    """Closes each connection after `bytes` bytes, counted from when the toxic was added. Updates do not reset the count."""
 
     kind = "limit_data"
     go_name = "LimitDataToxic"

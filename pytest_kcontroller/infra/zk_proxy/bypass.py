@@ -87,9 +87,7 @@ class BypassDetector:
             return False
 
     def _is_direct(self, session: int, connection: ClientConnection) -> bool | None:
-        """Returns whether a session opened through the proxies now has a direct connection, or None if that is
-        uncertain.
-        """
+        """Returns whether a session opened through the proxies now has a direct connection, or None if that is uncertain."""
         if (relayed := self.traffic.sessions.get(session)) is None:
             return False
         is_local = self.traffic.is_local_address(connection.peer)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
@@ -48,9 +49,8 @@ class Traffic:
         self._traces: dict[int, Trace] = {}
         self._held: set[int] = set()
         self._released = asyncio.Condition()
-        self._open: dict[Address, int] = {}
+        self._open: Counter[Address] = Counter()
         self._local_addresses: set[Address] = set()
-        self._changed = asyncio.Event()
         self.connections = 0
         """The total number of connections so far, including probes."""
 
@@ -61,7 +61,7 @@ class Traffic:
 
     def open_connections(self, member: Address) -> int:
         """Returns the number of open connections to a server, with or without a session."""
-        return self._open.get(member, 0)
+        return self._open[member]
 
     def add_local_address(self, address: Address) -> None:
         """Records the local address of a connection to ZooKeeper that a relay opened, or that closes a session."""
@@ -97,30 +97,13 @@ class Traffic:
         """Returns the observer for a new connection to `member`."""
         return _Connection(self, member)
 
-    async def changed(self) -> None:
-        """Waits until a connection opens or closes, or a session is granted."""
-        await self._changed.wait()
-
-    def _notify(self) -> None:
-        self._changed.set()
-        self._changed = asyncio.Event()
-
-    def _opened(self, member: Address, change: int) -> None:
-        self._open[member] = self._open.get(member, 0) + change
-        self._notify()
-
     def _granted(self, member: Address, granted: Granted) -> RelayedSession:
         session = self._sessions.setdefault(
             granted.session_id, RelayedSession(granted.session_id, granted.password, granted.timeout_ms, member)
         )
         session.password, session.timeout_ms, session.member = granted.password, granted.timeout_ms, member
         session.connections += 1
-        self._notify()
         return session
-
-    def _ended(self, session: RelayedSession) -> None:
-        session.connections -= 1
-        self._notify()
 
     async def _wait_released(self, session_id: int) -> None:
         async with self._released:
@@ -135,7 +118,7 @@ class _Connection(ConnectionObserver):
         self._requested_id = 0
         self._session: RelayedSession | None = None
         traffic.connections += 1
-        traffic._opened(member, +1)
+        traffic._open[member] += 1
 
     def from_client(self, data: bytes) -> None:
         self._child_watches.from_client(data)
@@ -162,5 +145,5 @@ class _Connection(ConnectionObserver):
         if self._session is not None:
             if self._session.child_watches is self._child_watches:
                 self._session.child_watches = None
-            self._traffic._ended(self._session)
-        self._traffic._opened(self._member, -1)
+            self._session.connections -= 1
+        self._traffic._open[self._member] -= 1

@@ -107,10 +107,7 @@ class Route:
         return LatencyBaseline(min(*proxied, *direct), statistics.median(proxied))
 
     async def verify_cut(self, old: Probe, cut: Collection[str], *, normal_s: float, delay_s: float) -> None:
-        """Verifies that the streams in `cut` are blocked, on a new connection and on `old`, opened before the cut.
-
-        `normal_s` is the round-trip time before the cut.
-        """
+        """Verifies that `cut` is blocked on a new connection and on `old`. `normal_s` is the round trip before the cut."""
         async with self.connect_probe() as new:
             sending = [asyncio.create_task(probe.send()) for probe in (old, new)]
             try:

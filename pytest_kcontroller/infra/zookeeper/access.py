@@ -117,10 +117,7 @@ PLAIN = Access()
 
 
 async def check_identity(server: Address, access: Access) -> None:
-    """Raises EnvironmentFailure if SASL rejects the user, which a kazoo client would retry or fail on silently.
-
-    Does nothing if the server grants no session.
-    """
+    """Raises EnvironmentFailure if SASL rejects the user, which kazoo would not report. Passes if there is no session."""
     if access.identity is None or access.identity.scheme != "sasl":
         return
     try:
@@ -143,9 +140,7 @@ async def check_identity(server: Address, access: Access) -> None:
 def tls_context(
     ca: Path | None, cert: Path | None = None, key: Path | None = None, password: str | None = None
 ) -> ssl.SSLContext:
-    """Returns a client TLS context; with `ca` None it trusts the system's CAs. Raises UsageError for an unreadable
-    file.
-    """
+    """Returns a client TLS context; with `ca` None it trusts the system's CAs. Raises UsageError for an unreadable file."""
     try:
         context = ssl.create_default_context(cafile=None if ca is None else str(ca))
     except (OSError, ssl.SSLError) as error:
@@ -190,9 +185,7 @@ def frame(body: bytes | bytearray) -> bytes:
 
 
 async def read_frame(reader: asyncio.StreamReader) -> bytes:
-    """Reads one frame. Raises IncompleteReadError if the connection closes, ConnectionError if the peer is not
-    ZooKeeper.
-    """
+    """Reads one frame. Raises IncompleteReadError if the connection closes, ConnectionError if the peer is not ZooKeeper."""
     (length,) = int_struct.unpack(await reader.readexactly(int_struct.size))
     if length < 0:
         raise ConnectionError(f"the server is not ZooKeeper: it sent a frame length of {length}")

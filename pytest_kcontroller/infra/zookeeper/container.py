@@ -42,13 +42,12 @@ class ContainerZooKeeper(ZooKeeper):
         directory: Path,
         *,
         log: Path,
-        tick_ms: int = TICK_MS,
         cleanup: Path | None = None,
         txn_log: Path | None = None,
         member: EnsembleMember | None = None,
         network: NetworkAddress | None = None,
     ) -> None:
-        """See `start`. `member` is None for a standalone server.
+        """`member` is None for a standalone server. If this process dies, `cleanup` (default: `directory`) is removed.
 
         With `network`, the container joins that Docker network and also publishes its port. Otherwise ensemble members
         use the host network, because they cannot advertise published ports to each other.
@@ -69,29 +68,20 @@ class ContainerZooKeeper(ZooKeeper):
             host_network=self._port is not None,
             network="" if network is None else network.network,
             ip="" if network is None else network.ip,
-            environment=_environment(tick_ms, port, member, one_directory=log_data == data, host=host),
+            environment=_environment(port, member, one_directory=log_data == data, host=host),
             volumes={str(data): f"/data/{FILES}"} | ({} if log_data == data else {str(log_data): f"/datalog/{FILES}"}),
             cleanup=(str(cleanup or directory),),
         )
         self._container: Container | None = None
 
     @classmethod
-    async def start(
-        cls,
-        image: str,
-        directory: Path,
-        *,
-        log: Path,
-        tick_ms: int = TICK_MS,
-        cleanup: Path | None = None,
-        txn_log: Path | None = None,
-    ) -> Self:
+    async def start(cls, image: str, directory: Path, *, log: Path, txn_log: Path | None = None) -> Self:
         """Like EmbeddedZooKeeper.start. `image` must accept the variables of the official `zookeeper` image.
 
         Pulls the image if necessary. Raises StartError if there is no engine or image, the container exits, or its
         files are not visible on this machine.
         """
-        server = cls(image, directory, log=log, tick_ms=tick_ms, cleanup=cleanup, txn_log=txn_log)
+        server = cls(image, directory, log=log, txn_log=txn_log)
         try:
             await server.launch()
             await server.wait_serving()
@@ -183,11 +173,9 @@ def _make_mount(directory: Path) -> None:
         directory.chmod(directory.stat().st_mode | stat.S_IRWXG)
 
 
-def _environment(
-    tick_ms: int, port: int, member: EnsembleMember | None, *, one_directory: bool, host: str
-) -> dict[str, str]:
+def _environment(port: int, member: EnsembleMember | None, *, one_directory: bool, host: str) -> dict[str, str]:
     """Returns the variables of the official image. `host` is the address to accept clients on, or empty for all."""
-    extra = [f"minSessionTimeout={2 * tick_ms}", f"maxSessionTimeout={MAX_SESSION_MS}", f"snapCount={SNAP_COUNT}"]
+    extra = [f"minSessionTimeout={2 * TICK_MS}", f"maxSessionTimeout={MAX_SESSION_MS}", f"snapCount={SNAP_COUNT}"]
     ensemble = {}
     if member is not None:
         extra += [f"clientPort={port}", *([f"clientPortAddress={host}"] if host else [])]
@@ -198,7 +186,7 @@ def _environment(
             "ZOO_SYNC_LIMIT": str(SYNC_TICKS),
         }
     return {
-        "ZOO_TICK_TIME": str(tick_ms),
+        "ZOO_TICK_TIME": str(TICK_MS),
         "ZOO_MAX_CLIENT_CNXNS": "0",
         "ZOO_ADMINSERVER_ENABLED": "false",
         "ZOO_4LW_COMMANDS_WHITELIST": "*",

@@ -79,10 +79,7 @@ async def _tls_problem(server: Address, access: Access) -> str | None:
 
 
 async def _exchange(server: Address, access: Access, request: bytes) -> bytes | None:
-    """Sends `request` and returns the first bytes received: empty if the server closes, None on timeout.
-
-    Raises OSError if it cannot connect.
-    """
+    """Returns the first bytes of the response: empty on close, None on timeout. Raises OSError if it cannot connect."""
     async with within(scaled(PROBE_TIMEOUT_S)) as connecting:
         reader, writer = await access.open(server)
         connecting.reschedule(None)

@@ -71,7 +71,7 @@ class EmbeddedZooKeeper(ZooKeeper):
         config: Sequence[str] = (),
         jvm: Sequence[str] = (),
     ) -> None:
-        """See `start`. `member` is None for a standalone server. Raises what find_java and zookeeper_classpath raise."""
+        """See `start`. `member` is None if standalone. `cleanup` replaces `directory` as the one to remove."""
         java, classpath = find_java(), zookeeper_classpath()
         self.directory = directory.absolute()
         log_data = self.directory / "data" if txn_log is None else txn_log.absolute()
@@ -93,7 +93,6 @@ class EmbeddedZooKeeper(ZooKeeper):
         *,
         log: Path,
         tick_ms: int = TICK_MS,
-        cleanup: Path | None = None,
         txn_log: Path | None = None,
         heap: str = HEAP,
         config: Sequence[str] = (),
@@ -101,15 +100,12 @@ class EmbeddedZooKeeper(ZooKeeper):
     ) -> Self:
         """Starts a standalone server and waits until it responds to `srvr`.
 
-        `directory` is created if missing. If this process dies, `cleanup` (default: `directory`) is removed. The
-        transaction log is written under `txn_log`, if given, and then survives that. `heap` is the value of -Xmx,
-        `config` has lines that override zoo.cfg, and `jvm` has further JVM options.
+        `directory` is created if missing, and removed if this process dies; a transaction log under `txn_log` survives.
+        `heap` is the value of -Xmx, `config` has lines that override zoo.cfg, and `jvm` has further JVM options.
 
         Raises StartError (immediately if the JVM exits), or what find_java and zookeeper_classpath raise.
         """
-        server = cls(
-            directory, log=log, tick_ms=tick_ms, cleanup=cleanup, txn_log=txn_log, heap=heap, config=config, jvm=jvm
-        )
+        server = cls(directory, log=log, tick_ms=tick_ms, txn_log=txn_log, heap=heap, config=config, jvm=jvm)
         try:
             await server.launch()
             await server.wait_serving()

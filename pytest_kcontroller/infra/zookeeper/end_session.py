@@ -7,6 +7,7 @@ jute records directly, because a full client would start pinging and retrying in
 from __future__ import annotations
 
 import asyncio
+import contextlib
 
 from kazoo.protocol.serialization import CloseInstance, Connect, int_int_struct
 
@@ -56,29 +57,21 @@ async def can_resume(
     try:
         async with within(timeout_s):
             while True:
-                try:
-                    return await _try_resume(server, session_id, password, access)
-                except (asyncio.IncompleteReadError, ConnectionResetError):  # the owner was faster; see close_session
-                    await asyncio.sleep(RETRY_S)
+                with contextlib.suppress(asyncio.IncompleteReadError, ConnectionResetError):
+                    reader, writer = await access.open(server)
+                    try:
+                        writer.write(connect_request(10_000, session_id, password))
+                        response, _ = Connect.deserialize(await read_frame(reader), 0)
+                        return response.time_out > 0
+                    finally:
+                        writer.transport.abort()
+                await asyncio.sleep(RETRY_S)  # the owner was faster; see close_session
     except TimeoutError:
         raise EnvironmentFailure(
             f"could not check within {timeout_s:g} s whether the session is alive", where=where
         ) from None
     except OSError as error:
         raise EnvironmentFailure(f"could not check whether the session is alive: {error}", where=where) from None
-
-
-async def _try_resume(server: Address, session_id: int, password: bytes, access: Access) -> bool:
-    """Tries once to resume a session. Raises IncompleteReadError or ConnectionResetError if the connection closes
-    first.
-    """
-    reader, writer = await access.open(server)
-    try:
-        writer.write(connect_request(10_000, session_id, password))
-        response, _ = Connect.deserialize(await read_frame(reader), 0)
-        return response.time_out > 0
-    finally:
-        writer.transport.abort()
 
 
 async def _resume_and_close(server: Address, session_id: int, password: bytes, access: Access) -> bool:

@@ -59,8 +59,8 @@ class Ensemble:
     ) -> Self:
         """Starts `count` servers and waits until each serves clients. Each gets a log file in `logs`.
 
-        `places` gives each container an address in a Docker network. Other parameters are as in
-        EmbeddedZooKeeper.start. Raises StartError or what make_zookeeper raises, and leaves nothing running then.
+        `places` gives each container an address in a Docker network. The rest is as in
+        EmbeddedZooKeeper. Raises StartError or what make_zookeeper raises, and leaves nothing running then.
         """
         members: Sequence[EnsembleMember] = ()
         if count > 1:
@@ -166,10 +166,7 @@ class Ensemble:
             self.needs_heal = False
 
     async def wait_settled(self) -> None:
-        """Waits until all servers serve clients under one leader. A resumed former leader briefly still claims to lead.
-
-        Raises EnvironmentFailure on timeout.
-        """
+        """Waits until all servers serve under one leader (a resumed one briefly still leads). Raises EnvironmentFailure."""
         modes: dict[int, str | None] = {}
         try:
             async with within(scaled(START_S)):

@@ -87,9 +87,7 @@ class ZooKeeper(ABC):
         """Returns "T" if the server is paused, "S" if it runs, and None if it has exited."""
 
     async def wait_ended(self) -> str:
-        """Waits for the server to exit unexpectedly, not through `stop` or `kill`, and returns a description of the
-        exit.
-        """
+        """Waits for the server to exit unexpectedly, not through `stop` or `kill`, and returns a description of the exit."""
         while True:
             ended, reason = await self._wait_ended()
             if self._should_run.is_set() and ended is self._current_process:
@@ -129,9 +127,7 @@ class ZooKeeper(ABC):
         return None
 
     async def wait_serving(self) -> None:
-        """Waits until the server serves clients, which in an ensemble needs a leader. Raises StartError; a timeout
-        stops it.
-        """
+        """Waits until the server serves clients (an ensemble needs a leader). Raises StartError; a timeout stops it."""
         deadline = Deadline(scaled(START_S), self._pid)
         timeout_s = RESPONSE_TIMEOUT_S / 10  # the port may open before the server responds, so retry quickly at first
         while deadline.remaining_s:

@@ -15,19 +15,14 @@ from pytest_kcontroller.infra.zookeeper.server import ZooKeeper
 
 
 def image_of(choice: str, image: str | None, *, option: str = "") -> str | None:
-    """Returns the image that `--kc-zookeeper` or `--zookeeper` selects, or None for `embedded`.
-
-    Raises UsageError if `option` gave an image that would not be used.
-    """
+    """Returns the image to use, or None for `embedded`. Raises UsageError if `option` gave an image that is not used."""
     if option and image is not None and choice != CONTAINER:
         raise UsageError(f"the image {image} would not be used", where=option, hint="add --zookeeper container")
     return (image or DEFAULT_IMAGE) if choice == CONTAINER else None
 
 
 def check_zookeeper(image: str | None) -> None:
-    """Raises UsageError or EnvironmentFailure if Java, the jars or the Docker engine is missing. Does not pull the
-    image.
-    """
+    """Raises UsageError or EnvironmentFailure if Java, the jars or the Docker engine is missing. Does not pull the image."""
     if image is None:
         find_java()
         zookeeper_classpath()
