@@ -29,7 +29,7 @@ class NotToxiproxyError(EnvironmentFailure):
 
 
 class ToxiproxyClient:
-    """A client of one server. toxiproxy-python is not used: it allows one server per process and has no timeouts."""
+    """An HTTP client of one toxiproxy server. toxiproxy-python allows only one per process and has no timeouts."""
 
     def __init__(self, url: str) -> None:
         """Raises MissingExtraError if `requests` is not installed."""

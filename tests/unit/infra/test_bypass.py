@@ -57,7 +57,7 @@ def test_briefly_listed_closed_session_is_not_a_bypass(
     traffic.add_local_address(RELAYED)
     traffic._sessions[SESSION] = RelayedSession(SESSION, b"", 3000, SERVER)
     view: Any = ScriptedView(responses)
-    check = BypassDetector(traffic, view, "/kc", (), tuple).check("it is cut")
+    check = BypassDetector(traffic, view, "/kc", (), tuple).check("the proxy is cut")
     if is_bypass:
         with pytest.raises(BypassError, match="session 0xa was opened through the proxy and is now connected directly"):
             asyncio.run(check)
