@@ -75,7 +75,13 @@ def test_this_machine_is_ready() -> None:
             "$KC_TIMEOUT_SCALE: 'fast' is not a number above 0",
             "unset KC_TIMEOUT_SCALE",
         ),
-        ("KCONTROLLER_TOXIPROXY_URL", "http://127.0.0.1:1", "proxies", "no answer", "unset KCONTROLLER_TOXIPROXY_URL"),
+        (
+            "KCONTROLLER_TOXIPROXY_URL",
+            "http://127.0.0.1:1",
+            "proxies",
+            "no response",
+            "unset KCONTROLLER_TOXIPROXY_URL",
+        ),
         (
             "KCONTROLLER_TOXIPROXY",
             "path",

@@ -338,7 +338,7 @@ async def test_server_that_exits_immediately_is_a_start_error(tmp_path: Path, mo
     binary.write_text("#!/bin/sh\necho no luck today\nexit 4\n")
     binary.chmod(0o755)
     monkeypatch.setenv("PATH", str(binary.parent), prepend=":")
-    with pytest.raises(StartError, match="ended with status 4") as caught:
+    with pytest.raises(StartError, match="exited with status 4") as caught:
         await Links.start({0: (Address("127.0.0.1", 1),)}, log=tmp_path / "log", seed=0)
     assert "no luck today" in str(caught.value)
     assert str(binary) in caught.value.command

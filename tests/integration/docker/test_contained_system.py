@@ -142,7 +142,7 @@ def test_start_error_shows_a_docker_run_command(kc_system: KSystems, image: str)
     assert re.search(rf"{command}# this cluster's ZooKeeper has stopped(.|\n)*no licence", str(ended.value))
     with pytest.raises(StartError) as missing:
         kc_system("{zk}", image=NO_IMAGE, nodes=1)
-    assert f"-> try `docker pull {NO_IMAGE}`, or name another image (`image` of the program)" in str(missing.value)
+    assert f"-> try `docker pull {NO_IMAGE}`, or choose another image (`image` of the program)" in str(missing.value)
     for failed in (ended, missing):
         assert "--network" not in str(failed.value), "the network no longer exists"
 
