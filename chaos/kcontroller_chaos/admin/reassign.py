@@ -79,7 +79,7 @@ class Reassign(_PartitionAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """May choose dead nodes; the reassignment then waits for them."""
+        """Returns a random reassignment. It may name dead nodes, and then waits for them."""
         nodes: Sequence[int] = range(at.nodes)
         before = [action for action in at.before if isinstance(action, cls) and action.topic in at.all_topics]
         if before and draw.random() < REPEAT:
@@ -120,7 +120,7 @@ class CancelReassignment(_PartitionAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """Usually cancels the latest reassignment, which is the most likely to be in progress."""
+        """Returns a cancellation, usually of the latest reassignment, which is the most likely to be in progress."""
         before = [action for action in at.before if isinstance(action, Reassign) and action.topic in at.all_topics]
         chosen = before[-1] if draw.random() < 0.7 else draw.choice(before)
         return cls(

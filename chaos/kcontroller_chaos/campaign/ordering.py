@@ -22,7 +22,7 @@ def admin_id(number: int) -> str:
 
 
 def follows(campaign: Campaign) -> Mapping[str, _Ids]:
-    """For each required fault with a start time: the earlier faults that end by then, or as soon as they are observed."""
+    """Maps each required, timed fault to the earlier faults that are planned to end before it, or once observed."""
     timed = [(spec, spec.at_s) for spec in campaign.faults if spec.at_s is not None and spec.when is None]
     spans = [(spec.id, at_s, round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed if spec.until is None]
 
@@ -33,8 +33,10 @@ def follows(campaign: Campaign) -> Mapping[str, _Ids]:
 
 
 def during(campaign: Campaign) -> Mapping[str, _Ids]:
-    """For each required fault with a start time: the other such faults that are active then. For each admin action: only
-    those of them that need workload, such as a `hold`."""
+    """Maps each required, timed fault to the other such faults that are active when it starts.
+
+    Maps each admin action to those of the faults that need it as workload, such as a `hold`.
+    """
     required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]
     spans = [(spec, at_s, math.inf if spec.until else round(at_s + (spec.duration_s or 0), 6)) for spec, at_s in timed]

@@ -103,6 +103,6 @@ class _Delegating:
 
     @classmethod
     def generate_random(cls: Any, draw: Any) -> Any:
-        """The former `drawn` method also took the mode, and returned the parameters."""
+        """Adapts the former `drawn` method, which also took the mode and returned the parameters."""
         former = super().generate_random  # type: ignore[misc]
         return cls(**former(draw, cls.mode)) if former.__code__.co_argcount == 3 else cls()

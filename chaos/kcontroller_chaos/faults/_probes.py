@@ -99,7 +99,7 @@ class LinkProbe:
         return transfers
 
     async def _upload(self, size: int, limit_us: int) -> ProbeResult:
-        """The upload is complete when the connection closes or the first byte of the last response arrives."""
+        """Uploads `size` bytes. It is complete when the connection closes or the last response starts to arrive."""
         if self.to_zookeeper:
             return await self.send(_rejected_connect(min(size, MAX_PAYLOAD_BYTES)), limit_us=limit_us)
 

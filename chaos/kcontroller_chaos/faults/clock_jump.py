@@ -58,7 +58,7 @@ duration_s = 3
             await self.observe(on)
 
     async def heal(self, on: Injection) -> None:
-        """A process that was restarted in the meantime already has the correct time."""
+        """Shifts the clock back, unless the process was restarted and already has the correct time."""
         if not has_exited(on) and self._has_jumped(await self._offset_s(on)):
             await on.cluster.capability(CLOCKS).jump(on.node, -self.by_s * 1000)
 

@@ -132,11 +132,11 @@ at_s = 2
             self.repair_disk(on)
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:
-        """With several directories, `heal` also stops the broker cleanly."""
+        """Allows a halt and, with several directories, the clean stop that `heal` performs."""
         return (HALT_STATUS,) if cluster.log_dirs == 1 else (HALT_STATUS, *cluster.stop_statuses)
 
     def may_end_session(self, cluster: Cluster) -> bool:
-        """A broker with other directories keeps its session until it is healed. Without any, its process exits."""
+        """Returns True only for a single directory. A broker with several keeps its session until it is healed."""
         return cluster.log_dirs == 1
 
     @property

@@ -77,7 +77,7 @@ class Admission:
         return bool(down and holders) and all(self.order.is_during(action.id, holder) for holder in holders)
 
     async def _check_reconnected(self, members: Sequence[Injection]) -> None:
-        """Healing returns before the node has reconnected. Nodes that an active fault disconnects are exempt."""
+        """Raises if a target has not reconnected since an earlier healing, unless an active fault disconnects it."""
         sessions = map(self.cluster.session, self.cluster.running)
         if self.claims.is_taken((EVERYTHING, None)) and not any(each and each.connected for each in sessions):
             return  # a fault has made ZooKeeper unavailable
@@ -129,7 +129,7 @@ class Admission:
         return nodes
 
     async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
-        """A required fault needs all its nodes. An optional fault takes those that are available, but at least one."""
+        """Creates the Injections. A required fault needs all its nodes; an optional one needs at least one."""
         if fault.on_zookeeper:
             duration_s = action.duration_s
             return [Injection.on_zookeeper(self.cluster, self.feed, self.clock, fault=action.id, duration_s=duration_s)]

@@ -84,9 +84,9 @@ class Noop:
         self.observe, self.within_s, self.verify_active = fault.observe, fault.within_s, fault.verify_active
 
     async def inject(self, on: Injection) -> None:
-        """Only resumes a node that is paused at a crash point."""
+        """Injects nothing, but resumes a node that is paused at a crash point."""
         if isinstance(self._fault, AtPoint):
             await on.cluster.capability(CRASH_POINTS).thaw(on.node)
 
     async def heal(self, on: Injection) -> None:
-        """There is nothing to revert."""
+        """Does nothing, because nothing was injected."""
