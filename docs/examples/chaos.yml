@@ -21,7 +21,7 @@ on:
   workflow_dispatch:
 
 jobs:
-  play:
+  campaigns:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     strategy:
@@ -78,7 +78,7 @@ jobs:
           if-no-files-found: ignore
 
   report:
-    needs: play
+    needs: campaigns
     if: always()
     runs-on: ubuntu-latest
     timeout-minutes: 15

@@ -18,13 +18,8 @@ from contextvars import Context, copy_context
 from types import FrameType, TracebackType
 from typing import Any, NoReturn, Self, TypeVar
 
-from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
-from pytest_kcontroller.model.history import HistoryEvent, line_of
-from pytest_kcontroller.runtime.holds import Holds
+from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.runtime.nursery import wait_done
-from pytest_kcontroller.runtime.ports import Disk, Transport
-from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.zookeeper.session import ZkConnector
 
 T = TypeVar("T")
 
@@ -33,9 +28,6 @@ HANDLES_PER_INSTANT = 1_000_000
 
 PRUNE_FROM = 256
 """The timer heap is first pruned of cancelled timers at this size, and then whenever it has doubled."""
-
-WALL_START_MS = 1_750_000_000_000
-"""The simulated wall clock at the start of every run."""
 
 MAX_UNWIND_STEPS = 1000
 """How many awaits a killed task may attempt while it is unwound. A task that needs more is never freed."""
@@ -463,71 +455,3 @@ def _awaited(task: asyncio.Task[Any]) -> str:
     if frames and (peer := getattr(frames[-1].f_locals.get("self"), "peer", None)) is not None:
         awaited.append(str(peer))
     return f", for {', '.join(awaited)}" if awaited else ""
-
-
-# The runtime of a simulated process
-
-
-class SimClock:
-    """See ports.Clock."""
-
-    def __init__(self, scheduler: Scheduler) -> None:
-        self._scheduler, self._ahead_ms = scheduler, 0
-
-    def now_us(self) -> int:
-        return self._scheduler.now_us
-
-    def wall_ms(self) -> int:
-        return WALL_START_MS + self._scheduler.now_us // 1000 + self._ahead_ms
-
-    def jump(self, by_ms: int) -> None:
-        self._ahead_ms += by_ms
-
-    async def sleep_us(self, duration_us: int) -> None:
-        await asyncio.sleep(duration_us / 1e6)
-
-
-class SimRuntime:
-    """See ports.Runtime. Accessing a port that was not passed in raises NotOnThisBackend."""
-
-    def __init__(
-        self,
-        loop: SimLoop,
-        seed: int,
-        events: list[dict[str, object]],
-        *,
-        zookeeper: ZkConnector | None = None,
-        transport: Transport | None = None,
-        disk: Disk | None = None,
-    ) -> None:
-        """`events` is the history that all processes of the simulation share."""
-        self.clock = SimClock(loop.scheduler)
-        self.rng = NamedRng(seed).child(loop.name)
-        self.holds = Holds(self.record)
-        self._zookeeper, self._transport, self._disk = zookeeper, transport, disk
-        self._loop, self._events, self._seq = loop, events, 0
-
-    def record(self, event: HistoryEvent, /) -> None:
-        """Appends an event to the history, unless the process has been killed."""
-        if not self._loop.alive:
-            return
-        self._events.append(line_of(event, self._loop.name, self._seq, self._loop.scheduler.now_us))
-        self._seq += 1
-
-    @property
-    def zookeeper(self) -> ZkConnector:
-        if self._zookeeper is None:
-            raise NotOnThisBackend("this simulated world has no ZooKeeper", hint="use the backend `process`")
-        return self._zookeeper
-
-    @property
-    def transport(self) -> Transport:
-        if self._transport is None:
-            raise NotOnThisBackend("this simulated world has no network", hint="use the backend `process`")
-        return self._transport
-
-    @property
-    def disk(self) -> Disk:
-        if self._disk is None:
-            raise NotOnThisBackend("this simulated world has no disk", hint="use the backend `process`")
-        return self._disk

@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimClock, SimLoop, SimRuntime
+from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
+from pytest_kcontroller.runtime.simulated import SimClock, SimRuntime
 from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.sim.network import SimNetwork
 from pytest_kcontroller.sim.zookeeper.server import SimZooKeeper

@@ -33,8 +33,8 @@ def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[
         assert ran.returncode == 0, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
     judged = [verdicts.read_text() for verdicts in sorted(project.path.glob("runs/ghost/*/verdicts.json"))]
     assert ["isr-not-empty" in text for text in judged] == [False, True]
-    play = ("campaign", "run", "ghost.toml", "--plugin", "ghost_broker", "--out", "runs")
-    ran = project.kcontroller(*play, "--noop-fault", "ghost_broker")
+    command = ("campaign", "run", "ghost.toml", "--plugin", "ghost_broker", "--out", "runs")
+    ran = project.kcontroller(*command, "--noop-fault", "ghost_broker")
     assert ran.returncode == 6, "the ghost is seen although there is none:\n" + ran.stdout + ran.stderr
 
 

@@ -92,14 +92,14 @@ def test_every_job_checks_out_the_wheel_of_this_version(job):
 
 
 def test_every_shard_is_run_and_reported():
-    shards = JOBS["play"]["strategy"]["matrix"]["shard"]
+    shards = JOBS["campaigns"]["strategy"]["matrix"]["shard"]
     assert shards == list(range(1, len(shards) + 1))
-    runs = [step["run"] for step in JOBS["play"]["steps"] if "campaign run" in step.get("run", "")]
+    runs = [step["run"] for step in JOBS["campaigns"]["steps"] if "campaign run" in step.get("run", "")]
     assert [f"--shard ${{{{ matrix.shard }}}}/{len(shards)} " in run for run in runs] == [True, True]
-    upload, download = step_using("play", "upload-artifact"), step_using("report", "download-artifact")
+    upload, download = step_using("campaigns", "upload-artifact"), step_using("report", "download-artifact")
     assert fnmatch.fnmatch(upload["with"]["name"], download["with"]["pattern"])
     assert upload["if"] == JOBS["report"]["if"] == "always()"
-    assert JOBS["report"]["needs"] == "play"
+    assert JOBS["report"]["needs"] == "campaigns"
 
 
 def test_the_page_shows_this_very_file():

@@ -188,7 +188,9 @@ def _image(kc_settings: KcSettings, image: str, build_script: str, check: Callab
     try:
         with engine() as client:
             images = client.images.list(name=image)
-            reason = check(client) if images else f"the Docker engine has no image {image}: build it with {build_script}"
+            reason = (
+                check(client) if images else f"the Docker engine has no image {image}: build it with {build_script}"
+            )
     except KControllerError as missing:
         reason = str(missing)
     if reason and "docker" in kc_settings.require:

@@ -104,7 +104,9 @@ def _host() -> str:
 
 def _tool(folder: Path, *command: str) -> str:
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=scaled(FETCH_S))
-    assert done.returncode == 0, f"{' '.join(command)} exited with status {done.returncode}:\n{done.stdout}{done.stderr}"
+    assert done.returncode == 0, (
+        f"{' '.join(command)} exited with status {done.returncode}:\n{done.stdout}{done.stderr}"
+    )
     return done.stdout
 
 

@@ -24,7 +24,8 @@ from pytest_kcontroller.model.history import HistoryEvent, MutantCounts, RunFail
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall, run_in_thread, run_uninterrupted, threadsafe_setter
 from pytest_kcontroller.runtime.real import RunStart
-from pytest_kcontroller.runtime.scheduler import WALL_START_MS, Scheduler, SimLoop
+from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
+from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.seams import Mutant, counts, installed
 from pytest_kcontroller.sim.world import World

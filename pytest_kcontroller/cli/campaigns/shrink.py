@@ -27,7 +27,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "campaign file to write (default: ./CAMPAIGN-seed-N.toml)"
     add("-o", "--output", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "runs without the violation before a candidate is rejected (default: 1 in simulation, 3 on real nodes)"
-    add("--plays", type=int, metavar="K", help=text)
+    add("--tries", "--plays", type=int, metavar="K", help=text)
     add("--max-runs", type=int, default=500, metavar="N", help="stop after N runs (default: %(default)s)")
     text = "stop shrinking after S seconds (default: no limit in simulation, 1800 on real nodes)"
     add("--max-seconds", type=float, metavar="S", help=text)
@@ -37,7 +37,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             "kcontroller shrink runs/explore/20260102T030405-seed-31188",
             "kcontroller shrink runs/explore/20260102T030405-seed-31188 -o chaos/campaigns/found.toml",
-            "kcontroller shrink runs/links/20260102T030405-seed-7 --plays 5 --max-seconds 3600  # on real nodes",
+            "kcontroller shrink runs/links/20260102T030405-seed-7 --tries 5 --max-seconds 3600  # on real nodes",
         ],
         statuses="0 shrunk as far as --max-runs and --max-seconds allow, 2 the run is missing or cannot be shrunk,\n"
         "4 the violation did not reproduce, 130 Ctrl-C",
@@ -47,11 +47,11 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.search import Shrink, StoredRun
 
-    arguments.check_minimums(args, plays=1, max_runs=1, max_seconds=0)
+    arguments.check_minimums(args, tries=1, max_runs=1, max_seconds=0)
     stored = StoredRun.load(args.what, out=args.out)
     for warning in stored.warnings:
         print(warning, file=sys.stderr)
-    shrink = Shrink(stored, tries=args.plays, max_runs=args.max_runs, max_seconds=args.max_seconds)
+    shrink = Shrink(stored, tries=args.tries, max_runs=args.max_runs, max_seconds=args.max_seconds)
     spec = stored.spec
     spec.check(str(args.what / "run.json"))
     assert spec.schedule is not None
@@ -98,7 +98,7 @@ class _Command:
         try:
             shrink.minimize(executor, self._print_attempt)
             if shrink.schedule is None or shrink.run is None:
-                hint = "has the code or a plugin changed?" + ("" if spec.simulated else " If it is rare, raise --plays")
+                hint = "has the code or a plugin changed?" + ("" if spec.simulated else " If it is rare, raise --tries")
                 print(f"the violation did not reproduce in {_runs(shrink.runs)}: {shrink.stopped or hint}")
                 return ExitCode.UNKNOWN
             if shrink.stopped:

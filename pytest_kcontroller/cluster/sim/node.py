@@ -15,7 +15,8 @@ from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.model.toxics import STREAMS, Toxic
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.node.settings import NodeSettings
-from pytest_kcontroller.runtime.scheduler import SimLoop, SimRuntime
+from pytest_kcontroller.runtime.scheduler import SimLoop
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.sim.link import Link
 from pytest_kcontroller.sim.world import World

@@ -14,7 +14,8 @@ from collections.abc import Callable
 from typing import Any, ClassVar
 
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import WALL_START_MS, Scheduler
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.sim.zookeeper.link import Connection, ZkLink
 from pytest_kcontroller.sim.zookeeper.replica import READS, Follower, Replica, full_path
 from pytest_kcontroller.sim.zookeeper.tree import Tree

@@ -17,7 +17,8 @@ from pytest_kcontroller.controller.transitions import FailureReason
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimRuntime
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.wire.messages import ControlledShutdownRequest
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, encode_partitions

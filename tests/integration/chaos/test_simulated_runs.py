@@ -67,7 +67,7 @@ ANSWERED, DEAD = "answers-are-true", "dead-leave-isr-at-failover"
 
 
 @pytest.mark.parametrize(
-    ("name", "besides"), [("smoke", ()), ("zombie", (ANSWERED, DEAD)), ("links", (ANSWERED, DEAD))]
+    ("name", "also_idle"), [("smoke", ()), ("zombie", (ANSWERED, DEAD)), ("links", (ANSWERED, DEAD))]
 )
 def test_example_campaigns_hold_in_simulation(tmp_path: Path, name: str, also_idle: tuple[str, ...]) -> None:
     idle = sorted((*NOT_EXERCISED, *also_idle))

@@ -17,7 +17,8 @@ from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerLogDirFailed, BrokerLogDirOffline, HistoryEvent
 from pytest_kcontroller.runtime.real import DirectoryDisk
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimRuntime
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (

@@ -28,7 +28,8 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Toxic
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError, Stream, Transport
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimClock
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import SimClock
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.network import SimNetwork
 from pytest_kcontroller.wire.messages import APIS

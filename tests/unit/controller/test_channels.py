@@ -9,7 +9,8 @@ from pytest_kcontroller.controller.channels import Channels
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Stream
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimRuntime
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.wire.messages import ApiKey, UpdateMetadataRequest, UpdateMetadataResponse
 from pytest_kcontroller.wire.server import Service, serve

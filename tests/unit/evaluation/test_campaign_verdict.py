@@ -95,7 +95,11 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             "set `zookeeper = 3` in [cluster]",
         ),
         (HEAD + '[[faults]]\nkind = "zookeeper_pause"\nat_s = 1\ntarget = "controller"\n', 7, "or use `zookeeper`"),
-        (HEAD + '[[faults]]\nkind = "pause"\nat_s = 1\ntarget = "zookeeper"\n', 7, "pause affects a node, not `zookeeper`"),
+        (
+            HEAD + '[[faults]]\nkind = "pause"\nat_s = 1\ntarget = "zookeeper"\n',
+            7,
+            "pause affects a node, not `zookeeper`",
+        ),
         (HEAD + '[generator]\nfaults = ["kill"]\nevery_s = [1, inf]\n', 6, "inf is not a number up to"),
         (HEAD + '[generator]\nfaults = ["kill"]\nevery_s = [nan, 1]\n', 6, "is not a range"),
         (HEAD + '[generator]\nfaults = ["kill"]\ncrash_points = nan\n', 6, "nan is not a number"),

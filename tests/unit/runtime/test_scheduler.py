@@ -22,7 +22,8 @@ from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.ports import Clock, Rng
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import MAX_UNWIND_STEPS, Scheduler, SimLoop, SimRuntime, StuckError
+from pytest_kcontroller.runtime.scheduler import MAX_UNWIND_STEPS, Scheduler, SimLoop, StuckError
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.runtime.timeouts import within
 
 SECOND = 1_000_000
@@ -180,6 +181,7 @@ def test_unclosed_scheduler_is_silent_at_interpreter_exit() -> None:
     program = """
 import asyncio
 from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import 
 
 async def main():
     try:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import pytest
 
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimRuntime
+from pytest_kcontroller.runtime.scheduler import Scheduler
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.sim.disk import SimDisk
 
 

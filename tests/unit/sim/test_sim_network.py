@@ -21,7 +21,8 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import RESET_PEER, Toxic, cut_toxics, streams_of
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 from pytest_kcontroller.runtime.rng import NamedRng
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, SimRuntime, StuckError
+from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop, StuckError
+from pytest_kcontroller.runtime.simulated import SimRuntime
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.sim.disk import SimDisk
 from pytest_kcontroller.sim.link import MAX_DELAY_US, MIN_DELAY_US, Direction, Link

@@ -9,8 +9,8 @@ import org.apache.zookeeper.KeeperException;
 /**
  * A service whose leader counts in /my/data/count: java Counter HOST:PORT ID SESSION_TIMEOUT_MS [fenced]
  *
- * <p>The leader is elected by Curator's LeaderLatch. Whoever asks it and then acts may have stood still in between: without
- * `fenced` the write is sent all the same, in the session that Curator gets next. With `fenced` ZooKeeper refuses it.
+ * <p>Curator's LeaderLatch elects the leader. A node can be paused between checking the latch and writing. Without
+ * `fenced`, the write is still sent, in Curator's next session. With `fenced`, ZooKeeper rejects it.
  */
 public final class Counter {
   private static final String ELECTION = "/my/election";

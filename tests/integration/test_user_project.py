@@ -8,11 +8,11 @@ from pathlib import Path
 
 from pytest_kcontroller.infra.timing import scaled
 
-PROJECT = Path(__file__).parents[1] / "data/stranger"
+PROJECT = Path(__file__).parents[1] / "data/user_project"
 
 
 def test_fixtures_selector_and_campaign_of_a_user_project_pass(tmp_path):
-    project = shutil.copytree(PROJECT, tmp_path / "stranger")
+    project = shutil.copytree(PROJECT, tmp_path / "user_project")
     environment = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     result = subprocess.run(
         [Path(sys.executable).with_name("pytest"), "-p", "no:asyncio", "--kc-require=java,toxiproxy"],
