@@ -6,7 +6,7 @@ import pytest
 from generated import FILES, ROOT, Generated, NoSuchPartError, with_part
 
 
-@pytest.mark.parametrize("one", FILES, ids=lambda file: file.name)
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.name)
 def test_generated_file_is_up_to_date(file: Generated) -> None:
     current = (ROOT / file.path).read_text(encoding="utf-8")
     assert file.applied(current) == current, f"{file.name} is stale: run `make generated`"
