@@ -15,7 +15,6 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Protocol, Self
 
-from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search.describe import run_command
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -119,7 +118,7 @@ def or_default(executor: Executor | None) -> Iterator[Executor]:
 
 def _is_clean(summary: RunSummary) -> bool:
     """Whether the worker can be reused. A real cluster, or a simulation that timed out, can leave threads behind."""
-    return summary.spec.simulated and not summary.error and summary.unexpected != Outcome.ENVIRONMENT
+    return summary.spec.simulated and not summary.error
 
 
 def _context() -> tuple[Path, dict[str, str]]:

@@ -113,6 +113,7 @@ class _InMemoryRunner(_Runner):
             verdict=Outcome(details["overall"]),
             seconds=elapsed_s(),
             details=details,
+            error="" if work else "the simulation failed or timed out",
             simulated_us=work.end_us if work else max((event["t_us"] for event in events), default=0),
             callbacks=work.callbacks if work else 0,
             mutant_calls=next((one["counts"] for one in reversed(events) if one["kind"] == MutantCounts.kind), {}),

@@ -54,7 +54,9 @@ class Shrink:
         self.invariant: str = _target_invariant(stored)
         """The invariant that must stay violated."""
         self.tries: int = tries or (1 if self.spec.simulated else REAL_TRIES)
+        """The number of runs without the violation after which a subset is rejected."""
         self.attempts: list[Attempt] = []
+        """The subsets that were tried, starting with the whole schedule."""
         self.runs: int = 0
         """The number of runs that counted towards `max_runs`."""
         self.stopped: str = ""

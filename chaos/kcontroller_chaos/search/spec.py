@@ -54,9 +54,11 @@ class RunSpec(Options):
     file: str = "campaign.toml"
     """The file name for messages and run.json. The file is never read."""
     seed: int = 1
+    """Determines the schedule, and in simulation the whole history."""
     keep: bool = True
     """Whether to write a run directory under `out`. Only simulated runs can do without one."""
     schedule: StoredSchedule | None = field(default=None, repr=False)
+    """Replaces the schedule that the seed would generate."""
     invariants: tuple[str, ...] | None = field(default=None, repr=False)
     """Limits the built-in and plugin invariants to these names. The campaign's `[[invariants]]` always apply."""
     thresholds: Mapping[str, int] | None = None
@@ -156,6 +158,7 @@ class RunSummary:
     """The result of one run."""
 
     spec: RunSpec
+    """The spec that was run."""
     verdict: Outcome
     """The overall verdict. An `[[expected]]` failure is still *violated* here."""
     seconds: float = 0

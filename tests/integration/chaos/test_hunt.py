@@ -365,7 +365,7 @@ def test_interrupted_hunt_reports_its_failures(tmp_path: Path) -> None:
     with subprocess.Popen(arguments, stdout=slave, stderr=slave, env=env) as process:
         os.close(slave)
         output = ""
-        while "2 schedules" not in output:
+        while "2 schedules, " not in output:
             output += os.read(master, 4096).decode()
         process.send_signal(signal.SIGINT)
         assert process.wait(scaled(10)) == 130

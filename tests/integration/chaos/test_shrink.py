@@ -158,7 +158,7 @@ from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
 
-COUNTER = Path(__file__).with_suffix(".played")
+COUNTER = Path(__file__).with_suffix(".count")
 
 @dataclass(frozen=True, kw_only=True)
 class Fading(Fault):
@@ -222,7 +222,7 @@ def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: 
     status, output = kcontroller("shrink", run, "--max-runs", max_runs)
     assert status == 0 and expected in output, output
     assert (f" (--max-runs {max_runs})" in output.splitlines()[-1]) == (max_runs < 500), output
-    assert (tmp_path / "fading.played").stat().st_size == runs
+    assert (tmp_path / "fading.count").stat().st_size == runs
 
 
 @pytest.mark.slow
@@ -249,7 +249,7 @@ def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     assert "0 of 2 do not violate it in 2 runs (unknown, unknown), after 4 runs\n" in output
     assert [action["kind"] for action in value["left"]] == ["add_node"]
     assert [entry["name"] for entry in value["run"]["violated"]] == [value["invariant"]]
-    played = (tmp_path / value["run"]["directory"] / "schedule.jsonl").read_text()
-    assert "add_node" in played and "for-nothing" not in played
+    schedule = (tmp_path / value["run"]["directory"] / "schedule.jsonl").read_text()
+    assert "add_node" in schedule and "for-nothing" not in schedule
     assert value["again"] == "kcontroller campaign run small.toml --seeds 1"
     assert "for-nothing" not in (tmp_path / "small.toml").read_text()

@@ -210,9 +210,9 @@ def test_summary_shows_applied_faults_and_failed_operations() -> None:
     }
     assert summary_line(result("held", parts=parts)) == "x seed 1: held in 1.0 s, 3 of 4 faults applied  runs/x"
     assert summary_line(result("environment")) == "x seed 1: environment error after 1.0 s  runs/x"
-    refused = {"id": "admin-0", "action": "create_topic", "status": "fail", "why": "the topic exists"}
-    drawn = {**refused, "id": "drawn-3"}
-    run = result("held", parts=parts, operations=[refused, drawn])
+    rejected = {"id": "admin-0", "action": "create_topic", "status": "fail", "why": "the topic exists"}
+    generated = {**rejected, "id": "drawn-3"}
+    run = result("held", parts=parts, operations=[rejected, generated])
     assert detail_lines(run) == ["operations: 1 rejected: the topic exists"]
 
 

@@ -45,7 +45,7 @@ operations_ok = 0
 @pytest.fixture(scope="module")
 def stored(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The directory of a simulated run that held."""
-    folder = tmp_path_factory.mktemp("played")
+    folder = tmp_path_factory.mktemp("stored")
     (folder / "quiet.toml").write_text(QUIET)
     assert main(["campaign", "run", str(folder / "quiet.toml"), "--backend", "sim", "--out", str(folder / "runs")]) == 0
     (found,) = (folder / "runs").glob("quiet/*")
