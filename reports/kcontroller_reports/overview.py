@@ -119,7 +119,7 @@ def overview_text(overview: Overview, *, width: int = 118) -> str:
 
 
 def replay_command(directory: str, seed: int | None) -> str | None:
-    """Returns None if there is no seed, because run.json is then damaged and the run cannot be replayed."""
+    """Returns the command that replays a run, or None if its run.json is damaged and gives no seed."""
     return None if seed is None else shlex.join(["kcontroller", "replay", directory])
 
 

@@ -149,7 +149,7 @@ class _SupervisorPipes:
 
 
 def _check_free_space(directory: Path) -> None:
-    """Without space for its files, Spark hangs or dies silently."""
+    """Raises EnvironmentFailure if the disk is nearly full, because Spark would hang or die silently."""
     free = shutil.disk_usage(directory).free
     if free < _MIN_FREE_BYTES:
         raise EnvironmentFailure(

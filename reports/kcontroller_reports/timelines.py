@@ -189,7 +189,7 @@ def _session(row: Mapping[str, Any], last: int) -> Session:
 
 
 def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
-    """Returns None for a fault that was never requested."""
+    """Parses the span of a fault. Returns None if the fault was never requested."""
     begin = _optional_int(row["asked_us"] if row["applied_us"] is None else row["applied_us"])
     if begin is None:
         return None

@@ -24,7 +24,7 @@ class HistoryFile:
 
 
 def read_lines(path: Path, *, legacy: bool = False) -> HistoryFile:
-    """`legacy` is the result of `upgrade.is_legacy_history`. Raises OSError."""
+    """Reads one history file. `legacy` is the result of `upgrade.is_legacy_history`. Raises OSError."""
     found = HistoryFile()
     lines = path.read_bytes().split(b"\n")
     for number, line in enumerate(lines, start=1):
