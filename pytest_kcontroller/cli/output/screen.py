@@ -48,6 +48,8 @@ class Screen:
         if not (self._is_terminal or in_logs):
             yield
             return
+        if self._is_terminal:
+            self._write(describe())
         thread = threading.Thread(target=refresh, name="progress", daemon=True)
         thread.start()
         try:

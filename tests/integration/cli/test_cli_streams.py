@@ -70,10 +70,10 @@ def test_usage_error_keeps_its_status_with_a_broken_stderr() -> None:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("hangups")
-def test_a_closed_terminal_interrupts_a_run(tmp_path: Path) -> None:
+def test_closed_terminal_interrupts_the_runs(tmp_path: Path) -> None:
     """Every write fails afterwards, including the one that clears the progress line."""
-    (tmp_path / "long.toml").write_text(QUIET.replace("duration_s = 1", "duration_s = 20000"))
-    command = [sys.executable, "-c", PROGRAM, "campaign", "run", "long.toml", "--backend", "sim"]
+    (tmp_path / "long.toml").write_text(QUIET)
+    command = [sys.executable, "-c", PROGRAM, "campaign", "run", "long.toml", "--backend", "sim", "--seeds", "1..5000"]
     master, its = pty.openpty()
 
     def take_terminal() -> None:
@@ -91,7 +91,7 @@ def test_a_closed_terminal_interrupts_a_run(tmp_path: Path) -> None:
     ) as ran:
         os.close(its)
         output = b""
-        while b"[1/1]" not in output:
+        while b"[1/5000]" not in output:
             output += os.read(master, 1000)
         os.close(master)
         assert ran.wait(scaled(60)) == 130
