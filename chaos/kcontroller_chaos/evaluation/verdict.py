@@ -35,8 +35,6 @@ from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import ClockStepped, HostOverload, RunEnded, RunFailed, RunStarted
 from pytest_kcontroller.model.history.engine import describe_clock_step
 
-HELD, VIOLATED, UNKNOWN, ENVIRONMENT = Outcome.HELD, Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT
-
 
 def evaluate_run(run: Path, invariants: Sequence[Invariant] | None = None) -> Verdicts:
     """Imports ZooKeeper's log, checks the invariants, and writes verdicts.json and timeline.json.

@@ -18,10 +18,11 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.catalogue.invariants import facts_of
 from kcontroller_chaos.catalogue.loading import MUTANTS
+from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.compat.names import current_noop
 from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
-from kcontroller_chaos.evaluation.verdict import ENVIRONMENT, evaluate_run
+from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
@@ -183,7 +184,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         raise
     except EnvironmentFailure as error:
         details = await run_in_thread(evaluate, grace_s=grace_s)  # environment, unless a violation was proven before
-        reported: Mapping[str, Any] = {} if details["overall"] == ENVIRONMENT else details
+        reported: Mapping[str, Any] = {} if details["overall"] == Outcome.ENVIRONMENT else details
         return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, reported, str(error))
     details = await run_in_thread(evaluate, grace_s=grace_s)
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details)
