@@ -55,7 +55,7 @@ class NodesStayUp(Invariant):
         last = {event["node"]: event for event in ready if _is_relevant(history, event)}
         if unready := [event for event in last.values() if event["why"]]:
             seen = "; ".join(_not_ready(history, event) for event in unready)
-            where = ", ".join(f"logs/node-{event['node']}*.log" for event in unready)
+            where = ", ".join(_files(history, event["node"]) for event in unready)
             return Verdict.violated(checks, seen=seen, where=where, witness=dict(unready[0]))
         if tree is None:
             return Verdict.of(checks)

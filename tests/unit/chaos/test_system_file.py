@@ -44,7 +44,8 @@ def test_loads_a_program(tmp_path: Path) -> None:
         ('[system]\ncommand = "~/x {zk}"\n', "so ~ is not expanded"),
         (
             "[system]\ncommand = \"sh -c 'exec java -jar $JAR'\"\n",
-            "campaign.toml:5: `system.command`: neither the command nor env contains {zk}, so the program cannot find ZooKeeper",
+            "campaign.toml:5: `system.command`: neither the command nor env contains {zk}, "
+            "so the program cannot find ZooKeeper",
         ),
         (SYSTEM + 'ready = "znode:/my/{id"\n', "`system.ready`: {id has no closing brace"),
         (SYSTEM + 'ready = "znode:/my/id}"\n', "`system.ready`: '/my/id}' has an unmatched brace"),
