@@ -2,16 +2,15 @@
 
     python benchmarks/memory.py [--runs 1000] [--warm-up 200] [--pytest] [--json]
 
-Runs schedules of explore.toml in this process, as a worker of `kcontroller hunt` does. With `--pytest`, it runs a pytest
+Runs schedules of explore.toml in one worker process, as `kcontroller hunt` does. With `--pytest`, it runs a pytest
 session of `kcluster` tests on the `sim` backend instead. The growth then includes the test reports that pytest keeps.
-Memory is sampled after the warm-up and again after `--runs` further runs, each time after a full garbage collection.
+Memory is sampled after the warm-up and again after `--runs` further runs.
 """
 
 from __future__ import annotations
 
 import argparse
 import contextlib
-import gc
 import io
 import json
 import os
@@ -23,8 +22,7 @@ from pathlib import Path
 
 import psutil
 
-from kcontroller_chaos.search import InProcessExecutor, RunSpec
-from kcontroller_chaos.search.worker import GC_THRESHOLDS
+from kcontroller_chaos.search import LocalExecutor, RunSpec
 
 CAMPAIGN = Path(__file__).parents[1] / "chaos" / "campaigns" / "explore.toml"
 TESTS = """\
@@ -41,20 +39,23 @@ def test_failover(kcluster, number):
 """
 
 
-def run_schedules(count: int, after_run: Callable[[], None]) -> None:
+def run_schedules(count: int, after_run: Callable[[psutil.Process], None]) -> None:
     spec = RunSpec.from_file(CAMPAIGN, backend="sim", keep=False)
-    gc.freeze()
-    gc.set_threshold(*GC_THRESHOLDS)
-    for _ in InProcessExecutor().run(replace(spec, seed=seed) for seed in range(1, count + 1)):
-        after_run()
+    with LocalExecutor() as executor:
+        worker = None
+        for _ in executor.run(replace(spec, seed=seed) for seed in range(1, count + 1)):
+            (current,) = psutil.Process().children()
+            if worker not in (None, current):
+                sys.exit("the executor replaced its worker, so the measurement is void")
+            after_run(worker := current)
 
 
-def run_tests(count: int, after_run: Callable[[], None]) -> None:
+def run_tests(count: int, after_run: Callable[[psutil.Process], None]) -> None:
     import pytest
 
     class Plugin:
         def pytest_runtest_logfinish(self) -> None:
-            after_run()
+            after_run(psutil.Process())
 
     with tempfile.TemporaryDirectory() as directory, contextlib.redirect_stdout(io.StringIO()) as output:
         file = Path(directory, "test_memory.py")
@@ -86,12 +87,11 @@ def main() -> None:
         parser.error("--runs and --warm-up must be at least 1")
     total, finished, samples_mb = args.warm_up + args.runs, 0, list[float]()
 
-    def after_run() -> None:
+    def after_run(process: psutil.Process) -> None:
         nonlocal finished
         finished += 1
         if finished in (args.warm_up, total):
-            gc.collect()
-            samples_mb.append(psutil.Process().memory_info().rss / 1e6)
+            samples_mb.append(process.memory_info().rss / 1e6)
 
     (run_tests if args.pytest else run_schedules)(total, after_run)
     warm_mb, end_mb = samples_mb

@@ -28,7 +28,7 @@ from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cluster.base import ClusterSettings
-from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError
+from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins, versions
 from pytest_kcontroller.runtime.platforms import usable_cpus
@@ -70,16 +70,16 @@ class Options:
 @dataclass(frozen=True, slots=True)
 class RunResult:
     path: Path
-    verdict: str
+    verdict: Outcome
     seconds: float
-    details: Mapping[str, Any]
-    """The contents of verdicts.json. Empty if the cluster failed before anything was violated."""
+    details: Verdicts | None
+    """The contents of verdicts.json. None if the cluster failed before anything was violated."""
     error: str = ""
 
     @property
-    def status(self) -> int:
+    def status(self) -> ExitCode:
         """The run's exit code. An `[[expected]]` failure counts as held."""
-        return exit_code(self.details.get("unexpected", self.verdict))
+        return exit_code(self.details["unexpected"] if self.details else self.verdict)
 
 
 def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSettings:
@@ -184,7 +184,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         raise
     except EnvironmentFailure as error:
         details = await run_in_thread(evaluate, grace_s=grace_s)  # environment, unless a violation was proven before
-        reported: Mapping[str, Any] = {} if details["overall"] == Outcome.ENVIRONMENT else details
+        reported = None if details["overall"] == Outcome.ENVIRONMENT else details
         return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, reported, str(error))
     details = await run_in_thread(evaluate, grace_s=grace_s)
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details)

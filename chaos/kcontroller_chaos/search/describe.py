@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Any
+from collections.abc import Iterator, Sequence
 
 from kcontroller_chaos import backends
-from kcontroller_chaos.checking import SAFETY, Outcome
+from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
+from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
@@ -20,7 +20,7 @@ MISSING_FAILURE = "expected failure did not occur"
 
 def verdict_text(run: RunSummary) -> str:
     """Returns the verdict, and mentions `[[expected]]` failures."""
-    any_known = any(entry.get("known") for entry in run.details.get("invariants", ()))
+    any_known = any(entry.get("known") for entry in run.invariants)
     if not any_known or run.unexpected == Outcome.VIOLATED:
         return run.verdict
     return "violated, as expected" + (f", and {run.unexpected}" if run.unexpected != Outcome.HELD else "")
@@ -32,7 +32,7 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     timing = "error after" if run.unexpected == Outcome.ENVIRONMENT else "in"
     items = [f"{run.spec.name}: {verdict} {timing} {run.seconds:.1f} s"]
     for name, label in (("injected", "faults applied"), ("operations", "operations succeeded")):
-        if (part := run.details.get("parts", {}).get(name, {})).get("of"):
+        if (part := run.parts.get(name)) and part.get("of"):
             items.append(f"{part['count']} of {part['of']} {label}")
     return f"{', '.join(items)}  {run.directory}"
 
@@ -41,29 +41,31 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
     """Explains a run, with control characters escaped. `only_run` adds what `batch_lines` reports for several runs."""
     details = run.details
     lines = [run.error] if run.error else []
-    lines += [f"{place}: ignored an incomplete line from a killed process" for place in details.get("cut", ())]
-    lines += details.get("notes", ())
     if details:
+        lines += [f"{place}: ignored an incomplete line from a killed process" for place in details.get("cut", ())]
+        lines += run.notes
         parts, invariants = _part_lines(run), _invariant_lines(run)
         lines += [*parts, *invariants] if run.unexpected == Outcome.ENVIRONMENT else [*invariants, *parts]
-        if details["parts"].get("operations", {}).get("verdict") != Outcome.UNKNOWN:  # else already reported
+        if (
+            "operations" not in run.parts or run.parts["operations"]["verdict"] != Outcome.UNKNOWN
+        ):  # else already reported
             # Generated operations are often rejected, which is normal.
             operations = details.get("operations", ())
             listed = [one for one in operations if verbose or not one["id"].startswith(GENERATED_ID_PREFIX)]
             lines += [f"operations: {text}" for text in describe_unsuccessful(listed)]
-    lines += [f"[[expected]] entry has expired: {reason}" for reason in details.get("lapsed", ())]
-    if verbose and details:
-        lines += _coverage_lines(run)
+        lines += [f"[[expected]] entry has expired: {reason}" for reason in details.get("lapsed", ())]
+        if verbose:
+            lines += _coverage_lines(run, details)
     if verbose or only_run:
-        lines += [f"{MISSING_FAILURE}: {text}" for text in details.get("did_not_come", ())]
+        lines += [f"{MISSING_FAILURE}: {text}" for text in run.missing_failures]
     if run.verdict != Outcome.HELD and details:
         lines.append(f"to reproduce: {replay_command(run)}")
     return [printable_lines(line) for line in lines]
 
 
-def _by_importance(run: RunSummary) -> list[Mapping[str, Any]]:
+def _by_importance(run: RunSummary) -> list[InvariantEntry]:
     """New violations before known ones, and safety before liveness, which often fails as a consequence."""
-    return sorted(run.details.get("invariants", ()), key=lambda one: (bool(one.get("known")), one["kind"] != SAFETY))
+    return sorted(run.invariants, key=lambda one: (bool(one.get("known")), one["kind"] != SAFETY))
 
 
 def _invariant_lines(run: RunSummary) -> Iterator[str]:
@@ -80,21 +82,20 @@ def _invariant_lines(run: RunSummary) -> Iterator[str]:
 def _part_lines(run: RunSummary) -> Iterator[str]:
     """Reports the failed parts of the verdict, unless the run's error or an invariant already gives the reason."""
     error = run.error.partition("\n")[0]
-    unknown_invariant = any(entry["verdict"] == Outcome.UNKNOWN for entry in run.details["invariants"])
-    for name, part in run.details["parts"].items():
+    unknown_invariant = any(entry["verdict"] == Outcome.UNKNOWN for entry in run.invariants)
+    for name, part in run.parts.items():
         if part["verdict"] == Outcome.ENVIRONMENT and not (error and part["detail"].endswith(f": {error}")):
             yield f"not {name}: {part['detail']}"
         elif part["verdict"] == Outcome.UNKNOWN and not (name == "invariants" and unknown_invariant):
             yield f"unknown: {part['detail']}"
 
 
-def _coverage_lines(run: RunSummary) -> Iterator[str]:
-    details = run.details
+def _coverage_lines(run: RunSummary, details: Verdicts) -> Iterator[str]:
     counts = [f"{name} {part['count']} of {part['of']}" for name, part in details["parts"].items()]
     yield f"checked: {', '.join(counts)}; {details['transactions']} transactions"
     skipped = Counter(fault["why"] for fault in details["faults"] if fault["status"] == "skipped")
     yield from (f"{text} ({count} times)" if count > 1 else text for text, count in skipped.most_common())
-    for entry in details.get("invariants", ()):
+    for entry in run.invariants:
         if entry["verdict"] == Outcome.HELD and entry["seen"]:
             yield f"{entry['name']}: {entry['seen']}"
     notes = never_exercised_notes(run)
@@ -104,7 +105,7 @@ def _coverage_lines(run: RunSummary) -> Iterator[str]:
 
 def never_exercised_notes(run: RunSummary) -> list[str]:
     """Returns the notes that explain why requested invariants had nothing to check."""
-    return [note for note in run.details.get("notes", ()) if note.startswith(Outcome.NEVER_EXERCISED)]
+    return [note for note in run.notes if note.startswith(Outcome.NEVER_EXERCISED)]
 
 
 def failure_cause(run: RunSummary) -> str:
@@ -112,7 +113,7 @@ def failure_cause(run: RunSummary) -> str:
     entries = _by_importance(run)
     if run.unexpected == Outcome.VIOLATED:
         return ", ".join(one["name"] for one in entries if one["verdict"] == Outcome.VIOLATED and not one.get("known"))
-    reasons = [part["detail"] for part in run.details.get("parts", {}).values() if part["verdict"] == run.unexpected]
+    reasons = [part["detail"] for part in run.parts.values() if part["verdict"] == run.unexpected]
     if not reasons and run.unexpected != Outcome.ENVIRONMENT:
         reasons = [f"{one['name']}: {one['seen']}" for one in entries if one["verdict"] == Outcome.UNKNOWN]
     return "; ".join(reasons) or run.error.partition("\n")[0] or "the run did not finish"
@@ -147,7 +148,7 @@ def totals_line(runs: Sequence[RunSummary]) -> str:
 
 def never_exercised(runs: Sequence[RunSummary]) -> list[str]:
     """Returns the invariants that had nothing to check in any of the runs."""
-    each = [run.never_exercised for run in runs if run.details.get("invariants")]
+    each = [run.never_exercised for run in runs if run.invariants]
     return [name for name in each[0] if all(name in names for names in each)] if each else []
 
 
@@ -155,7 +156,7 @@ def batch_lines(runs: Sequence[RunSummary]) -> Iterator[str]:
     """Summarises several runs: invariants never exercised, expected failures that did not occur, and failure causes."""
     if names := never_exercised(runs):
         yield f"never exercised in any run: {', '.join(names)}"
-    for text, count in Counter(text for run in runs for text in run.details.get("did_not_come", ())).items():
+    for text, count in Counter(text for run in runs for text in run.missing_failures).items():
         yield f"{MISSING_FAILURE} in {count} of {len(runs)} runs: {text}"
     for group in failure_groups(runs):
         yield printable_lines(f"{group[0].unexpected} in {len(group)} of {len(runs)} runs: {failure_cause(group[0])}")

@@ -7,12 +7,10 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field, replace
-from typing import cast
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import untested_reason
-from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
@@ -113,7 +111,7 @@ class Hunt:
         self.simulated_us += run.simulated_us
         self.mutant_calls.update(run.mutant_calls)
         self.mutant_reached += any(run.mutant_calls.values())
-        if reason := untested_reason(cast(Verdicts, run.details)):
+        if run.details and (reason := untested_reason(run.details)):
             self.counts[NOTHING_TESTED] += 1
             first, count = self.untested.get(without_numbers(reason), (reason, 0))
             self.untested[without_numbers(reason)] = first, count + 1
@@ -169,6 +167,6 @@ def hunt(
 
 def fingerprint(run: RunSummary) -> str:
     """The results that two runs of one seed must share. If a plugin timed out, the details depend on the machine."""
-    timed_out = any(TIMED_OUT in str(entry["seen"]) for entry in run.details["invariants"])
-    keys = ("overall", *(() if timed_out else ("invariants", "elections", "recovery")))
-    return json.dumps([run.details[key] for key in keys], sort_keys=True)
+    if not run.details or any(TIMED_OUT in str(entry["seen"]) for entry in run.invariants):
+        return run.verdict
+    return json.dumps([run.verdict, run.invariants, run.details["elections"], run.details["recovery"]], sort_keys=True)

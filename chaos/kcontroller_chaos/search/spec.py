@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, fields, replace
 from functools import lru_cache
@@ -18,7 +18,8 @@ from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, draw
 from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.checking import InvariantEntry, Outcome
+from kcontroller_chaos.evaluation.documents import Part, Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.errors import ExitCode, UsageError
@@ -165,8 +166,8 @@ class RunSummary:
     """How long the run took, in real time."""
     directory: Path | None = None
     """The run directory, or None if the spec has `keep=False`."""
-    details: Mapping[str, Any] = field(default_factory=dict, repr=False)
-    """The contents of verdicts.json. Empty if the cluster failed before anything was violated."""
+    details: Verdicts | None = field(default=None, repr=False)
+    """The contents of verdicts.json. None if the cluster failed before anything was violated."""
     error: str = ""
     """The environment failure that stopped the run, if any."""
     output: str = field(default="", repr=False)
@@ -193,7 +194,7 @@ class RunSummary:
     @property
     def unexpected(self) -> Outcome:
         """The verdict without the `[[expected]]` failures."""
-        return Outcome(self.details.get("unexpected", self.verdict))
+        return Outcome(self.details.get("unexpected", self.verdict)) if self.details else self.verdict
 
     @property
     def exit_code(self) -> ExitCode:
@@ -203,17 +204,37 @@ class RunSummary:
     @property
     def expected(self) -> tuple[str, ...]:
         """The reason of each `[[expected]]` failure that occurred. Empty if anything else is wrong."""
-        return tuple(self.details.get("expected", ()))
+        return tuple(self.details.get("expected", ())) if self.details else ()
+
+    @property
+    def missing_failures(self) -> tuple[str, ...]:
+        """The `[[expected]]` failures that did not occur."""
+        return tuple(self.details.get("did_not_come", ())) if self.details else ()
+
+    @property
+    def invariants(self) -> Sequence[InvariantEntry]:
+        """The result of each invariant."""
+        return self.details.get("invariants", ()) if self.details else ()
+
+    @property
+    def parts(self) -> Mapping[str, Part]:
+        """The parts of the verdict by name, such as `injected` and `observed`."""
+        return self.details.get("parts", {}) if self.details else {}
+
+    @property
+    def notes(self) -> Sequence[str]:
+        """Remarks that do not affect the verdict."""
+        return self.details.get("notes", ()) if self.details else ()
 
     @property
     def violated(self) -> tuple[str, ...]:
         """The names of the violated invariants."""
-        return invariants_with(Outcome.VIOLATED, self.details)
+        return invariants_with(Outcome.VIOLATED, self.details or {})
 
     @property
     def never_exercised(self) -> tuple[str, ...]:
         """The names of the invariants that had nothing to check."""
-        return invariants_with(Outcome.NEVER_EXERCISED, self.details)
+        return invariants_with(Outcome.NEVER_EXERCISED, self.details or {})
 
 
 def invariants_with(verdict: Outcome, verdicts: Mapping[str, Any]) -> tuple[str, ...]:

@@ -8,6 +8,7 @@ worker's process group at once.
 from __future__ import annotations
 
 import gc
+import itertools
 import json
 import os
 import signal
@@ -24,6 +25,8 @@ from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 GC_THRESHOLDS = (20_000, 50, 1_000)
 """Simulations allocate many objects. With Python's default thresholds, collection takes about a seventh of the time."""
+COLLECT_EVERY = 20
+"""Runs between full collections. These thresholds alone would keep the cyclic garbage of finished runs for too long."""
 
 
 def main() -> int:
@@ -36,7 +39,7 @@ def main() -> int:
     threading.Thread(target=_read_requests, args=(stdin, requests), daemon=True).start()
     gc.freeze()
     gc.set_threshold(*GC_THRESHOLDS)
-    executor = InProcessExecutor()
+    executor, completed = InProcessExecutor(), itertools.count(1)
     try:
         while request := requests.get().strip():
             try:
@@ -45,6 +48,8 @@ def main() -> int:
             except (Exception, SystemExit) as error:  # noqa: BLE001 - the parent raises it
                 response = error_response(error)
             print(response, file=responses, flush=True)
+            if next(completed) % COLLECT_EVERY == 0:
+                gc.collect()
     except KeyboardInterrupt:
         return ExitCode.INTERRUPTED
     return ExitCode.OK

@@ -11,7 +11,7 @@ _VIOLATION_KEYS = ("name", "kind", "known", "expected", "seen", "where", "witnes
 
 
 def run_document(run: RunSummary) -> dict[str, Any]:
-    violated = [entry for entry in run.details.get("invariants", ()) if entry["verdict"] == Outcome.VIOLATED]
+    violated = [entry for entry in run.invariants if entry["verdict"] == Outcome.VIOLATED]
     return {
         "campaign": run.spec.campaign_name,
         "file": run.spec.file,
@@ -22,12 +22,12 @@ def run_document(run: RunSummary) -> dict[str, Any]:
         "status": run.exit_code,
         "seconds": round(run.seconds, 3),
         "error": run.error or None,
-        "parts": run.details.get("parts", {}),
-        "transactions": run.details.get("transactions"),
+        "parts": run.parts,
+        "transactions": run.details.get("transactions") if run.details else None,
         "violated": [{key: entry.get(key) for key in _VIOLATION_KEYS} for entry in violated],
         "never_exercised": run.never_exercised,
         "expected": run.expected,
-        "did_not_come": run.details.get("did_not_come", ()),
+        "did_not_come": run.missing_failures,
         "replay": describe.replay_command(run),
     }
 
