@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import ast
 import dataclasses
 import inspect
@@ -16,15 +15,11 @@ from pages import ROOT, blocks, section, sections
 
 import kcontroller_chaos
 import pytest_kcontroller
-from kcontroller_chaos.backends import BACKENDS, NAMES, with_capabilities
+from kcontroller_chaos.backends import BACKENDS, NAMES
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
-from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller import errors
 from pytest_kcontroller.cli import main
-from pytest_kcontroller.cli.environment import gc
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.nodes.kafka import RELEASE
@@ -35,7 +30,7 @@ from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
 from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
 from pytest_kcontroller.fixtures.cluster.net import Net
 from pytest_kcontroller.fixtures.options import OPTIONS, KcSettings
-from pytest_kcontroller.fixtures.proxy.zk_proxy import ProxySession, ZkProxy
+from pytest_kcontroller.fixtures.proxy.zk_proxy import ZkProxy
 from pytest_kcontroller.fixtures.zk.zookeeper import EXPIRE_MODES, TestZooKeeper
 from pytest_kcontroller.infra.jvm import java
 from pytest_kcontroller.stubs.requests import ReceivedRequest
@@ -52,20 +47,6 @@ def test_every_fault_has_its_section() -> None:
     assert titled(FAULTS) == list(CATALOGUE.kinds)
 
 
-@pytest.mark.parametrize("kind", CATALOGUE.kinds.values(), ids=CATALOGUE.kinds)
-def test_a_faults_section_names_its_modes_and_keys(kind: Kind) -> None:
-    text = section(FAULTS, f"`{kind.name}`")
-    for key in kind.keys:
-        assert f"| `{key.name}` |" in text
-        for choice in key.choices:
-            assert f"`{choice}`" in text
-    for mode in kind.modes:
-        assert f"| `{mode}`" in text
-    if kind.modes:
-        assert f"| `{kind.modes[0]}` (the default)" in text
-    assert f"| [`{kind.name}`](#{kind.name}) |" in FAULTS.read_text(), "the table at the top"
-
-
 def rows(text: str) -> dict[str, list[str]]:
     """The rows of the Markdown tables in `text`: first cell -> the other cells."""
     found = [[cell.strip() for cell in line[1:-1].split("|")] for line in text.splitlines() if line.startswith("| ")]
@@ -74,16 +55,6 @@ def rows(text: str) -> dict[str, list[str]]:
 
 def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", text)
-
-
-def test_the_faults_page_lists_the_backends_of_every_fault() -> None:
-    table = rows(section(FAULTS, "Backend support"))
-    listed = {name: quoted(backends) for names, (backends,) in table.items() for name in quoted(names)}
-    assert listed.keys() <= set(CATALOGUE.fault_names)
-    for kind in CATALOGUE.kinds.values():
-        for fault in kind.classes:
-            documented = listed.get(f"{kind.name}:{fault.mode}") or listed.get(kind.name) or list(NAMES)
-            assert documented == [backend.name for backend in with_capabilities(fault.needs)], (kind.name, fault.mode)
 
 
 def test_the_backends_page_compares_what_the_backends_declare() -> None:
@@ -169,26 +140,6 @@ def test_every_invariant_has_its_section() -> None:
     assert titled(INVARIANTS) == [one.name for one in CATALOGUE.invariants]
 
 
-@pytest.mark.parametrize("one", CATALOGUE.invariants, ids=lambda one: one.name)
-def test_invariant_section_quotes_its_rule(one: Invariant) -> None:
-    text = section(INVARIANTS, f"`{one.name}`")
-    assert f"*{one.kind.capitalize()}.* Expected: {one.expected}.\nSource: {one.source}." in text
-    assert f"| [`{one.name}`](#{one.name}) | {one.kind} |" in INVARIANTS.read_text(), "the table at the top"
-
-
-@pytest.mark.parametrize("option", OPTIONS, ids=lambda option: option.name)
-def test_the_fixtures_page_has_every_option(option: object) -> None:
-    text = FIXTURES.read_text().replace("\\|", "|")
-    assert f"`{option.flag}={option.metavar.replace('MODULES', 'MODULE')}`" in text  # type: ignore[attr-defined]
-
-
-def test_fixtures_page_lists_every_exception() -> None:
-    named = re.findall(r"(?m)^\| `(\w+)` \|", section(FIXTURES, "What can be raised"))
-    assert named == [
-        name for name, kind in vars(errors).items() if inspect.isclass(kind) and issubclass(kind, Exception)
-    ]
-
-
 def test_warnings_can_be_imported_from_the_documented_module() -> None:
     """Users name them in `filterwarnings`."""
     others = [path for path in (ROOT / "pytest_kcontroller").rglob("*.py") if path.name != "errors.py"]
@@ -225,12 +176,9 @@ def test_fixtures_page_explains_where_java_and_zookeeper_come_from(monkeypatch: 
 
 def test_proxy_page_lists_every_member() -> None:
     text = (ROOT / "docs/zk-proxy.md").read_text()
-    for kind in (ZkProxy, ProxySession):
-        for name, _ in inspect.getmembers(
-            kind, lambda member: inspect.isroutine(member) or inspect.isdatadescriptor(member)
-        ):
-            if not name.startswith("_") and name != "close":
-                assert f"`{name}`" in text or f"`{name}(" in text, name
+    for name in dir(ZkProxy):
+        if not name.startswith("_") and name != "close":
+            assert f"`{name}`" in text or f"`{name}(" in text, name
 
 
 def test_stub_brokers_page_lists_every_member() -> None:
@@ -286,25 +234,10 @@ def test_the_formats_page_has_every_key_of_a_run(tmp_path: Path) -> None:
     assert sorted(keys_of(block)) == sorted(json.loads(run.read_text()))
 
 
-def test_plugins_page_lists_every_attribute_of_fault() -> None:
-    text = section(ROOT / "docs/extending.md", "A fault")
-    listed = [name for name, kind in inspect.get_annotations(Fault).items() if kind.startswith("ClassVar")]
-    assert len(listed) > 10
-    assert [name for name in listed if f"`{name}`" not in text] == []
-
-
 def test_the_options_are_fields_of_the_settings() -> None:
     plurals = {"plugin": "plugins"}
     listed = {plurals.get(option.name, option.name.replace("-", "_")) for option in OPTIONS}
     assert {field.name for field in dataclasses.fields(KcSettings)} == listed | {"campaigns", "rootpath"}
-
-
-def test_cli_page_lists_every_option_of_gc() -> None:
-    parser = argparse.ArgumentParser()
-    gc.add_arguments(parser)
-    text = section(ROOT / "docs/cli.md", "`gc`")
-    own = parser._option_string_actions.keys() - {"-h", "--help", "--json"}
-    assert {option for option in own if option not in text} == set()
 
 
 def test_the_architecture_names_seven_files_to_read() -> None:

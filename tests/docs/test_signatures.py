@@ -1,4 +1,4 @@
-"""The signatures in the docs' tables match the code: parameter names, order and keyword-only parameters."""
+"""The signatures in handwritten tables match the code: parameter names, order and keyword-only parameters."""
 
 from __future__ import annotations
 
@@ -11,28 +11,16 @@ import pytest
 from pages import ROOT
 
 from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
-from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubs
-from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
-from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
-from pytest_kcontroller.fixtures.cluster.net import Net
-from pytest_kcontroller.fixtures.proxy.zk_proxy import ZkProxy
-from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 
-CALLED = {
-    "fixtures": (KCluster, Net, TestZooKeeper),
-    "kafka-releases": (KafkaRelease, ReleaseBroker),
-    "stub-brokers": (KStub, KStubs),
-    "your-service": (KSystem, Net),
-    "zk-proxy": (ZkProxy,),
-}
+CALLED = {"kafka-releases": (KafkaRelease, ReleaseBroker)}
 POSITIONAL = Parameter.POSITIONAL_OR_KEYWORD
 
 
 def signatures(page: str) -> Iterator[tuple[str, str, inspect.Signature]]:
-    """Yields each signature's text, name and parsed form. Example calls such as `net.cut(0, 1)` are skipped."""
+    """Yields each signature's text, name and parsed form. Example calls are skipped."""
     rows = re.findall(r"^\| (`.*?`) \|", (ROOT / f"docs/{page}.md").read_text(), re.MULTILINE)
     for row in rows:
-        for written, name, arguments in re.findall(r"`((?:net\.|stubs\.)?(\w+)\((.*?)\))`", row):
+        for written, name, arguments in re.findall(r"`((\w+)\((.*?)\))`", row):
             try:
                 yield written, name, inspect.signature(eval(f"lambda self, {arguments}: None"))
             except SyntaxError:

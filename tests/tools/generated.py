@@ -29,7 +29,7 @@ from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.wire.generate.modules import modules
 from pytest_kcontroller.wire.generate.schema import load_schemas
 from pytest_kcontroller.wire.messages import APIS
-from tests.tools import controller_tables, fault_table, fidelity_tables
+from tests.tools import controller_tables, fault_table, fidelity_tables, reference_tables
 
 ROOT = Path(__file__).parents[2]
 
@@ -100,12 +100,6 @@ def _campaign_schema() -> str:
     return _json(reference.json_schema(load_catalogue(installed=False)))
 
 
-def _fault_keys() -> Iterator[Generated]:
-    for kind in load_catalogue(installed=False).kinds.values():
-        if kind.keys:
-            yield Generated("docs/faults.md", partial(reference.parameters_table, kind), part=f"keys-of-{kind.name}")
-
-
 def _served_versions() -> str:
     """What a node serves, as ApiVersions says it."""
     lines = ["| request | key | versions | answered by |", "|---|---|---|---|"]
@@ -128,7 +122,7 @@ FILES = (
     Generated("docs/clients.md", _served_versions, part="versions"),
     Generated("docs/kafka-settings.md", kafka_config.docs_table, part="kafka-settings"),
     Generated("docs/kafka-releases.md", releases.docs_table, part="releases"),
-    *_fault_keys(),
+    *(Generated(f"docs/{page}.md", text, part) for page, part, text in reference_tables.parts()),
     Generated("docs/performance.md", fault_table.table, part="faults-seen"),
     Generated("docs/controller.md", controller_tables.events_table, part="controller-events"),
     Generated("docs/controller.md", controller_tables.partition_machine, part="partition-machine"),

@@ -1,0 +1,211 @@
+"""Tables of the reference pages, built from docstrings, help texts and the catalogue. generated.py writes them."""
+
+from __future__ import annotations
+
+import argparse
+import inspect
+import re
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+
+from kcontroller_chaos.backends import NAMES, with_capabilities
+from kcontroller_chaos.campaign.reference import parameters_table
+from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.catalogue.kind import Kind
+from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller import Chaos, KCluster, KHistory, KStub, KStubs, KSystem, TestZooKeeper, ZkProxy, cli, errors
+from pytest_kcontroller.fixtures.cluster.chaos import InjectedFault
+from pytest_kcontroller.fixtures.cluster.net import Net
+from pytest_kcontroller.fixtures.options import OPTIONS
+
+MAX_HELP = 160
+"""A table shows only the first clause of a longer help text."""
+COMMANDS = ("up", "campaign run", "hunt", "replay", "shrink", "report", "run-selector", "node", "gc")
+MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
+    ("fixtures", "inspect"): [
+        (KCluster, "", "controller controller_epoch nodes describe bootstrap_servers zk zookeeper session_timeout_ms"),
+        (KCluster, "", "metrics history directory"),
+        (Net, "net.", "cut_off is_whole is_cut is_slow"),
+    ],
+    ("fixtures", "topics"): [
+        (KCluster, "", "create_topic add_partitions delete_topic reassign cancel_reassignment elect_preferred"),
+        (KCluster, "", "elect_unclean set_config"),
+    ],
+    ("fixtures", "break"): [
+        (KCluster, "", "kill stop restart pause resume add_node expire_session"),
+        (Net, "net.", "cut slow reset heal"),
+        (KCluster, "", "restore"),
+    ],
+    ("fixtures", "wait"): [
+        (KCluster, "", "wait_for_controller wait_until_online wait_until_known wait_until_converged check last_moments")
+    ],
+    ("fixtures", "chaos"): [
+        (Chaos, "chaos.", "inject fault heal_all"),
+        (InjectedFault, "fault.", "observed heal"),
+        (KHistory, "khistory.", "of rows events"),
+    ],
+    ("fixtures", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
+    ("fixtures", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
+    ("zk-proxy", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
+    ("stub-brokers", "inspect"): [
+        (KStub, "", "requests metadata live_brokers replicas rejected id address epoch registered"),
+        (KStub, "", "wait_for wait_for_leader"),
+        (KStubs, "stubs.", "wait_until_quiet"),
+    ],
+    ("stub-brokers", "respond"): [(KStub, "", "reject delay hold hang_up respond_normally")],
+    ("stub-brokers", "act"): [(KStub, "", "stop start restart bounce controlled_shutdown alter_partition")],
+    ("your-service", "system"): [
+        (KSystem, "", "nodes running address owner wait_for_owner messages wait_for_message kill stop restart pause"),
+        (KSystem, "", "resume expire_session add_node wait_until_ready check zk zookeeper session_timeout_ms history"),
+        (KSystem, "", "directory"),
+    ],
+}
+"""Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""
+
+
+def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
+    """Yields the page name, the part name and the text function of each generated part."""
+    for (page, name), groups in MEMBERS.items():
+        yield page, f"members-{name}", partial(_members, groups)
+    yield "fixtures", "options", _pytest_options
+    yield "fixtures", "exceptions", _exceptions
+    for command in COMMANDS:
+        yield "cli", f"options-of-{command.replace(' ', '-')}", partial(_command_options, command)
+    catalogue = load_catalogue(installed=False)
+    kinds = list(catalogue.kinds.values())
+    yield "faults", "index", partial(_fault_index, kinds)
+    yield "faults", "backends", partial(_fault_backends, kinds)
+    for kind in kinds:
+        yield "faults", f"fault-{kind.name}", partial(_fault, kind)
+    yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
+    for invariant in catalogue.invariants:
+        yield "invariants", f"rule-{invariant.name}", partial(_rule, invariant)
+
+
+def _table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
+    header, *body = (f"| {' | '.join(cells)} |" for cells in (titles, *rows))
+    return "\n".join([header, "|---" * len(titles) + "|", *body])
+
+
+def _code(names: Iterable[str]) -> str:
+    return ", ".join(f"`{name}`" for name in names)
+
+
+def _first_sentence(text: str | None) -> str:
+    assert text, "a table needs a docstring"
+    paragraph = " ".join(text.partition("\n\n")[0].split())
+    return _with_links(re.split(r"(?<=[^.]\.) ", paragraph)[0].removesuffix("."))
+
+
+def _with_links(text: str) -> str:
+    return re.sub(r"docs/([\w-]+)\.md", r"[\1](\1.md)", text)
+
+
+def _members(groups: Iterable[tuple[type, str, str]]) -> str:
+    rows = [_member(owner, prefix, name) for owner, prefix, names in groups for name in names.split()]
+    return _table(("Member", "Description"), rows)
+
+
+def _member(owner: type, prefix: str, name: str) -> tuple[str, str]:
+    member = getattr(owner, name)
+    module = owner.__module__ if owner in (Net, InjectedFault) else "pytest_kcontroller"
+    link = f"[`{prefix}{name}{_parameters(member)}`](api/fixtures.md#{module}.{owner.__name__}.{name})"
+    return link, _first_sentence(inspect.getdoc(member))
+
+
+def _parameters(member: object) -> str:
+    """Returns a method's parameters with their defaults, without `self` and annotations. A property has none."""
+    if not callable(member):
+        return ""
+    _, *parameters = inspect.signature(member).parameters.values()
+    text = str(inspect.Signature([parameter.replace(annotation=parameter.empty) for parameter in parameters]))
+    return re.sub(r"\.0\b", "", text).replace("'", '"')
+
+
+def _exceptions() -> str:
+    classes = [value for value in vars(errors).values() if inspect.isclass(value) and issubclass(value, Exception)]
+    rows = [
+        (
+            f"[`{cls.__name__}`](api/fixtures.md#{errors.__name__}.{cls.__name__})",
+            _code(base.__name__ for base in cls.__bases__),
+            _first_sentence(cls.__doc__),
+        )
+        for cls in classes
+    ]
+    return _table(("Class", "Base", "Description"), rows)
+
+
+def _option(flags: str, separator: str, values: Sequence[str], help: str, default: str = "") -> tuple[str, str, str]:
+    """Returns an option's row. `values` is its placeholder, or its alternatives. A default in `help` wins."""
+    if help.count("default: ") == 1 and (found := re.search(r" \((?:[^()]*; )?default: (.*)\)$", help)):
+        help, default = help[: found.start()], found[1]
+    if len(help) > MAX_HELP:
+        help = help.partition("; ")[0]
+    if len(values) > 1:
+        help += f" ({_code(values)})"
+    usage = f"{flags}{separator}{values[0]}" if len(values) == 1 else flags
+    default = f"`{default}`" if re.fullmatch(r"[^ $]+", default) else default
+    default, help = (re.sub(r"\$([A-Z_]+)", r"`\1`", text) for text in (default, help))
+    return f"`{usage}`", default, _with_links(help[0].upper() + help[1:])
+
+
+def _pytest_options() -> str:
+    rows = [_option(option.flag, "=", option.metavar.split("|"), option.help) for option in OPTIONS]
+    return _table(("Option", "Default", "Description"), rows)
+
+
+def _command_options(command: str) -> str:
+    parser = cli._parser(cli._commands())
+    for word in command.split():
+        (commands,) = (action for action in parser._actions if isinstance(action, argparse._SubParsersAction))
+        parser = commands.choices[word]
+    rows = []
+    for action in parser._actions:
+        if action.option_strings and action.dest not in ("help", "json"):
+            values = [] if action.nargs == 0 else list(action.choices or [str(action.metavar or action.dest.upper())])
+            flags, help = ", ".join(action.option_strings), str(action.help) % vars(action)
+            rows.append(_option(flags, " ", values, help, str(action.default or "")))
+    return _table(("Option", "Default", "Description"), rows)
+
+
+def _fault_index(kinds: Iterable[Kind]) -> str:
+    """Lists each fault with the main clause of its summary."""
+    aside = re.compile(r"[;:] |, (?:so|like|as|while|until|even) ")
+    rows = [(f"[`{kind.name}`](#{kind.name})", aside.split(_first_sentence(kind.summary))[0]) for kind in kinds]
+    return _table(("Fault", "Effect"), rows)
+
+
+def _fault_backends(kinds: Iterable[Kind]) -> str:
+    faults: dict[tuple[str, ...], list[str]] = {}
+    for kind in kinds:
+        supported = {fault.mode: tuple(one.name for one in with_capabilities(fault.needs)) for fault in kind.classes}
+        if len(set(supported.values())) == 1:
+            supported = {None: supported[kind.classes[0].mode]}
+        for mode, backends in supported.items():
+            if backends != tuple(NAMES):
+                faults.setdefault(backends, []).append(f"{kind.name}:{mode}" if mode else kind.name)
+    return _table(("Faults", "Backends"), [(_code(names), _code(backends)) for backends, names in faults.items()])
+
+
+def _fault(kind: Kind) -> str:
+    """Returns a fault's summary, modes and keys."""
+    sections = [kind.summary]
+    if kind.modes:
+        rows = []
+        for fault in kind.classes:
+            notes = ["default"] if fault is kind.classes[0] else []
+            notes += [f"alias `{alias}`" for alias in fault.mode_aliases]
+            name = f"`{fault.mode}` ({'; '.join(notes)})" if notes else f"`{fault.mode}`"
+            rows.append((name, kind.mode_help[str(fault.mode)].removesuffix(".")))
+        sections.append(_table(("Mode", "Description"), rows))
+    if kind.keys:
+        sections.append(parameters_table(kind))
+    return "\n\n".join(sections)
+
+
+def _invariant_index(invariants: Iterable[Invariant]) -> str:
+    return _table(("Invariant", "Kind"), [(f"[`{one.name}`](#{one.name})", one.kind) for one in invariants])
+
+
+def _rule(invariant: Invariant) -> str:
+    return f"*{invariant.kind.capitalize()}.* Expected: {invariant.expected}.\nSource: {invariant.source}."
