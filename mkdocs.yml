@@ -31,7 +31,7 @@ extra_css:
 
 hooks:
   - docs/site_hooks.py
-exclude_docs: "*.py"
+exclude_docs: /*.py
 
 plugins:
   - search
@@ -52,6 +52,7 @@ plugins:
             show_root_heading: true
             show_signature_annotations: true
             show_source: false
+            signature_crossrefs: true
 
 markdown_extensions:
   - admonition

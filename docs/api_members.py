@@ -33,7 +33,8 @@ class ForReaders(griffe.Extension):
 
     def on_attribute(self, *, attr: griffe.Attribute, **_: Any) -> None:
         """Hides a value that is an expression of the constructor, or a dataclass's `field(...)`."""
-        if attr.labels == {"instance-attribute"} or str(attr.value).startswith("field("):
+        is_field = attr.parent is not None and "dataclass" in attr.parent.labels
+        if str(attr.value).startswith("field(") if is_field else attr.labels == {"instance-attribute"}:
             attr.value = None
 
     def on_function(self, *, func: griffe.Function, **_: Any) -> None:

@@ -12,6 +12,7 @@ _TABLE = re.compile(r"<table>.*?</table>", re.DOTALL)
 _HEAD = re.compile(r"<th[^>]*>(.*?)</th>", re.DOTALL)
 _ROW = re.compile(r"<tr>.*?</tr>", re.DOTALL)
 _CODE = re.compile(r"<code>.*?</code>", re.DOTALL)
+_SHORT_KEY = re.compile(r"(?<=<tr>\n<td>)<code>(?=\w{1,16}</code></td>)")
 _TAG = re.compile(r"<[^>]*>")
 
 
@@ -22,6 +23,7 @@ def on_page_content(html: str, **_: object) -> str:
 
 def _labelled(table: str) -> str:
     heads = [_TAG.sub("", head).strip().replace('"', "&quot;") for head in _HEAD.findall(table)]
+    table = _SHORT_KEY.sub('<code style="white-space: nowrap">', table)  # or a long description squeezes the column
     return _CODE.sub(lambda code: _breakable(code.group()), _ROW.sub(lambda row: _cells(row.group(), heads), table))
 
 
