@@ -13,16 +13,14 @@ from pathlib import Path
 import pytest
 from pages import ROOT, blocks, section, sections
 
-import kcontroller_chaos
-import pytest_kcontroller
 from kcontroller_chaos.backends import BACKENDS, NAMES
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.kind import Kind
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.nodes.kafka import RELEASE
+from pytest_kcontroller.compat import aliases
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
 from pytest_kcontroller.fixtures.brokers.stub_brokers import KStub, KStubs
@@ -51,6 +49,11 @@ def rows(text: str) -> dict[str, list[str]]:
     """The rows of the Markdown tables in `text`: first cell -> the other cells."""
     found = [[cell.strip() for cell in line[1:-1].split("|")] for line in text.splitlines() if line.startswith("| ")]
     return {first: others for first, *others in found}
+
+
+def is_current(kind: type, name: str) -> bool:
+    """True for a public member that is not the alias of a renamed one."""
+    return not name.startswith("_") and f"{kind.__name__}.{name}" not in aliases.ATTRIBUTES
 
 
 def quoted(text: str) -> list[str]:
@@ -155,12 +158,12 @@ def test_warnings_can_be_imported_from_the_documented_module() -> None:
         ("your-service", "", KSystem),
     ],
 )
-def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: Kind) -> None:
+def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: type) -> None:
     text = (ROOT / f"docs/{page}.md").read_text()
     of_the_fixture_itself = {"start", "begin_test", "close", "check_zookeeper"}
     of_the_fixture_itself |= {"heal_faults", "last_moments", "cut_links", "heal_links"}
     for name, _ in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or isinstance(member, property)):
-        if not name.startswith("_") and name not in of_the_fixture_itself:
+        if is_current(kind, name) and name not in of_the_fixture_itself:
             assert re.search(rf"`{prefix}{name}\b", text), name
 
 
@@ -185,7 +188,7 @@ def test_stub_brokers_page_lists_every_member() -> None:
     text = (ROOT / "docs/stub-brokers.md").read_text()
     for kind in (KStub, KStubs, ReceivedRequest):
         for name, member in inspect.getmembers(kind):
-            if not name.startswith("_") and name not in {*dir(Mapping), "topic_ids"} and not inspect.isclass(member):
+            if is_current(kind, name) and name not in {*dir(Mapping), "topic_ids"} and not inspect.isclass(member):
                 assert re.search(rf"`(\w+\.)?{name}\b", text), name
 
 
@@ -288,8 +291,10 @@ def imported() -> set[str]:
 
 
 def test_examples_import_only_public_modules() -> None:
-    listed = re.findall(r"^    ([\w.]+) ", pytest_kcontroller.__doc__ or "", re.MULTILINE)
-    listed += [f"kcontroller_chaos.{name}" for name in re.findall(r"`(\w+)`", kcontroller_chaos.__doc__ or "")]
+    listed: list[str] = []
+    for cell in rows(section(ROOT / "docs/compatibility.md", "The public surface")):
+        for name in quoted(cell):  # `.feed` is a sibling of the module before it
+            listed.append(listed[-1].rpartition(".")[0] + name if name.startswith(".") else name)
     assert [
         name for name in imported() if name not in listed and not name.startswith("pytest_kcontroller.model.")
     ] == []
