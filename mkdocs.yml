@@ -31,7 +31,7 @@ extra_css:
 
 hooks:
   - docs/site_hooks.py
-exclude_docs: /*.py
+exclude_docs: site_hooks.py
 
 plugins:
   - search
@@ -42,7 +42,7 @@ plugins:
           paths: [., chaos]
           options:
             allow_inspection: false # read the source; the docs environment does not install the package
-            extensions: [dataclasses, "docs/api_members.py:ForReaders"] # in this order
+            extensions: [dataclasses, "docs/site_hooks.py:ForReaders"] # in this order
             filters: ["!^_", "^__call__$", "!^([PRT]|T_co)$"] # no private names or type variables
             members_order: source
             merge_init_into_class: true

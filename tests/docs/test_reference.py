@@ -287,7 +287,9 @@ def imported() -> set[str]:
     """The project's modules that the examples import."""
     trees = [ast.parse(block.text) for block in blocks() if block.language == "python"]
     froms = [node for tree in trees for node in ast.walk(tree) if isinstance(node, ast.ImportFrom)]
-    return {node.module for node in froms if node.module and node.module.startswith(("pytest_kc", "kcontroller_"))}
+    modules = {node.module for node in froms if node.module and node.module.startswith(("pytest_kc", "kcontroller_"))}
+    names = [alias.name for node in froms if node.module == "kcontroller_chaos" for alias in node.names]
+    return (modules - {"kcontroller_chaos"}) | {f"kcontroller_chaos.{name}" for name in names}
 
 
 def test_examples_import_only_public_modules() -> None:
