@@ -61,6 +61,7 @@ class Options:
     zookeeper_image: str | None = None
     """If set, ZooKeeper runs in a container from this image."""
     backend: str = backends.DEFAULT
+    """The name of the backend (docs/backends.md)."""
 
     def noop_in(self, campaign: Campaign) -> str | None:
         """Returns `noop_fault` with former fault names translated to those that this campaign uses."""
