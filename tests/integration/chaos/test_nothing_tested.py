@@ -57,7 +57,7 @@ NOTHING = head(1)
         (NO_TIME, ["the generator had no time for a fault: its first action comes 4 to 5 s after the start"]),
         (
             REJECTED,
-            ["operations 0 of 2", "0 of 2 operations succeeded; 2 rejected: ", "the topic 'orders' already exists"],
+            ["0 of 2 operations succeeded; 2 rejected: ", "the topic 'orders' already exists"],
         ),
         (NOTHING, ["the campaign has no faults and no operations"]),
     ],
@@ -75,7 +75,7 @@ def test_rejected_operations_are_reported_in_a_passing_run(tmp_path: Path) -> No
     (tmp_path / "c.toml").write_text(REJECTED + f'{CREATE}at_s = 4\ntopic = "small"\n')
     status, output = run(tmp_path)
     assert status == 0, output
-    assert "held" in output and "operations 1 of 3" in output
+    assert "held" in output and "1 of 3 operations succeeded" in output
     assert "operations: 2 rejected: " in output
     (history,) = tmp_path.glob("runs/c/*/history/engine.jsonl")
     assert history.read_text().count('"kind":"admin.fail"') == 2

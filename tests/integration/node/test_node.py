@@ -94,7 +94,7 @@ async def world(directory: Path) -> AsyncIterator[World]:
             yield env
         finally:
             for node in env.nodes.values():
-                await node.end(scaled(5))
+                await node.shut_down(scaled(5))
             await admin.close()
     finally:
         await zookeeper.stop()
