@@ -209,7 +209,7 @@ class OpenConnection(Protocol):
     upstream: Channel
     downstream: Channel
 
-    def abort(self, why: str) -> None:
+    def abort(self, reason: str) -> None:
         """Closes both ends at once."""
         ...
 

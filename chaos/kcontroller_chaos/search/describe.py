@@ -71,7 +71,7 @@ def _by_importance(run: RunSummary) -> list[InvariantEntry]:
 def _invariant_lines(run: RunSummary) -> Iterator[str]:
     for entry in _by_importance(run):
         if entry["verdict"] == Outcome.VIOLATED:
-            known = f" (known: {entry['known']})" if entry.get("known") else ""
+            known = f" (known: {reason})" if (reason := entry.get("known")) else ""
             yield f"{entry['name']}{known}: {entry['seen']} ({entry['where']}); expected {entry['expected']}"
             if entry["witness"]:
                 yield f"witness: {format_value(entry['witness'])}"
