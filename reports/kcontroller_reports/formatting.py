@@ -44,7 +44,7 @@ def run_time(us: int | None) -> str:
     return "" if us is None else f"{us / 1_000_000:.3f} s"
 
 
-def as_sentence(text: str) -> str:
+def capitalize_first(text: str) -> str:
     """Capitalises the first letter only, so that names keep their case."""
     return f"{text[:1].upper()}{text[1:]}"
 

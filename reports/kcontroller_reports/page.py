@@ -17,7 +17,7 @@ from markupsafe import Markup
 from kcontroller_reports.descriptions import describe, descriptions
 from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
 from kcontroller_reports.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
-from kcontroller_reports.formatting import as_sentence, milliseconds, pluralize, run_time, seconds, shorten
+from kcontroller_reports.formatting import capitalize_first, milliseconds, pluralize, run_time, seconds, shorten
 from kcontroller_reports.overview import RECOVERY_ENDS, Overview, RecoveryLines
 from kcontroller_reports.plots import nearest_rank, recovery_svg
 from kcontroller_reports.run_details import SHOWN_FAILING_RUNS, build_run_details
@@ -73,7 +73,7 @@ def page_html(summary: Summary, overview: Overview) -> str:
         "svg": Markup,
         "shorten": shorten,
     }
-    environment.filters["sentence"] = as_sentence
+    environment.filters["sentence"] = capitalize_first
     return environment.get_template("report.html.j2").render(
         title=f"{overview.title}: " + ", ".join(text for _, text in overview.verdicts),
         overview=overview,

@@ -86,7 +86,7 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
         actions.append(action)
 
 
-def no_room(campaign: Campaign, actions: Sequence[Action]) -> str:
+def no_fault_reason(campaign: Campaign, actions: Sequence[Action]) -> str:
     """Returns why the generator produced no fault for this seed, or "" if it did or the campaign has no generator."""
     generated = [action for action in actions if action.stream.startswith(STREAM)]
     if (spec := campaign.generator) is None or any(action.what == FAULT for action in generated):

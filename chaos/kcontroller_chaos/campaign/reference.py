@@ -10,7 +10,7 @@ from kcontroller_chaos.campaign.keys import Section, sections
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import keys_of
 from kcontroller_chaos.catalogue.invariants import keys_of as invariants_of
-from kcontroller_chaos.catalogue.key import REQUIRED, Key, typed
+from kcontroller_chaos.catalogue.key import REQUIRED, Key, format_literal
 from kcontroller_chaos.catalogue.kind import Kind, docstring_summary
 from kcontroller_chaos.znode_invariants import KINDS
 
@@ -117,7 +117,9 @@ def _table(keys: Sequence[Key]) -> list[str]:
 
 
 def _row(key: Key) -> str:
-    default = "required" if key.default is REQUIRED else "" if key.default is None else f"`{typed(key.default)}`"
+    default = (
+        "required" if key.default is REQUIRED else "" if key.default is None else f"`{format_literal(key.default)}`"
+    )
     choices = f" (one of {', '.join(f'`{choice}`' for choice in key.choices)})" if key.choices else ""
     kind = f"{key.type}, {key.unit}" if key.unit else key.type
     return f"| `{key.name}` | {kind} | {default} | {key.help}{choices} |"

@@ -12,7 +12,7 @@ from typing import Any
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.generator import generate, no_room
+from kcontroller_chaos.campaign.generator import generate, no_fault_reason
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
 from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec
 from kcontroller_chaos.history.schedule_file import read_actions
@@ -75,7 +75,7 @@ class Schedule:
         return cls(seed, tuple(actions), campaign.topics, no_room, follows(campaign), during(campaign))
 
 
-def draw(campaign: Campaign, seed: int) -> Schedule:
+def build_schedule(campaign: Campaign, seed: int) -> Schedule:
     """Returns the schedule of this campaign for one seed."""
     rng = NamedRng(seed)
     actions = _workload(campaign.workload, rng)
@@ -85,7 +85,12 @@ def draw(campaign: Campaign, seed: int) -> Schedule:
     timed = sorted((action for action in actions if action.at_us is not None), key=_time)
     untimed = (action for action in actions if action.at_us is None)
     return Schedule(
-        seed, (*timed, *untimed), campaign.topics, no_room(campaign, actions), follows(campaign), during(campaign)
+        seed,
+        (*timed, *untimed),
+        campaign.topics,
+        no_fault_reason(campaign, actions),
+        follows(campaign),
+        during(campaign),
     )
 
 

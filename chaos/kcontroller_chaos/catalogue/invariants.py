@@ -28,13 +28,13 @@ def invariants_of(kind: str, arguments: Mapping[str, Any]) -> tuple[ZnodeInvaria
     return invariants
 
 
-def facts_of(invariants: Iterable[ZnodeInvariant]) -> list[dict[str, Any]]:
+def to_entries(invariants: Iterable[ZnodeInvariant]) -> list[dict[str, Any]]:
     """Returns the `kind` and parameters of each entry, for run.json."""
     kinds = {classes[0]: kind for kind, classes in KINDS.items()}
     return [{KIND: kinds[type(one)], **one.parameters} for one in invariants if type(one) in kinds]
 
 
-def from_facts(facts: Iterable[Mapping[str, Any]]) -> tuple[ZnodeInvariant, ...]:
+def from_entries(facts: Iterable[Mapping[str, Any]]) -> tuple[ZnodeInvariant, ...]:
     """Rebuilds a run's invariants from its run.json. Raises InvalidKeyError."""
     invariants: list[ZnodeInvariant] = []
     for one in facts:

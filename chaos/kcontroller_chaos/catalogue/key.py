@@ -72,7 +72,7 @@ class Key:
             invalid or (isinstance(value, bool) and self.type != "boolean") or isinstance(value, datetime.datetime)
         )
         if invalid or not isinstance(value, _TYPES[self.type]):
-            return f"{shown(value)} is not {_TYPE_NAMES[self.type]}", self.help
+            return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
         if self.type == "nodes" and isinstance(value, list):
@@ -89,20 +89,22 @@ class Key:
         unit = f" {self.unit}" if self.unit else ""
         maximum = MAX_NUMBER if self.maximum is None else self.maximum
         if self.minimum is not None and value < self.minimum:
-            return f"{shown(value)} is less than {self.minimum:g}{unit}", self.help
+            return f"{short_repr(value)} is less than {self.minimum:g}{unit}", self.help
         if not value <= maximum:  # also true for NaN
-            return f"{shown(value)} is not a number up to {maximum:,}{unit}", self.help
+            return f"{short_repr(value)} is not a number up to {maximum:,}{unit}", self.help
         return None
 
     def _check_nodes(self, value: list[Any]) -> tuple[str, str] | None:
         invalid = next((item for item in value if type(item) is not int or item < 0), None)
-        return None if invalid is None else (f"{shown(invalid)} in {shown(value)} is not a node id", self.help)
+        return (
+            None if invalid is None else (f"{short_repr(invalid)} in {short_repr(value)} is not a node id", self.help)
+        )
 
     def _check_range(self, value: list[Any]) -> tuple[str, str] | None:
         numbers = [item for item in value if isinstance(item, int | float) and not isinstance(item, bool)]
         if len(numbers) != 2 or len(value) != 2 or not (self.minimum or 0) <= numbers[0] <= numbers[1]:
             minimum = f"{self.minimum or 0:g}"
-            what = f"{shown(value)} is not a range: expected [min, max] with {minimum} <= min <= max"
+            what = f"{short_repr(value)} is not a range: expected [min, max] with {minimum} <= min <= max"
             return what, self.help
         return self._check_number(numbers[0]) or self._check_number(numbers[1])
 
@@ -159,7 +161,7 @@ def _merged(by_owner: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
     same_default = keys[0].default is not REQUIRED and all(key.default == keys[0].default for key in keys)
     owners_by_help: dict[str, list[str]] = {}
     for owner, key in by_owner.items():
-        default = "required" if key.default is REQUIRED else f"default {typed(key.default)}"
+        default = "required" if key.default is REQUIRED else f"default {format_literal(key.default)}"
         owners_by_help.setdefault(key.help if same_default else f"{key.help} ({default})", []).append(owner)
     plain = unless_alike and len(owners_by_help) == 1
     minimum = [key.minimum for key in keys if key.minimum is not None]
@@ -177,12 +179,12 @@ def _merged(by_owner: Mapping[str, Key], word: str, unless_alike: bool) -> Key:
     )
 
 
-def typed(value: object) -> str:
+def format_literal(value: object) -> str:
     """Formats a value as in a campaign file."""
     return json.dumps(value)
 
 
-def shown(value: object) -> str:
+def short_repr(value: object) -> str:
     """Returns the repr of a value, truncated if it is long."""
     text = repr(value)
     return text if len(text) <= MAX_REPR else f"{text[:MAX_REPR]}..."

@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.invariants import from_facts
+from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import (
     OK,
@@ -53,7 +53,7 @@ def evaluate_run(run: Path, invariants: Sequence[Invariant] | None = None) -> Ve
     run_json = directory.read_run()
     if invariants is None:
         available = load_catalogue(run_json.get("plugins", ())).invariants
-        invariants = select_recorded(directory, (*available, *from_facts(run_json.get("invariants", ()))))
+        invariants = select_recorded(directory, (*available, *from_entries(run_json.get("invariants", ()))))
     invariants = for_run(invariants, program=bool(run_json.get("system")))
     plan = Plan.of(_read_schedule(directory.schedule), run_json)
     verdicts = evaluate_history(history, plan, invariants, run=run_json)
@@ -148,7 +148,7 @@ def evaluate_history(
 def _requested_invariants(run: Mapping[str, Any]) -> list[list[str]]:
     """Returns the invariant names of each `[[invariants]]` entry. Only a user's program prints leadership claims."""
     return [
-        [one.name for one in from_facts([entry]) if run.get("system") or not isinstance(one, OneClaimant)]
+        [one.name for one in from_entries([entry]) if run.get("system") or not isinstance(one, OneClaimant)]
         for entry in run.get("invariants", ())
     ]
 

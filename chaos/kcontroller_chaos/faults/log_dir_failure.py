@@ -65,7 +65,7 @@ at_s = 2
         """Stores in `on.kept` the directory's name and whether it was the last live one."""
         disks, count = on.cluster.capability(DISKS), on.cluster.log_dirs
         if self.directory >= count:
-            raise EnvironmentFailure(f"node {on.node} has log_dirs = {count}, numbered from 0")
+            raise EnvironmentFailure(f"node {on.node} has no such log directory: it has {count}, numbered from 0")
         if not on.cluster.has(REPORTS) and (other := _unobserved(on)) is not None:
             raise EnvironmentFailure(
                 f"node {on.node} has not yet reported the log directory failure from {other}, and its reports do not "
@@ -106,7 +106,7 @@ at_s = 2
 
     async def verify_active(self, on: Injection) -> None:
         if on.cluster.log_dirs > 1 and on.kept and on.kept[0] in on.cluster.capability(DISKS).log_dirs_of(on.node):
-            raise EnvironmentFailure(f"{on.kept[0]} of node {on.node} had failed, but is usable again")
+            raise EnvironmentFailure(f"the failed log directory {on.kept[0]} of node {on.node} is usable again")
         if on.cluster.log_dirs == 1 or on.kept[1:] == [True]:
             await HaltingFault.verify_active(self, on)
         elif not on.cluster.has(REPORTS):
@@ -162,7 +162,7 @@ def _verify_not_halted(on: Injection) -> None:
     """
     live = on.cluster.capability(DISKS).log_dirs_of(on.node)
     if find_halt(on) is not None and on.node not in on.cluster.running and live:
-        raise EnvironmentFailure(f"node {on.node} has halted, although {', '.join(live)} has not failed")
+        raise EnvironmentFailure(f"node {on.node} has halted despite healthy log directories: {', '.join(live)}")
 
 
 def _is_failure_event(event: Event, on: Injection) -> bool:

@@ -15,8 +15,8 @@ from typing import Any
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
-from kcontroller_chaos.campaign.schedule import Schedule, draw
-from kcontroller_chaos.catalogue.invariants import facts_of
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
+from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.compat.names import current_noop
@@ -162,14 +162,14 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     If cancelled, it heals and stops the cluster, and leaves a readable run with the verdict `unknown`.
     """
     settings = replace(check(campaign, options), seed=seed)
-    schedule = schedule or draw(campaign, seed)
+    schedule = schedule or build_schedule(campaign, seed)
     backend, start = backends.backend(options.backend).load(), RunStart.now()
     clock = RealClock(start)
     directory = _new_directory(campaign, schedule, settings, options, start)
     invariants = campaign.invariants
 
     async def work(run: Run) -> None:
-        await play_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
+        await run_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
     def evaluate() -> Verdicts:
         """A violation in the history stands, however the run ended."""
@@ -215,7 +215,7 @@ def _new_directory(
         text=campaign.text,
         schedule=schedule.facts,
         thresholds=asdict(campaign.thresholds),
-        invariants=facts_of(campaign.own_invariants),
+        invariants=to_entries(campaign.own_invariants),
         expected=[asdict(known) for known in campaign.expected],
         versions={"kcontroller": __version__, "python": platform.python_version()}
         | backend.versions(options.zookeeper_image),
@@ -226,7 +226,7 @@ def _new_directory(
     return directory
 
 
-async def play_schedule(
+async def run_schedule(
     run: Run, schedule: Schedule, noop: str | None, duration_s: float, awaited: tuple[ZnodeInvariant, ...] = ()
 ) -> None:
     """Runs a schedule on a started cluster. See `Engine` for `noop`, `duration_s` and `awaited`."""

@@ -10,13 +10,13 @@ from pathlib import Path
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule
-from kcontroller_chaos.catalogue.invariants import facts_of
+from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import utc_timestamp
-from kcontroller_chaos.runner.run import check, play_schedule, run_once
+from kcontroller_chaos.runner.run import check, run_once, run_schedule
 from kcontroller_chaos.search.signals import run_interruptibly
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -82,7 +82,7 @@ class _InMemoryRunner(_Runner):
         self._metadata = {
             "thresholds": asdict(self.campaign.thresholds),
             "expected": [asdict(one) for one in self.campaign.expected],
-            "invariants": facts_of(self.campaign.own_invariants),
+            "invariants": to_entries(self.campaign.own_invariants),
         }
 
     def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
@@ -91,7 +91,7 @@ class _InMemoryRunner(_Runner):
         campaign, elapsed_s = self.campaign, stopwatch()
 
         async def scenario(run: Run) -> None:
-            await play_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited)
+            await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
         settings, no_directory = replace(self._settings, seed=spec.seed), Path("(no run directory)")
         simulation = Simulation(

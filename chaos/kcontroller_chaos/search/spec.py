@@ -15,7 +15,7 @@ from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
 from kcontroller_chaos.campaign.ordering import during, follows
-from kcontroller_chaos.campaign.schedule import Schedule, draw
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.campaign.specs import Thresholds
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.checking import InvariantEntry, Outcome
@@ -136,7 +136,7 @@ class RunSpec(Options):
 def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
     """Returns the spec's stored schedule, or generates one from its seed."""
     if (stored := spec.schedule) is None:
-        return draw(campaign, spec.seed)
+        return build_schedule(campaign, spec.seed)
     actions = tuple(Action.of_entry(dict(entry), campaign.catalogue) for entry in stored.actions)
     return Schedule(stored.seed, actions, campaign.topics, stored.no_room, follows(campaign), during(campaign))
 

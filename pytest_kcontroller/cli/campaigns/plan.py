@@ -36,13 +36,13 @@ def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 
 def run(args: argparse.Namespace) -> int:
-    from kcontroller_chaos.campaign.schedule import JITTER_US, draw
+    from kcontroller_chaos.campaign.schedule import JITTER_US, build_schedule
     from kcontroller_chaos.search import RunSpec, describe
 
     arguments.check_seed(args.seed, "--seed")
     spec = RunSpec.from_file(args.file, seed=args.seed, plugins=args.plugin)
     campaign = spec.load_campaign()
-    schedule = draw(campaign, spec.seed)
+    schedule = build_schedule(campaign, spec.seed)
     remarks = [*filter(None, [schedule.no_room]), *campaign.remarks]
     if args.json:
         head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}

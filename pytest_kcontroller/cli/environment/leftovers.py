@@ -32,7 +32,7 @@ from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.proxy.server_choice import CHOICE_VARIABLE, URL_VARIABLE, configured_server
 from pytest_kcontroller.infra.proxy.shared import leftover_proxies
 from pytest_kcontroller.infra.supervision.directories import owner_of_temporary
-from pytest_kcontroller.infra.supervision.processes import VARIABLE, Leftover, leftovers, owner_lives
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, Leftover, leftovers, owner_alive
 
 LOCATION_VARIABLES = {
     **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST", "DOCKER_CONTEXT")),
@@ -92,7 +92,7 @@ def _processes() -> list[Item]:
 
 
 def _reason_to_keep(leftover: Leftover) -> str:
-    if leftover.owner_lives:
+    if leftover.owner_alive:
         return _owner_running(leftover.session)
     if _namespace(leftover.pid) != _namespace(os.getpid()):
         return "it runs in another pid namespace"
@@ -134,7 +134,7 @@ def _in_engine(kind: str, find: Callable[[], list[LeftInEngine]], remove: Callab
             session=leftover.session,
             detail="",
             kept="its owner is running, on this machine or another that uses this engine"
-            if leftover.owner_lives
+            if leftover.owner_alive
             else "",
             remove=partial(_try_remove, remove, leftover.id),
         )
@@ -162,7 +162,7 @@ def _proxies() -> list[Item]:
                 name=leftover.name,
                 session=leftover.session,
                 detail=f"on {url}, {leftover.toxics} toxics",
-                kept="its owner is running, on this machine or another" if leftover.owner_lives else "",
+                kept="its owner is running, on this machine or another" if leftover.owner_alive else "",
                 remove=partial(_remove_proxy, url, leftover.name),
             )
             for leftover in leftover_proxies(client)
@@ -207,7 +207,7 @@ def _directory(path: Path) -> Item:
         name=str(path),
         session=session,
         detail="",
-        kept=_owner_running(session) if owner_lives(session) else "",
+        kept=_owner_running(session) if owner_alive(session) else "",
         remove=partial(_remove, path),
     )
 

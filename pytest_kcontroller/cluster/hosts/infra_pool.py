@@ -266,7 +266,7 @@ class InfraPool:
                 return infra
         return None
 
-    async def give(self, infra: Infra, logs: Path) -> bool:
+    async def release(self, infra: Infra, logs: Path) -> bool:
         """Resets and keeps `infra`, whose first cluster logged to `logs`. On False, the caller must stop it."""
         try:
             infra.keep_logs(logs)

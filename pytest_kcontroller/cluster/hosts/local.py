@@ -130,7 +130,11 @@ class LocalHost(Host):
             self._infra.export_logs(self._config.logs)
 
     async def _release(self) -> bool:
-        if self._pool is not None and self._infra is not None and await self._pool.give(self._infra, self._config.logs):
+        if (
+            self._pool is not None
+            and self._infra is not None
+            and await self._pool.release(self._infra, self._config.logs)
+        ):
             self._released = True
             self._infra = self._zookeeper = self._relays = self._links = None
         return self._released

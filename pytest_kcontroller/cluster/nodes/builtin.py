@@ -73,7 +73,9 @@ class BuiltinNode(SupervisedNode):
                 while self.alive and not self.log.stat().st_size:  # noqa: ASYNC110 - there is no event
                     await asyncio.sleep(FIRST_LINE_POLL_S)
 
-    async def ask(self, command: str, *, timeout_s: float | None = None, **arguments: str) -> dict[str, Any] | None:
+    async def send_command(
+        self, command: str, *, timeout_s: float | None = None, **arguments: str
+    ) -> dict[str, Any] | None:
         """Sends a command to the control socket. Returns None if the node has exited, is paused or times out."""
         if not self.alive or self._paused:
             return None
@@ -118,7 +120,10 @@ class BuiltinNodes(NodeKind[BuiltinNode]):
         """Retries, because the recipient may still be starting."""
 
         async def send(plane: str, address: str) -> str | None:
-            if recipient.alive and await recipient.ask("link", node=str(node), plane=plane, address=address) is None:
+            if (
+                recipient.alive
+                and await recipient.send_command("link", node=str(node), plane=plane, address=address) is None
+            ):
                 return "its control socket does not respond"
             return None
 
@@ -134,19 +139,19 @@ class NodeControl(Holds, Reports, Clocks, SessionClose):
         self._nodes = nodes
 
     async def status(self, node: int) -> NodeStatus | None:
-        response = await self._nodes[node].ask("status")
+        response = await self._nodes[node].send_command("status")
         return None if response is None else status_of(node, response)
 
     async def caught_up(self, node: int) -> NodeStatus | None:
-        response = await self._nodes[node].ask("catch-up")
+        response = await self._nodes[node].send_command("catch-up")
         return None if response is None else status_of(node, response)
 
     async def metadata(self, node: int) -> Mapping[str, Any] | None:
-        response = await self._nodes[node].ask("metadata")
+        response = await self._nodes[node].send_command("metadata")
         return None if response is None else response["metadata"]
 
     async def metrics(self, node: int) -> Mapping[str, Any] | None:
-        response = await self._nodes[node].ask("metrics")
+        response = await self._nodes[node].send_command("metrics")
         return None if response is None else response["metrics"]
 
     async def hold(self, node: int, point: str) -> None:
@@ -169,5 +174,5 @@ class NodeControl(Holds, Reports, Clocks, SessionClose):
         return None if status is None else int(status.raw["wall_ms"])
 
     async def _command(self, node: int, command: str, **arguments: str) -> None:
-        if await self._nodes[node].ask(command, timeout_s=None, **arguments) is None:
+        if await self._nodes[node].send_command(command, timeout_s=None, **arguments) is None:
             raise not_responding(node)

@@ -14,22 +14,22 @@ ASIDE = ".aside"
 TRIES = 100
 
 
-def _aside(path: Path) -> Path:
+def _backup_path(path: Path) -> Path:
     return path.with_name(f"{path.name}{ASIDE}")
 
 
 def has_failed(path: Path) -> bool:
-    return _aside(path).exists()
+    return _backup_path(path).exists()
 
 
 def contents(path: Path) -> Path:
     """Returns the directory that holds the contents of `path`, whether or not it has failed."""
-    return _aside(path) if has_failed(path) else path
+    return _backup_path(path) if has_failed(path) else path
 
 
 def fail(path: Path) -> None:
     path.mkdir(parents=True, exist_ok=True)
-    path.rename(_aside(path))
+    path.rename(_backup_path(path))
     while not path.is_file():
         _clear(path)  # a concurrent writer has recreated the directory
         path.touch()
@@ -42,7 +42,7 @@ def repair(path: Path) -> None:
             return
         _clear(path)
         try:
-            _aside(path).rename(path)
+            _backup_path(path).rename(path)
         except OSError as error:  # a concurrent writer has recreated the directory
             if not remaining:
                 raise EnvironmentFailure(f"cannot repair the directory: {error.strerror}", where=str(path)) from None

@@ -8,19 +8,19 @@ from typing import Any
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL, engine
-from pytest_kcontroller.infra.supervision.processes import SESSION, host, owner_lives
+from pytest_kcontroller.infra.supervision.processes import SESSION, host, owner_alive
 
 LABEL_FILTER = {"label": SESSION_LABEL}
 
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A Docker object with a session label. `owner_lives` is False for an orphan, and always True for another machine's."""
+    """A Docker object with a session label. `owner_alive` is False for an orphan, and always True for another machine's."""
 
     id: str
     name: str
     session: str
-    owner_lives: bool
+    owner_alive: bool
 
 
 def leftover_containers() -> list[Leftover]:
@@ -50,7 +50,7 @@ def _leftovers(labelled: Iterable[tuple[str, Mapping[str, Any]]]) -> list[Leftov
     for name, item in labelled:
         session, owner_host = item["Labels"][SESSION_LABEL], item["Labels"].get(HOST_LABEL)
         if SESSION.fullmatch(session):
-            found.append(Leftover(item["Id"], name, session, owner_host != host() or owner_lives(session)))
+            found.append(Leftover(item["Id"], name, session, owner_host != host() or owner_alive(session)))
     return sorted(found, key=lambda leftover: leftover.name)
 
 

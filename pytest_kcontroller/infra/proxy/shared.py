@@ -7,7 +7,7 @@ import re
 from dataclasses import dataclass
 
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
-from pytest_kcontroller.infra.supervision.processes import host, owner_lives, session_id
+from pytest_kcontroller.infra.supervision.processes import host, owner_alive, session_id
 
 NAME = re.compile(r"kcontroller-(\d+-\d+)-([0-9a-f]{8})-\d+(-[0-9a-z]+){3}")
 """A proxy name: session id, machine, cluster number within the session, and link."""
@@ -24,11 +24,11 @@ def _machine() -> str:
 
 @dataclass(frozen=True, slots=True)
 class LeftoverProxy:
-    """A proxy created by this package. `owner_lives` is False for an orphan, and always True for another machine's."""
+    """A proxy created by this package. `owner_alive` is False for an orphan, and always True for another machine's."""
 
     name: str
     session: str
-    owner_lives: bool
+    owner_alive: bool
     toxics: int
 
 
@@ -38,6 +38,6 @@ def leftover_proxies(client: ToxiproxyClient) -> list[LeftoverProxy]:
     for name, proxy in sorted(client.call("GET", "/proxies").items()):
         if (match := NAME.fullmatch(name)) is not None:
             session, machine = match.group(1, 2)
-            lives = machine != _machine() or owner_lives(session)
+            lives = machine != _machine() or owner_alive(session)
             found.append(LeftoverProxy(name, session, lives, len(proxy["toxics"])))
     return found

@@ -386,12 +386,12 @@ async def _reader(
 
 @dataclass(frozen=True, slots=True)
 class Leftover:
-    """A running process with a session id. It is an orphan if `owner_lives` is False."""
+    """A running process with a session id. It is an orphan if `owner_alive` is False."""
 
     pid: int
     session: str
     command: str
-    owner_lives: bool
+    owner_alive: bool
 
 
 def leftovers() -> list[Leftover]:
@@ -401,7 +401,7 @@ def leftovers() -> list[Leftover]:
         try:
             session = process.environ().get(VARIABLE)
             if session and SESSION.fullmatch(session) and process.status() != psutil.STATUS_ZOMBIE:
-                found.append(Leftover(process.pid, session, shlex.join(process.cmdline()), owner_lives(session)))
+                found.append(Leftover(process.pid, session, shlex.join(process.cmdline()), owner_alive(session)))
         except (psutil.NoSuchProcess, psutil.AccessDenied):
             continue
     return sorted(found, key=lambda leftover: (leftover.session, leftover.pid))
@@ -417,7 +417,7 @@ def host() -> str:
         return "unknown"
 
 
-def owner_lives(session: str) -> bool:
+def owner_alive(session: str) -> bool:
     """Returns whether the process named by a session id of this machine is still running."""
     pid, _, start_time = session.partition("-")
     return SESSION.fullmatch(session) is not None and _start_time(int(pid)) == int(start_time)

@@ -25,7 +25,7 @@ TLS_TIMEOUT_S = 3.0
 MAX_BYTES = 1024
 
 
-async def why_no_session(server: Address, access: Access = PLAIN) -> str:
+async def diagnose_no_session(server: Address, access: Access = PLAIN) -> str:
     """Probes the server for a few seconds at most and returns a description of the problem."""
     try:
         greeting = await _exchange(server, PLAIN, b"")

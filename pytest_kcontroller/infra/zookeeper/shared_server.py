@@ -21,7 +21,7 @@ from typing import IO, Any
 
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.docker.containers import START_TIMEOUT_S
-from pytest_kcontroller.infra.supervision.processes import VARIABLE, owner_lives, session_of, state_of
+from pytest_kcontroller.infra.supervision.processes import VARIABLE, owner_alive, session_of, state_of
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.shared_server_main import LOG, USERS, SharedServerInfo, StartFailure
@@ -57,7 +57,7 @@ class SharedServerHandle:
             current = self._recorded()
             if current is not None and current != failed:
                 return current
-            if owner_lives(failed.keeper):
+            if owner_alive(failed.keeper):
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(int(failed.keeper.partition("-")[0]), signal.SIGKILL)  # its server dies with it
             return self._start()
@@ -97,7 +97,7 @@ class SharedServerHandle:
             current = SharedServerInfo(**json.loads((self._directory / SERVER).read_bytes()))
         except FileNotFoundError:
             return None
-        return current if owner_lives(current.keeper) else None
+        return current if owner_alive(current.keeper) else None
 
     def _start(self) -> SharedServerInfo:
         clock = RealClock(RunStart.now())

@@ -130,7 +130,9 @@ def load_schemas(folder: Path = SCHEMAS) -> tuple[MessageSchema, ...]:
                 hint="an API is two files, a request and a response, with the same apiKey and validVersions",
             )
     if len(schemas) % 2:
-        raise UsageError(f"{schemas[-1].name} has no counterpart", where=str(folder), hint="an API is two files")
+        raise UsageError(
+            f"{schemas[-1].name} has no matching schema", where=str(folder), hint="add its request or response"
+        )
     return tuple(schemas)
 
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults.bandwidth import BandwidthControl
 from pytest_kcontroller.cli import main
@@ -100,7 +100,7 @@ def test_validation_uses_former_names(plugin: str, tmp_path: Path, lines: str, m
 
 def test_generator_uses_former_names(plugin: str, tmp_path: Path) -> None:
     file = write(tmp_path, '[generator]\nfaults = ["old"]\ntargets = ["random"]\n')
-    actions = draw(load_campaign(file, load_catalogue([plugin])), 1).actions
+    actions = build_schedule(load_campaign(file, load_catalogue([plugin])), 1).actions
     assert {(action.target, action.parameters["level"]) for action in actions} == {("controller", 7)}
 
 

@@ -146,7 +146,7 @@ def test_halt_of_a_node_without_reports_fails_verify_active(
     halts_with_one_left(monkeypatch)
     monkeypatch.setattr(SimCluster, "capabilities", tuple(one for one in SimCluster.capabilities if one is not REPORTS))
     assert run_campaign(tmp_path, FAULT.replace("leader-of:orders-0", "node:1")) == 6
-    assert "not-lasting: node 1 has halted, although log-dir-1 has not failed" in capsys.readouterr().out
+    assert "not-lasting: node 1 has halted despite healthy log directories: log-dir-1" in capsys.readouterr().out
 
 
 def test_session_expiry_of_a_surviving_broker_is_not_excused(
@@ -231,7 +231,7 @@ def test_optional_fault_on_a_missing_directory_is_skipped(
     campaign = CAMPAIGN.replace("log_dirs = 2", f"log_dirs = {count}")
     assert run_campaign(tmp_path, FAULT + "directory = 5\nif_possible = true\n", campaign=campaign) == 4
     (skipped,) = [event for event in history_of(tmp_path).events if event["kind"] == "fault.skipped"]
-    assert skipped["why"] == f"node {skipped['node']} has log_dirs = {count}, numbered from 0"
+    assert skipped["why"] == f"node {skipped['node']} has no such log directory: it has {count}, numbered from 0"
     capsys.readouterr()
 
 

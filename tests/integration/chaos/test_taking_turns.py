@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.schedule import build_schedule
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
@@ -182,7 +182,7 @@ def test_jitter_never_reorders_admin_actions(tmp_path: Path) -> None:
         '[campaign]\nname = "c"\nduration_s = 3\n' + "".join(map(creating, (2.1, 2, 2.2)))
     )
     campaign = load_campaign(file)
-    orders = {tuple(action.id for action in draw(campaign, seed).actions) for seed in range(50)}
+    orders = {tuple(action.id for action in build_schedule(campaign, seed).actions) for seed in range(50)}
     assert orders == {("admin-1", "admin-0", "admin-2")}
 
 
@@ -240,7 +240,7 @@ def test_optional_hold_takes_no_action_from_a_required_one(tmp_path: Path) -> No
 
 def test_hold_is_armed_for_an_action_at_the_same_time(tmp_path: Path) -> None:
     (file := tmp_path / "c.toml").write_text(f'[campaign]\nname = "c"\nduration_s = 3\n{holding("a", 1)}{creating(1)}')
-    assert draw(load_campaign(file), 1).during["admin-0"] == ("a",)
+    assert build_schedule(load_campaign(file), 1).during["admin-0"] == ("a",)
 
 
 @pytest.mark.slow

@@ -78,7 +78,7 @@ def test_container_is_labelled_and_removed_on_stop(zookeeper_image: str, tmp_pat
             assert labels[SESSION_LABEL] == session_id()
             assert labels[HOST_LABEL] == host()
             (leftover,) = [found for found in leftover_containers() if found.name == name]
-            assert leftover.owner_lives
+            assert leftover.owner_alive
         finally:
             await server.stop()
 
@@ -204,7 +204,7 @@ def test_container_of_a_killed_supervisor_is_found_and_removed(owner: tuple[subp
     process.kill()
     process.wait()
     (leftover,) = [found for found in leftover_containers() if found.name == name]
-    assert not leftover.owner_lives
+    assert not leftover.owner_alive
     remove_container(name)
     assert name not in names()
     remove_container(name)
@@ -217,7 +217,7 @@ def test_a_container_of_another_host_is_left_alone(zookeeper_image: str) -> None
         container = client.containers.create(zookeeper_image, labels=labels)
         try:
             (found,) = [leftover for leftover in leftover_containers() if leftover.name == container.name]
-            assert found.owner_lives
+            assert found.owner_alive
         finally:
             container.remove(v=True)
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from pytest_kcontroller.infra.zookeeper.diagnosis import why_no_session
+from pytest_kcontroller.infra.zookeeper.diagnosis import diagnose_no_session
 from pytest_kcontroller.model.cluster import Address
 
 Serve = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]]
@@ -29,7 +29,7 @@ def diagnose(serve: Serve, context: ssl.SSLContext | None = None) -> str:
 
         server = await asyncio.start_server(served, "127.0.0.1", 0, ssl=context)
         async with server:
-            return await why_no_session(Address(*server.sockets[0].getsockname()))
+            return await diagnose_no_session(Address(*server.sockets[0].getsockname()))
 
     return asyncio.run(main())
 
@@ -71,7 +71,7 @@ def test_diagnosis_describes_the_behaviour(serve: Serve, expected: str) -> None:
 
 
 def test_closed_port() -> None:
-    assert asyncio.run(why_no_session(Address("127.0.0.1", 1))).startswith("cannot connect: ")
+    assert asyncio.run(diagnose_no_session(Address("127.0.0.1", 1))).startswith("cannot connect: ")
 
 
 @pytest.mark.slow

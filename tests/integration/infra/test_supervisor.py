@@ -114,7 +114,7 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
         assert len(supervisors) == 4
         assert all(status(pid) for pid in pids)
         assert {
-            pid for pid in pids if any(leftover.pid == pid and leftover.owner_lives for leftover in leftovers())
+            pid for pid in pids if any(leftover.pid == pid and leftover.owner_alive for leftover in leftovers())
         } == set(pids)
         assert (tmp_path / "trash" / "file").exists()
     finally:

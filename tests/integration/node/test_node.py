@@ -58,7 +58,7 @@ class World:
         return None if status and status["broker_epoch"] > 0 else f"status {status}"
 
     async def status(self, node: int) -> dict[str, Any] | None:
-        return await self.nodes[node].ask("status", timeout_s=scaled(2))
+        return await self.nodes[node].send_command("status", timeout_s=scaled(2))
 
     async def registration(self, node: int) -> Node:
         found = await self.admin.session.submit(GetData(f"/brokers/ids/{node}"))
@@ -202,7 +202,7 @@ def test_killed_leader_is_replaced_and_rejoins_isr(tmp_path: Path) -> None:
         await w.nodes[2].wait_ready(w._registered)
         tree = await w.until("2 is back in the ISR", lambda tree: _isr(tree, tp) == [0, 1, 2])
         assert _led_by(tree, tp, 1)
-        caches = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
+        caches = [await w.nodes[n].send_command("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
         await w.until("all have the same metadata", lambda _: _same_metadata(w, caches))
 
     run_script(tmp_path, script)
@@ -214,7 +214,7 @@ def _isr(tree: Tree, tp: TopicPartition) -> list[int]:
 
 
 async def _same_metadata(w: World, caches: list[Any]) -> bool:
-    caches[:] = [await w.nodes[n].ask("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
+    caches[:] = [await w.nodes[n].send_command("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
     return all(cache is not None and cache == caches[0] for cache in caches)
 
 
@@ -247,8 +247,8 @@ def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         node = await w.start(0)
         await w.until("it elects itself", lambda tree: tree.controller == 0)
-        assert await node.ask("hold", point="no.such-point", timeout_s=scaled(2)) is None
-        await node.ask("hold", point=point, timeout_s=scaled(2))
+        assert await node.send_command("hold", point="no.such-point", timeout_s=scaled(2)) is None
+        await node.send_command("hold", point=point, timeout_s=scaled(2))
         await write_topic(w.admin.session, "orders", {0: [0]}, NamedRng(1).stream("topic").randrange)
 
         async def waits(_: Tree) -> bool:
@@ -257,7 +257,7 @@ def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
 
         tree = await w.until("it waits there", waits)
         assert tree.partitions[TopicPartition("orders", 0)].state is None
-        await node.ask("release", point=point, timeout_s=scaled(2))
+        await node.send_command("release", point=point, timeout_s=scaled(2))
         await w.until("it goes on", lambda tree: _led_by(tree, TopicPartition("orders", 0), 0))
 
     run_script(tmp_path, script)

@@ -6,7 +6,7 @@ import pstats
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES
 from pytest_kcontroller.errors import UsageError
 
@@ -56,7 +56,7 @@ def test_planning_makes_a_linear_number_of_calls(tmp_path, entry):
     def calls(count):
         text = FIRST + "".join(entry.format(n=n, previous=n - 1) for n in range(1, count + 1))
         with cProfile.Profile() as profile:
-            draw(load(tmp_path, text), 1)
+            build_schedule(load(tmp_path, text), 1)
         return pstats.Stats(profile).total_calls
 
     calls(1)  # fills the caches

@@ -13,7 +13,7 @@ import pytest
 from kcontroller_chaos import invariants
 from kcontroller_chaos.campaign import reference
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import Schedule, draw
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
@@ -110,7 +110,7 @@ def loaded(write: Write, tmp_path: Path) -> Callable[[str], Any]:
 
 def test_schedule_uses_the_fault_object_of_the_file(loaded: Callable[[str], Any]) -> None:
     campaign = loaded(f'{FLOOD}mode = "flash"\ndepth_m = 3\n')
-    (action,) = draw(campaign, 1).actions
+    (action,) = build_schedule(campaign, 1).actions
     assert action.does is campaign.faults[0].fault
     assert (type(action.does).__name__, action.kind, action.mode) == ("Flash", "flood", "flash")
     assert action.parameters == {"depth_m": 3.0, "where": "cellar", "drops": 7}
@@ -147,7 +147,7 @@ def test_unknown_kind_suggests_a_missing_plugin(tmp_path: Path) -> None:
 
 def test_saved_schedule_loads_the_same_faults(loaded: Callable[[str], Any], tmp_path: Path) -> None:
     campaign = loaded(f'{CAMPAIGN}[generator]\nfaults = ["flood", "flood:flash", "kill"]\nheal_before_end_s = 1\n')
-    schedule = draw(campaign, 3)
+    schedule = build_schedule(campaign, 3)
     assert {action.kind for action in schedule.actions} == {"flood", "kill"}
     schedule.save(tmp_path / "s")
     assert Schedule.load(tmp_path / "s", campaign) == schedule

@@ -13,7 +13,7 @@ from kcontroller_chaos.backends import simulated
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.campaign.generator import PROVOKED_S
-from kcontroller_chaos.campaign.schedule import Schedule, draw
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import POINTS
 from kcontroller_chaos.runner.run import Options, check
@@ -32,7 +32,7 @@ def explore() -> Campaign:
 
 def generated(campaign: Campaign) -> Iterator[Action]:
     for seed in SEEDS:
-        yield from draw(campaign, seed).actions
+        yield from build_schedule(campaign, seed).actions
 
 
 def loaded(tmp_path: Path, text: str) -> Campaign:
@@ -41,10 +41,10 @@ def loaded(tmp_path: Path, text: str) -> Campaign:
 
 
 def test_schedule_depends_only_on_the_seed_and_round_trips(explore: Campaign, tmp_path: Path) -> None:
-    assert draw(explore, 7) == draw(explore, 7)
-    assert len({repr(draw(explore, seed).actions) for seed in (1, 2, 3)}) == 3
-    draw(explore, 7).save(tmp_path / "s")
-    assert Schedule.load(tmp_path / "s", explore) == draw(explore, 7)
+    assert build_schedule(explore, 7) == build_schedule(explore, 7)
+    assert len({repr(build_schedule(explore, seed).actions) for seed in (1, 2, 3)}) == 3
+    build_schedule(explore, 7).save(tmp_path / "s")
+    assert Schedule.load(tmp_path / "s", explore) == build_schedule(explore, 7)
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_respects_max_concurrent_plus_one_provoking_fault(explore: Campaign) -> 
     for seed in SEEDS:
         spans = [
             (a.at_us or 0, (a.at_us or 0) + (a.within_us or 0) + (a.duration_us or 0))
-            for a in draw(explore, seed).actions
+            for a in build_schedule(explore, seed).actions
             if a.what != ADMIN and not down(a)
         ]
         for begin, _ in spans:
@@ -112,7 +112,7 @@ def down(action: Action) -> bool:
 
 def test_next_action_follows_a_crash_point_immediately(explore: Campaign) -> None:
     for seed in SEEDS:
-        actions = [action for action in draw(explore, seed).actions if not down(action)]
+        actions = [action for action in build_schedule(explore, seed).actions if not down(action)]
         for one, other in pairwise(actions):
             if one.when is not None:
                 assert other.when is None
@@ -125,7 +125,7 @@ def test_swarm_gives_each_seed_a_subset(explore: Campaign) -> None:
     assert spec is not None
     in_use, downs = [], []
     for seed in SEEDS:
-        actions = draw(explore, seed).actions
+        actions = build_schedule(explore, seed).actions
         downs.append(sum(map(down, actions)))
         in_use.append({(a.kind, a.mode) for a in actions if a.what != ADMIN and not down(a)})
     assert max(map(len, in_use)) <= len(spec.faults) // 2
@@ -142,7 +142,8 @@ def test_swarm_gives_each_seed_a_subset(explore: Campaign) -> None:
     no_swarm = replace(explore, generator=replace(spec, swarm=False))
     assert not any(down(action) for action in generated(no_swarm))
     assert (
-        max(len({(a.kind, a.mode) for a in draw(no_swarm, seed).actions}) for seed in SEEDS) > len(spec.faults) // 2 + 1
+        max(len({(a.kind, a.mode) for a in build_schedule(no_swarm, seed).actions}) for seed in SEEDS)
+        > len(spec.faults) // 2 + 1
     )
 
 
@@ -154,8 +155,8 @@ def test_swarm_with_one_fault_uses_it(tmp_path: Path, faults: str) -> None:
 
 def test_adding_a_scheduled_fault_keeps_the_generated_ones(tmp_path: Path) -> None:
     text = HEAD + TOPIC + '[generator]\nfaults = ["kill", "pause"]\n'
-    alone = draw(loaded(tmp_path, text), 3).actions
-    both = draw(loaded(tmp_path, text + '[[faults]]\nkind = "depose"\nat_s = 1\n'), 3).actions
+    alone = build_schedule(loaded(tmp_path, text), 3).actions
+    both = build_schedule(loaded(tmp_path, text + '[[faults]]\nkind = "depose"\nat_s = 1\n'), 3).actions
     assert set(map(repr, alone)) < set(map(repr, both))
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.faults import _shapes
 
 COUNTS = range(1, 10)
@@ -93,5 +93,5 @@ faults = ["partition:one"]
 every_s = [1, 2]
 """
     (tmp_path / "x.toml").write_text(text)
-    actions = draw(load_campaign(tmp_path / "x.toml"), 1).actions
+    actions = build_schedule(load_campaign(tmp_path / "x.toml"), 1).actions
     assert {action.mode for action in actions} == {"control", "zookeeper"}

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import draw
+from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.campaign.seeds import parse_seeds
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.runtime.rng import MAX_SEED
@@ -31,7 +31,7 @@ def test_table_shows_the_schedule_of_the_seed(capsys: pytest.CaptureFixture[str]
     output = capsys.readouterr().out.splitlines()
     assert output[0] == "smoke, seed 7: 10 s on 3 nodes"
     head = next(number for number, line in enumerate(output) if line.startswith("AT "))
-    actions = draw(load_campaign(SMOKE), 7).actions
+    actions = build_schedule(load_campaign(SMOKE), 7).actions
     rows = output[head + 1 : head + 1 + len(actions)]
     assert [row.split()[0] for row in rows] == [f"{(action.at_us or 0) / 1e6:.3f}" for action in actions]
     column = output[head].index("ACTION")
@@ -75,7 +75,7 @@ def test_json_has_every_field_of_the_schedule(capsys: pytest.CaptureFixture[str]
     assert main(["campaign", "plan", str(ZOMBIE), "--seed", "3", "--json"]) == 0
     output = json.loads(capsys.readouterr().out)
     assert (output["campaign"], output["seed"], output["duration_s"]) == ("zombie", 3, 8)
-    assert output["actions"] == [action.entry for action in draw(load_campaign(ZOMBIE), 3).actions]
+    assert output["actions"] == [action.entry for action in build_schedule(load_campaign(ZOMBIE), 3).actions]
 
 
 def test_campaign_without_actions(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import Schedule, draw
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.evaluation.timeline import timeline
@@ -29,9 +29,9 @@ LOG = ROOT / "tests/data/zookeeper_log"
 @pytest.mark.parametrize("name", ["smoke", "zombie"])
 def test_schedule_depends_only_on_seed(name, tmp_path):
     campaign = load_campaign(ROOT / f"chaos/campaigns/{name}.toml")
-    schedule = draw(campaign, 7)
-    assert schedule == draw(campaign, 7)
-    assert schedule.actions != draw(campaign, 8).actions
+    schedule = build_schedule(campaign, 7)
+    assert schedule == build_schedule(campaign, 7)
+    assert schedule.actions != build_schedule(campaign, 8).actions
     schedule.save(tmp_path / "s")
     assert Schedule.load(tmp_path / "s", campaign) == schedule
 

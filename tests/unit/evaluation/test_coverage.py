@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import Schedule, draw
-from kcontroller_chaos.catalogue.invariants import facts_of
+from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
+from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.evaluation.coverage import Plan, untested_reason
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History
@@ -123,7 +123,7 @@ def test_empty_plan_is_unknown_unless_thresholds_are_zero() -> None:
 def test_explains_why_generator_produced_no_fault(tmp_path: Path) -> None:
     (tmp_path / "c.toml").write_text(HEAD + TOPIC + '[generator]\nfaults = ["kill"]\nevery_s = [4, 5]\n')
     campaign = load_campaign(tmp_path / "c.toml")
-    schedule = draw(campaign, 1)
+    schedule = build_schedule(campaign, 1)
     assert schedule.actions == ()
     assert "first action comes 4 to 5 s after the start (every_s), and none comes after 1 s" in schedule.no_room
     schedule.save(tmp_path / "s")
@@ -157,7 +157,7 @@ def evaluate_with(
     """Evaluates a run whose campaign requests these invariants. A node exits with `status`, which may be a `known`
     failure.
     """
-    run = {"started": "2026-01-01", "system": {"command": ["x"]} if system else None, "invariants": facts_of(own)}
+    run = {"started": "2026-01-01", "system": {"command": ["x"]} if system else None, "invariants": to_entries(own)}
     if known:
         run["expected"] = [{"invariant": "nodes-stay-up", "faults": [], "reason": "ISSUE-1", "until": "2027-01-01"}]
     plan = Plan(faults=("a",), invariants_exercised=minimum)

@@ -10,7 +10,7 @@ import pytest
 
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_chaos.catalogue.invariants import facts_of, from_facts
+from kcontroller_chaos.catalogue.invariants import from_entries, to_entries
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import build_history
@@ -371,7 +371,7 @@ def test_never_exercised(invariant: ZnodeInvariant, events: list[Event], why: st
 def test_note_names_requested_invariant_that_was_never_exercised(system: dict[str, Any], idle: str) -> None:
     requested = [*one_owner("/misspelt"), *value_never_decreases("/my/epoch")]
     written = [create(1, "0xa", "/my/epoch", "1"), put(2, "0xa", "/my/epoch", "2")]
-    run = {"started": "2026-01-01", "system": system, "invariants": facts_of(requested)}
+    run = {"started": "2026-01-01", "system": system, "invariants": to_entries(requested)}
     value = evaluate_history(build_history([*HANDED_OVER, *written, END]), None, [*requested, CLAIMANT], run=run)
     (note,) = value["notes"]
     assert note.startswith("never exercised: ")
@@ -541,7 +541,7 @@ def test_campaign_declares_invariants_by_kind(tmp_path: Path) -> None:
         "owned-after-healing(/my/leader)",
         "exists-after-healing(/my/members/*)",
     ]
-    again = from_facts(facts_of(result.own_invariants))
+    again = from_entries(to_entries(result.own_invariants))
     assert [one.parameters for one in again] == [one.parameters for one in result.own_invariants]
     assert set(result.own_invariants) < set(result.invariants)
 

@@ -12,7 +12,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kcontroller_chaos.campaign.file import load_campaign
-from kcontroller_chaos.campaign.schedule import JITTER_US, draw
+from kcontroller_chaos.campaign.schedule import JITTER_US, build_schedule
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search import Attempt, RunSpec, RunSummary, Shrink, StoredRun, StoredSchedule
@@ -67,7 +67,7 @@ class FlakyExecutor:
 
 def minimized(tries: int, max_runs: int = 100) -> tuple[Shrink, StoredSchedule]:
     spec = RunSpec.from_file(CAMPAIGNS / "explore.toml", seed=1, backend="sim")
-    original = StoredSchedule(1, tuple(action.entry for action in draw(spec.load_campaign(), 1).actions))
+    original = StoredSchedule(1, tuple(action.entry for action in build_schedule(spec.load_campaign(), 1).actions))
     shrink = Shrink(
         StoredRun(Path("run"), replace(spec, schedule=original), VIOLATION, ()), tries=tries, max_runs=max_runs
     )
@@ -99,7 +99,7 @@ def test_export_lowers_thresholds_to_the_remaining_actions(faults: int, operatio
     section = "\n[thresholds]\nfaults_applied = 5\noperations_ok = 2\ninvariants_exercised = 0\n"
     (tmp_path / "asking.toml").write_text((CAMPAIGNS / "explore.toml").read_text() + section)
     campaign = load_campaign(tmp_path / "asking.toml")
-    generated = draw(campaign, 1).actions
+    generated = build_schedule(campaign, 1).actions
     some = [action for action in generated if action.what == "fault"][:faults]
     some += [action for action in generated if action.what == "admin"][:operations]
     (tmp_path / "x.toml").write_text(campaign_text(campaign, some, 7, "a comment"))
@@ -131,7 +131,7 @@ at_s = 10
 def test_export_clamps_times_shifted_past_the_end(tmp_path: Path) -> None:
     (tmp_path / "late.toml").write_text(LATE)
     campaign = load_campaign(tmp_path / "late.toml")
-    generated = [draw(campaign, seed).actions for seed in range(1, 51)]
+    generated = [build_schedule(campaign, seed).actions for seed in range(1, 51)]
     late = next(actions for actions in generated if all((action.at_us or 0) > 10_000_000 for action in actions))
     (tmp_path / "x.toml").write_text(campaign_text(campaign, late, 7, "a comment"))
     exported = load_campaign(tmp_path / "x.toml")
@@ -142,7 +142,7 @@ def test_export_clamps_times_shifted_past_the_end(tmp_path: Path) -> None:
 @pytest.mark.parametrize("seed", [1, 2])
 def test_export_preserves_the_actions(name: str, seed: int, tmp_path: Path) -> None:
     campaign = load_campaign(CAMPAIGNS / f"{name}.toml")
-    generated = draw(campaign, seed)
+    generated = build_schedule(campaign, seed)
     (tmp_path / "x.toml").write_text(campaign_text(campaign, generated.actions, 7, "a comment"))
     exported = load_campaign(tmp_path / "x.toml")
     assert (exported.seeds, exported.cluster, exported.topics, exported.duration_s) == (
@@ -151,7 +151,9 @@ def test_export_preserves_the_actions(name: str, seed: int, tmp_path: Path) -> N
         campaign.topics,
         campaign.duration_s,
     )
-    found = {(action.kind, action.id): action for action in draw(exported, 7).actions if action.what == "fault"}
+    found = {
+        (action.kind, action.id): action for action in build_schedule(exported, 7).actions if action.what == "fault"
+    }
     for action in (action for action in generated.actions if action.what == "fault"):
         other = found.pop((action.kind, action.id))
         assert (other.does, other.target, other.when, other.until) == (
@@ -171,12 +173,12 @@ def test_export_preserves_the_actions(name: str, seed: int, tmp_path: Path) -> N
         assert abs((other.at_us or 0) - (written or 0)) <= JITTER_US
     assert not found
     admin = sorted(str(action.does) for action in generated.actions if action.what == "admin")
-    assert sorted(str(action.does) for action in draw(exported, 7).actions if action.what == "admin") == admin
+    assert sorted(str(action.does) for action in build_schedule(exported, 7).actions if action.what == "admin") == admin
 
 
 def test_export_preserves_back_to_back_faults(tmp_path: Path) -> None:
     kills = "".join(f'[[faults]]\nkind = "kill"\nat_s = {at_s}\nduration_s = 1\n' for at_s in range(1, 7))
     (file := tmp_path / "x.toml").write_text(f'[campaign]\nname = "x"\nduration_s = 9\n{kills}')
-    original = draw(campaign := load_campaign(file), 7)
+    original = build_schedule(campaign := load_campaign(file), 7)
     file.write_text(campaign_text(campaign, original.actions, 7, "all is remaining"))
-    assert draw(load_campaign(file), 7).follows == original.follows
+    assert build_schedule(load_campaign(file), 7).follows == original.follows

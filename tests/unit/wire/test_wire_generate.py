@@ -145,7 +145,7 @@ def test_request_and_response_files_define_an_api(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("contents", "why"),
     [
-        ([schema_of("PingRequest")], "PingRequest has no counterpart"),
+        ([schema_of("PingRequest")], "PingRequest has no matching schema"),
         ([schema_of("PingRequest"), schema_of("PongRequest")], "not a request and response"),
         ([schema_of("PingRequest"), schema_of("PingResponse", {"validVersions": "2"})], "of the same API and versions"),
         ([schema_of("PingRequest"), schema_of("PongResponse", api_key=2)], "PingRequest and PongResponse"),
