@@ -232,9 +232,7 @@ def partition_state(data: Any) -> dict[str, Any] | None:
 
 
 def assigned_replicas(data: Any) -> dict[int, list[int]]:
-    """Maps each partition of a topic znode to its replicas. The result is empty if the controller could not read the
-    data.
-    """
+    """Maps each partition of a topic znode to its replicas. Empty if the controller could not read the data."""
     try:
         partitions = decode_topic("", str(data).encode()).partitions
     except CorruptZnodeError:

@@ -57,7 +57,7 @@ class Tail:
 
 
 def _decode(line: bytes) -> Event | None:
-    """Returns None for a corrupt line, such as one that a killed writer left unfinished and its successor appended to."""
+    """Parses a history line. Returns None for a corrupt one, such as a killed writer's half line with more appended."""
     try:
         value = json.loads(line)
     except ValueError:

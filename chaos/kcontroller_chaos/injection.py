@@ -27,9 +27,7 @@ KeyProblem = tuple[str, str, str]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Placement:
-    """What is known about a fault's cluster and target before injection. For a campaign, `nodes` includes nodes added
-    later.
-    """
+    """A fault's cluster and target as known before injection. In a campaign, `nodes` includes nodes added later."""
 
     nodes: int
     session_timeout_ms: int
@@ -100,8 +98,8 @@ class Injection:
         return bool(event["kind"] == ProcessExited.kind and event["node"] == self.node)
 
     def is_close(self, event: Event, *, by_client: bool) -> bool:
-        """Returns whether the event closes the session. ZooKeeper logs an expiry with cxid 0, and a client's close with
-        its xid.
+        """Whether the event closes the session. ZooKeeper logs an expiry with cxid 0, and a client's close with its
+        xid.
         """
         return bool(
             event["kind"] == ZkTxn.kind
@@ -221,5 +219,5 @@ class Injectable(Protocol):
         ...
 
     def within_s(self, on: Injection) -> float:
-        """Returns the timeout of `observe` in seconds, unscaled."""
+        """Returns the timeout of `observe` in seconds, before KC_TIMEOUT_SCALE."""
         ...

@@ -16,7 +16,7 @@ from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import AlteredPartition, LeaderAndIsrPartitionState, StopReplicaPartitionState
 
 INITIAL_CONTROLLER_EPOCH = 0
-"""One below the first valid epoch, so that a restarted broker accepts any controller."""
+"""A broker's first controller epoch: one below the first valid one, so that it accepts any controller."""
 
 NO_LEADER_EPOCH = -1
 

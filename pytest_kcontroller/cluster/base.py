@@ -79,7 +79,7 @@ class ClusterSettings:
     config: Mapping[str, Any] = field(default_factory=dict)
     plugins: tuple[str, ...] = ()
     plugin_limit_s: float = LIMIT_S
-    """Before the timeout scale is applied."""
+    """The timeout for a plugin call, before KC_TIMEOUT_SCALE is applied."""
     mutant: str | None = None
     kafka_compat: tuple[str, ...] = ()
     seed: int = 0
@@ -113,7 +113,7 @@ class NodeTraits:
 
     ready_s: float = 0.0
     stop_s: float | None = None
-    """None: derived from the controlled shutdown settings."""
+    """The time that a node may take to stop. None derives it from the controlled shutdown settings."""
     stop_statuses: tuple[int, ...] = (0,)
     conflict_statuses: tuple[int, ...] = ()
 
@@ -340,7 +340,7 @@ class BaseCluster(Cluster):
         return await self._with_timeout(retry())
 
     async def _with_timeout(self, work: Awaitable[T], context: str = "") -> T:
-        """Raises EnvironmentFailure on a timeout. Without one, a request would wait indefinitely for a connection."""
+        """Awaits a ZooKeeper request, which could wait forever to connect. Raises EnvironmentFailure on a timeout."""
         limit = within(scaled(ZOOKEEPER_S))
         try:
             async with limit:

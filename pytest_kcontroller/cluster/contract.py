@@ -92,11 +92,11 @@ class Nodes(Protocol):
         ...
 
     async def kill(self, node: int) -> int:
-        """Sends SIGKILL and returns the exit status (-9)."""
+        """Sends SIGKILL to the node and returns its exit status (-9)."""
         ...
 
     async def terminate(self, node: int) -> None:
-        """Sends SIGTERM without waiting."""
+        """Sends SIGTERM to the node without waiting for its exit."""
         ...
 
     async def stop_node(self, node: int) -> int:
@@ -124,11 +124,11 @@ class Processes(Protocol):
     """Pauses and resumes a node's process."""
 
     async def pause(self, node: int) -> None:
-        """Sends SIGSTOP."""
+        """Sends SIGSTOP to the node's process."""
         ...
 
     async def resume(self, node: int) -> None:
-        """Sends SIGCONT."""
+        """Sends SIGCONT to the node's process."""
         ...
 
     def process_state(self, node: int) -> str | None:
@@ -162,15 +162,15 @@ class Links(Protocol):
     """
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        """Adds a toxic, replacing one of the same type and direction."""
+        """Adds a toxic to the link, replacing one of the same type and direction."""
         ...
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        """Removes a toxic if it is present."""
+        """Removes a toxic from the link, if it is present."""
         ...
 
     async def cut(self, source: str, target: str, plane: str, *, direction: Direction = "both") -> None:
-        """Drops all data, but leaves connections open."""
+        """Drops all data on the link, but leaves its connections open."""
         ...
 
     async def slow(
@@ -180,7 +180,7 @@ class Links(Protocol):
         ...
 
     async def heal(self, source: str, target: str, plane: str) -> None:
-        """Removes all toxics."""
+        """Removes all toxics from the link."""
         ...
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:

@@ -249,7 +249,7 @@ class _Decoder:
 
 
 def _electing(data: bytes) -> tuple[TopicPartition, ...]:
-    """Returns no partitions for a corrupt znode, which the controller leaves in place."""
+    """Decodes the pending preferred election. A corrupt znode, which the controller leaves in place, gives none."""
     try:
         return decode_partitions(data, PREFERRED_ELECTION)
     except CorruptZnodeError:
@@ -283,7 +283,7 @@ async def _children(session: ZkSession, path: str) -> list[str]:
 
 
 async def _all(session: ZkSession, reads: list[ReadOp]) -> list[object]:
-    """Batches the reads, because waits repeat them often."""
+    """Runs the reads in batches, because waits repeat them often."""
     parts = [tuple(reads[at : at + CHUNK_OPS]) for at in range(0, len(reads), CHUNK_OPS)]
     while True:
         responses = await asyncio.gather(*(session.submit(MultiRead(part)) for part in parts), return_exceptions=True)
@@ -344,7 +344,7 @@ def report_mismatch(tree: Tree, active: Mapping[int, bool], metadata: Mapping[in
 
 
 def _check_partitions(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    """Skips the ISR check for partitions with a replica on an external broker."""
+    """Checks that the partitions have converged. Skips the ISR check if a replica is on an external broker."""
     live = [*running, *external]
     for tp, info in sorted(tree.partitions.items()):
         if info.state is None:

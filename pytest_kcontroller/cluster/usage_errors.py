@@ -11,7 +11,7 @@ __tracebackhide__ = True  # makes pytest show the test's call, not these frames
 
 
 def unknown_node(node: object, nodes: Sequence[int], also: Sequence[str] = ()) -> UsageError:
-    """`also` lists the valid values other than node ids."""
+    """Returns the error for an unknown node. `also` lists the valid values other than node ids."""
     known = (*map(str, nodes), *map(repr, also))
     return UsageError(f"there is no node {node!r}; there are: {', '.join(known)}")
 

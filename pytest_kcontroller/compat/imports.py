@@ -39,19 +39,19 @@ class _MovedModules:
         return None
 
     def exec_module(self, module: ModuleType) -> None:
-        """The import system returns what is in `sys.modules` afterwards, not the placeholder that it passes here."""
+        """Puts the current module into `sys.modules`, which the import system returns instead of the placeholder."""
         assert module.__spec__ is not None
         sys.modules[module.__name__] = importlib.import_module(module.__spec__.loader_state.name)
 
     def get_code(self, name: str) -> CodeType | None:
-        """For `python -m FORMER_NAME`."""
+        """Returns the current module's code, for `python -m FORMER_NAME`."""
         spec: Any = self.find_spec(name)
         code: CodeType | None = spec.loader_state.loader.get_code(spec.loader_state.name)
         return code
 
 
 def add_moved_modules() -> None:
-    """The finder goes first: the standard one would load a submodule of a moved package a second time."""
+    """Installs the import finder, first: the standard one would load a submodule of a moved package a second time."""
     sys.meta_path.insert(0, _MovedModules())
 
 

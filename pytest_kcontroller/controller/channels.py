@@ -77,7 +77,7 @@ class _Queue:
 
 
 class Channels:
-    """The network channels of one term."""
+    """The active controller's network channels to the brokers."""
 
     def __init__(
         self,
@@ -110,7 +110,7 @@ class Channels:
             sender.cancel()
 
     def move(self, broker: Broker) -> None:
-        """Resends the request in flight, because the old address may never respond."""
+        """Redirects a broker's channel and resends the request in flight, because the old address may never respond."""
         self._senders.pop(broker.id).cancel()
         self._start(broker)
 

@@ -30,7 +30,7 @@ class _Topic:
     id: str | None = None
     """The id in the topic znode, if it has one."""
     partitions: list[TopicPartition] = field(default_factory=list)
-    """Sorted."""
+    """The topic's partitions, sorted."""
 
 
 class Context:

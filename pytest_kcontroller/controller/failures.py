@@ -51,7 +51,7 @@ TABLE: tuple[tuple[type[Exception], Consequence], ...] = (
     (CorruptZnodeError, Consequence()),
     (Exception, Consequence(traceback=True)),
 )
-"""The first match applies."""
+"""The handling of each exception type. The first match applies."""
 
 
 def consequence(error: Exception) -> Consequence:

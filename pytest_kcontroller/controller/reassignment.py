@@ -144,7 +144,7 @@ async def _in_sync(term: Term, tp: TopicPartition) -> bool:
 
 
 async def _update(term: Term, tp: TopicPartition, assignment: Assignment) -> None:
-    """Steps U1 to U3. Stops the replicas that an earlier reassignment added and this one does not need."""
+    """Records a new target (steps U1 to U3). Stops replicas that an earlier reassignment added and this one drops."""
     context = term.context
     current = context.assignments[tp]
     if current != assignment:
@@ -181,7 +181,7 @@ async def _replace_leaving_leader(term: Term, tp: TopicPartition, leaving: Colle
 
 
 async def _prepare(term: Term, tp: TopicPartition) -> None:
-    """Steps A1 and A2. A partition that never had a leader still gets its replicas, for a later election or deletion."""
+    """Starts the new replicas (steps A1, A2), even if there never was a leader, for a later election or deletion."""
     context = term.context
     has_state = tp in context.leadership
     if has_state:
@@ -220,7 +220,7 @@ def keep_bumped(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> N
 
 
 async def _finish(term: Term, tp: TopicPartition) -> None:
-    """Steps B1 to B8."""
+    """Moves leadership to the target and removes the old replicas (steps B1 to B8 in docs/reassignment.md)."""
     context, assignment = term.context, term.context.assignments[tp]
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition({r: [tp] for r in sorted(assignment.adding)}, online)

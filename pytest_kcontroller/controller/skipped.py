@@ -8,7 +8,7 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
 
 class Skipped:
-    """Each report is a `controller.event-failed` event whose error starts with `znode PATH: `."""
+    """Reports skipped znodes as `controller.event-failed` events whose error starts with `znode PATH: `."""
 
     def __init__(self, record: Record) -> None:
         self._record = record

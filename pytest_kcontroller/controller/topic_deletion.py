@@ -59,7 +59,6 @@ async def resume_at_failover(term: Term) -> None:
 
 
 async def enqueue(term: Term, topics: Collection[str]) -> None:
-    """Queues topics for deletion."""
     term.context.deletions.queue(topics)
     await resume(term)
 
@@ -132,7 +131,6 @@ async def reject(term: Term, topics: Sequence[str], why: str) -> None:
 
 
 async def remove_markers(term: Term, topics: Iterable[str]) -> None:
-    """Removes the topics' markers from /admin/delete_topics."""
     if ops := [Delete(delete_topic_path(topic)) for topic in sorted(topics)]:
         await term.runtime.holds.reach(BEFORE_MARKER_DELETE)
         await term.store.write_each(ops, fence=fence_of_deletion_markers(term.context))

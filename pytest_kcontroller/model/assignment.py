@@ -29,7 +29,7 @@ class AssignmentRequest:
     """A request to place the replicas of `partitions` partitions, numbered from `first_partition`."""
 
     brokers: tuple[AssignableBroker, ...]
-    """Sorted by id."""
+    """The brokers that may receive replicas, sorted by id."""
     partitions: int
     replication_factor: int
     start_index: int | None = None

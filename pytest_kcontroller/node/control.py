@@ -32,7 +32,7 @@ from pytest_kcontroller.runtime.timeouts import within
 CATCH_UP = "catch-up"
 MAX_LINE_BYTES = 64 * 1024 * 1024
 MAX_SOCKET_PATH_BYTES = 100
-"""A Unix socket's path must fit into 108 bytes on Linux, 104 elsewhere."""
+"""The longest control socket path. A Unix socket's path must fit into 108 bytes on Linux, 104 elsewhere."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -66,8 +66,6 @@ class NodeReport:
 
 
 class Reporting(Protocol):
-    """The node methods that the control socket calls."""
-
     def report(self) -> NodeReport: ...
     async def caught_up(self) -> NodeReport: ...
     def metadata(self) -> dict[str, object]: ...
@@ -186,7 +184,6 @@ class ControlClient:
         self._path, self._timeout_s = Path(path), timeout_s
 
     async def send(self, command: Mapping[str, object]) -> dict[str, Any]:
-        """Sends one command and returns its successful response."""
         name = str(command.get("cmd"))
         try:
             async with within(self._timeout_s):

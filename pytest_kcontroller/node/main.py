@@ -380,7 +380,6 @@ class Node:
         return self._controller.metrics()
 
     def jump(self, by_ms: int) -> None:
-        """Shifts the node's wall clock."""
         self._runtime.clock.jump(by_ms)
 
     def metadata(self) -> dict[str, object]:

@@ -102,7 +102,7 @@ async def _run(node: Node, runtime: RealRuntime, settings: NodeSettings, mutant:
     signals: list[int] = []
 
     def stop(number: int) -> None:
-        """A second signal aborts a controlled shutdown, but never interrupts closing the session."""
+        """Stops the node on a signal. A second one aborts a controlled shutdown, but never the closing of the session."""
         signals.append(number)
         node.stop(task, controlled=number != signal.SIGINT)
 

@@ -38,7 +38,7 @@ class Assigner:
         self._strategy, self._fallback, self._draw, self._limit_s = strategy, fallback, draw, limit_s
 
     def assign(self, request: AssignmentRequest) -> Assigned:
-        """Raises AssignmentError if Kafka's checks or the strategy reject the request."""
+        """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
         check_request(request)
         strategy, replicas, problem = self._strategy, dict[int, tuple[int, ...]](), None
         try:

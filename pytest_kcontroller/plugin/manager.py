@@ -285,7 +285,7 @@ def versions(modules: Sequence[str] = ()) -> dict[str, str]:
 
 @cache
 def _versions(modules: tuple[str, ...]) -> dict[str, str]:
-    """Cached because it scans all distributions, and imported modules do not change."""
+    """Returns plugin versions. Cached, because it scans all distributions and imported modules do not change."""
     found = {}
     for name, point in _installed():
         found[name] = "unknown" if point.dist is None else f"{point.dist.name} {point.dist.version}"

@@ -30,7 +30,7 @@ LOAD_S = 30.0
 """The unscaled timeout of each loading step. Large libraries take seconds to import."""
 BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
 WAKE = signal.SIGURG
-"""Interrupts a blocking call. A process without a handler ignores this signal."""
+"""The signal that interrupts a blocking call. A process without a handler ignores it."""
 
 
 def load_with_timeout(module: str, call: Callable[[], T]) -> T:

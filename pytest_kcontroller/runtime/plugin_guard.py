@@ -32,7 +32,7 @@ SLICES = 20
 STOP_WAIT_S, STOP_ATTEMPTS = 0.2, 3
 """How long `ThreadedCall.stop` waits for a voluntary exit before each abort, and how often it aborts."""
 CANCEL_GRACE_S = 5.0
-"""How long cancelled plugin code may take to finish, unscaled."""
+"""How long cancelled plugin code may take to finish, before KC_TIMEOUT_SCALE."""
 ABORT_WAIT_S = 0.2
 """How long to wait for an aborted call, to report whether it has stopped."""
 

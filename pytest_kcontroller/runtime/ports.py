@@ -51,7 +51,7 @@ class Stream(Protocol):
         ...
 
     async def read_exactly(self, count: int) -> bytes:
-        """Raises ConnectionClosedError if the stream ends before `count` bytes."""
+        """Reads `count` bytes. Raises ConnectionClosedError if the stream ends first."""
         ...
 
     def write(self, data: bytes) -> None:
@@ -66,8 +66,6 @@ class Stream(Protocol):
 
 
 class ServerSocket(Protocol):
-    """A server socket."""
-
     @property
     def address(self) -> Address:
         """The bound address, with the actual port if port 0 was requested."""
@@ -80,11 +78,11 @@ class ServerSocket(Protocol):
 
 class Transport(Protocol):
     async def connect(self, address: Address) -> Stream:
-        """Raises ConnectionClosedError if nothing listens at `address`."""
+        """Opens a connection. Raises ConnectionClosedError if nothing listens at `address`."""
         ...
 
     async def listen(self, address: Address, serve: Callable[[Stream], Awaitable[None]]) -> ServerSocket:
-        """`serve` runs once per accepted stream, which is closed when it returns. Raises OSError if the port is taken."""
+        """Listens, and runs `serve` for each accepted stream, then closes it. Raises OSError if the port is taken."""
         ...
 
 

@@ -11,7 +11,7 @@ from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.scale import try_scale_timeout
 
 LINGER_S = 1.0
-"""How long such threads may take to finish, unscaled."""
+"""How long such threads may take to finish, before KC_TIMEOUT_SCALE."""
 
 
 def exit_despite_threads(status: int) -> int:

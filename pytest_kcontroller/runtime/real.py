@@ -101,8 +101,6 @@ class Recorder:
 
 
 class SocketStream:
-    """A TCP connection on asyncio's streams."""
-
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader, self._writer = reader, writer
         peer = writer.get_extra_info("peername")
@@ -201,8 +199,6 @@ class DirectoryDisk:
 
 @dataclass(slots=True)
 class RealRuntime:
-    """Implements ports.Runtime with real I/O."""
-
     clock: RealClock
     rng: NamedRng
     zookeeper: ZkConnector

@@ -222,7 +222,7 @@ class Scheduler:
     def __init__(self) -> None:
         self.now_us = 0
         self.processes: dict[str, SimLoop] = {}
-        """By name, in order of creation. A restarted process replaces the killed one."""
+        """The simulated processes by name, in order of creation. A restarted process replaces the killed one."""
         self.ran = 0
         """The number of callbacks run so far: a machine-independent measure of a run's work."""
         self._ready: deque[tuple[SimLoop, asyncio.Handle]] = deque()
@@ -351,7 +351,7 @@ class Scheduler:
         self._prune_at = max(PRUNE_FROM, 2 * len(self._timers))
 
     def _run(self, until_us: int | None, is_done: Callable[[], bool] | None) -> None:
-        """The hot path: uses locals instead of attributes, and sets asyncio's running loop only when it changes."""
+        """Runs due callbacks. A hot path: uses locals, and sets asyncio's running loop only when it changes."""
         if self._running or asyncio._get_running_loop() is not None:
             raise RuntimeError("a scheduler cannot run inside an event loop or in two threads at once")
         ready, running, ran, ran_before = self._ready, None, 0, 0

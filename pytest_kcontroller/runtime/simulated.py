@@ -17,7 +17,7 @@ WALL_START_MS = 1_750_000_000_000
 
 
 class SimClock:
-    """See ports.Clock."""
+    """The virtual clock of a simulated process. Implements ports.Clock."""
 
     def __init__(self, scheduler: Scheduler) -> None:
         self._scheduler, self._ahead_ms = scheduler, 0
@@ -36,7 +36,7 @@ class SimClock:
 
 
 class SimRuntime:
-    """See ports.Runtime. Accessing a port that was not passed in raises NotOnThisBackend."""
+    """The ports.Runtime of a simulated process. Using a part that was not passed in raises NotOnThisBackend."""
 
     def __init__(
         self,

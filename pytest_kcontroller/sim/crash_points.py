@@ -90,7 +90,7 @@ class CrashPoints:
             self._check_rare(machine, RARE_WRITTEN, request, before=False)
 
     def _sent(self, link: Link, _: int) -> None:
-        """Ignores the harness's requests, which use the same links but come from another process."""
+        """Counts a request that a node sends. Ignores the harness's, which use the same links from another process."""
         process = getattr(asyncio.get_running_loop(), "name", "")
         if process.partition(".")[0] == link.source:
             self._count(link.source, REQUEST, link)

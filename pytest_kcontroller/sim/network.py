@@ -57,7 +57,7 @@ class SimNetwork:
         return self.link(source, self._owners.get(address, str(address)))
 
     def bind(self, listening: SimServerSocket, address: Address, owner: str) -> Address:
-        """Raises OSError if the port is taken."""
+        """Binds a port. Raises OSError if it is taken."""
         if address.port == 0:
             address = Address(address.host, self._free_port(address.host))
         if address in self._listening:
@@ -279,5 +279,5 @@ class SimStream:
 
 
 def _raise(_: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
-    """An exception during an arrival is a simulator bug, so it fails the run instead of being logged."""
+    """Re-raises an exception from a packet's arrival. That is a simulator bug, so it fails the run."""
     raise context["exception"]

@@ -23,7 +23,7 @@ class Shaping:
     """If set, data is dropped, and the connection is closed after this much silence."""
     limit: int | None = None
     rate: int | None = None
-    """In thousands of bytes per second."""
+    """The bandwidth limit in thousands of bytes per second."""
     average: int | None = None
     variation: int = 0
     pause_us: int = 0
@@ -32,7 +32,7 @@ class Shaping:
 
     @classmethod
     def of(cls, toxics: Iterable[Toxic], cuts: Random) -> Self | None:
-        """Returns None if no toxic operates on bytes. `cuts` randomises the slice boundaries."""
+        """Combines the toxics, or returns None if none operates on bytes. `cuts` randomises the slice boundaries."""
         attributes = {toxic.type: toxic.attributes for toxic in toxics if not toxic.is_cut}
         if not attributes.keys() & {BANDWIDTH, LIMIT_DATA, SLICER, SLOW_CLOSE, TIMEOUT}:
             return None

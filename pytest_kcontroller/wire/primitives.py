@@ -27,7 +27,7 @@ NULL_STRING, NULL_LENGTH = b"\xff\xff", b"\xff\xff\xff\xff"
 NO_TAGS = b"\0"
 _SHORT_VARINTS = tuple(bytes([n]) for n in range(0x80))
 _VARINT_BITS = 35
-"""A 32-bit number takes at most five bytes of seven bits."""
+"""The most bits in a varint: a 32-bit number takes at most five bytes of seven bits."""
 _SHORT_ARRAY = 16
 _ARRAY_CACHE_SIZE = 16_384
 """The number of encoded arrays that each `Numbers` instance caches."""

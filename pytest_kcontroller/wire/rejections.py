@@ -15,7 +15,7 @@ R = TypeVar("R", bound=Response)
 
 _ERROR = "error_code"
 _BLANK = {int: 0, bool: False, float: 0.0, str: "", bytes: bytes(16)}
-"""The only `bytes` fields of responses are uuids."""
+"""The empty value of each field type. The only `bytes` fields of responses are uuids."""
 
 
 def error_response(kind: type[R], error: ErrorCode) -> R:

@@ -6,7 +6,7 @@ import base64
 from functools import lru_cache
 
 _CACHE_SIZE = 4096
-"""Topic ids recur in every message about their topic, so conversions are cached."""
+"""The number of cached topic id conversions. An id recurs in every message about its topic."""
 
 ZERO_TOPIC_ID = bytes(16)
 """The wire value for a topic without an id."""

@@ -21,7 +21,7 @@ class ConnectString:
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        """Raises ValueError with the reason if `text` is invalid."""
+        """Parses a connect string. Raises ValueError with the reason if it is invalid."""
         hosts, slash, path = text.partition("/")
         servers = tuple(Address.parse(host) for host in hosts.split(","))
         names = path.split("/") if path else []

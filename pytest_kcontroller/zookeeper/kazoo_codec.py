@@ -126,7 +126,7 @@ def decode_response(request: port.Request, value: Any, client: KazooClient) -> o
 
 
 def _decode_op(op: port.WriteOp, result: Any) -> object:
-    """kazoo has already stripped the chroot from created paths."""
+    """Decodes the result of one operation. kazoo has already stripped the chroot from created paths."""
     if isinstance(result, BaseException):
         return translate_error(result, op.path)
     if isinstance(op, port.Create):

@@ -195,11 +195,11 @@ class KazooSession:
         self._finish()
 
     def _on_loss(self) -> None:
-        """Runs in the reader thread, before the requests in flight are failed."""
+        """Reports a connection loss from the reader thread, before the requests in flight are failed."""
         self._post(self._change, SessionState.SUSPENDED)
 
     def _on_state(self, state: str) -> None:
-        """Runs in the reader thread."""
+        """Handles a change of kazoo's connection state. Runs in the reader thread."""
         if state == KazooState.CONNECTED:
             self._post(self._change, SessionState.CONNECTED)
         elif self._client._state == KeeperState.EXPIRED_SESSION:
@@ -217,7 +217,7 @@ class KazooSession:
         self._listener(StateEvent(state))
 
     def _on_thread_exit(self) -> None:
-        """Runs last in the reader thread."""
+        """Handles the exit of the reader thread, and is the last call in it."""
         self._client.close()
         self._post(self._finish)
 

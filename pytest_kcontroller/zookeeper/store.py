@@ -445,7 +445,7 @@ def _failed(results: tuple[object, ...]) -> bool:
 
 
 def _written(result: object) -> Written:
-    """Converts ZooKeeper's result of a successful operation."""
+    """Converts ZooKeeper's result of a successful operation to a `Written`."""
     if type(result) is Stat:
         return Written(result.version)
     return _CREATED if type(result) is Created else _DELETED

@@ -227,7 +227,7 @@ _match_canonical_state = re.compile(
 ).fullmatch
 """Fast path for a state in Kafka's exact format. `json` takes three times as long, and a failover reads every state."""
 _ISR_CACHE_SIZE = 16_384
-"""There are far fewer distinct ISRs than partitions, so they are cached."""
+"""The number of cached ISRs. There are far fewer distinct ISRs than partitions."""
 
 
 @lru_cache(maxsize=_ISR_CACHE_SIZE)
@@ -263,14 +263,14 @@ def _decode_any_state(tp: TopicPartition, data: bytes, version: int) -> LeaderAn
 
 
 def _int32(value: Any) -> int:
-    """Raises TypeError, ValueError or OverflowError."""
+    """Returns a JSON value as a 32-bit integer. Raises TypeError, ValueError or OverflowError."""
     if not _MIN_INT32 <= (number := int(value)) <= _MAX_INT32:
         raise ValueError(f"{number} does not fit in 32 bits")
     return number
 
 
 def _brokers(ids: Any) -> tuple[int, ...]:
-    """Raises TypeError, ValueError or OverflowError."""
+    """Returns a JSON list as broker ids. Raises TypeError, ValueError or OverflowError."""
     if not isinstance(ids, list):
         raise TypeError(f"{ids!r} is not a list of brokers")
     brokers = tuple(map(int, ids))

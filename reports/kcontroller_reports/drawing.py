@@ -106,7 +106,6 @@ class FaultStyles:
         self._number = {kind: number for number, kind in enumerate(known)}
 
     def name(self, kind: str) -> str:
-        """Returns the name of the kind's CSS variable."""
         return f"kind-{self._number.get(kind, 0) % KIND_COLOURS}"
 
     def colour(self, kind: str) -> str:

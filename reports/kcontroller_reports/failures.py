@@ -102,9 +102,7 @@ def failure_rows(tables: Tables) -> DataFrame:
 
 
 def violations_by_run(invariants: DataFrame) -> DataFrame:
-    """Returns each run's `first` violation and the `rest`: unexpected before known, safety before liveness, then by
-    time.
-    """
+    """Returns each run's `first` violation and the `rest`, ordered: unexpected, then safety, then earliest."""
     order = Window.partitionBy("directory").orderBy(
         _known("known"),
         F.coalesce(F.col("kind") == "liveness", F.lit(False)),

@@ -8,9 +8,7 @@ from pytest_kcontroller.model.text import printable
 
 
 def shorten(text: str, max_length: int) -> str:
-    """Returns one printable line of at most `max_length` characters. The middle is cut, because names differ at their
-    ends.
-    """
+    """Returns one printable line of at most `max_length` characters. Cuts the middle, as names differ at their ends."""
     line = printable(text)
     if len(line) <= max_length:
         return line

@@ -165,9 +165,7 @@ def _named(word: str, values: Iterable[str], plural: str = "") -> str:
 
 
 def _of_some(word: str, values: Sequence[str | None], plural: str) -> str:
-    """Like `_named`, but adds the number of runs if only some have a value, so that the others are not taken for
-    mutants.
-    """
+    """Like `_named`, but adds the run count if only some runs have a value, so the others do not look like mutants."""
     given = [value for value in values if value]
     count = f" in {pluralize(len(given), 'run')}" if 0 < len(given) < len(values) else ""
     return f"{_named(word, given, plural)}{count}"
@@ -187,7 +185,7 @@ _OUTCOMES = {"unfinished": "did not finish"}
 
 
 def _verdicts(summary: Summary) -> tuple[tuple[str, str], ...]:
-    """Unfinished runs come last, because they are no evidence about the system under test."""
+    """Formats the run counts by verdict. Unfinished runs come last, because they are no evidence about the system."""
     total = len(summary.runs)
     counts = [(outcome, summary.count(outcome)) for outcome in OUTCOMES]
     present = sorted(((outcome, count) for outcome, count in counts if count), key=lambda one: one[0] == "unfinished")

@@ -65,9 +65,7 @@ class FaultLayout:
         return begin, max(end, begin + self.inch_us * 0.012)
 
     def label(self, fault: Fault) -> tuple[str, Side]:
-        """Returns the label, shortened to fit, and its side: the first where it fits, or else the one with the most
-        room.
-        """
+        """Returns the label, shortened to fit, and its side: the first where it fits, else the one with most room."""
         begin, end = self.bar(fault)
         text = fault_label(fault)
         room: dict[Side, float] = {
@@ -81,9 +79,7 @@ class FaultLayout:
         return shorten(text, max(_MIN_LETTERS, int(room[side] / _LETTER))), side
 
     def place(self, faults: Sequence[Fault]) -> list[tuple[int, bool]]:
-        """Returns each fault's row and whether it gets a label. Faults that fit in no row go into the last one,
-        unlabelled.
-        """
+        """Returns each fault's row and whether it gets a label. One that fits no row goes unlabelled into the last."""
         taken: list[list[tuple[float, float]]] = []
         placed = []
         for fault in faults:
@@ -195,9 +191,7 @@ class View:
         return span.to_us >= self.from_us and span.from_us <= self.to_us
 
     def partitions(self, timeline: Timeline) -> list[str]:
-        """Returns the partitions in natural order. If not all fit, prefers the witness's, then those with most leader
-        changes.
-        """
+        """Returns the partitions in natural order. If not all fit, prefers the witness's, then most leader changes."""
         shown = [span for span in timeline.leaders if self.shows(span)]
         focus = self.about.partition if self.about else ""
         changes = Counter(span.partition for span in shown if span.from_us >= self.from_us)

@@ -48,10 +48,7 @@ _ERRNO_MESSAGES = {errno.ENOENT: "there is no such directory", errno.ENOTDIR: "t
 
 
 def find_runs(directories: Iterable[Path]) -> ScanResult:
-    """Searches the directories recursively. Problems inside them become remarks.
-
-    Raises UsageError as `check_directories` does.
-    """
+    """Finds runs in the directories, recursively. Problems inside them become remarks. Raises as `check_directories`."""
     places: dict[str, RunLocation] = {}
     remarks: list[str] = []
     tops = list(directories)
@@ -72,9 +69,7 @@ def find_runs(directories: Iterable[Path]) -> ScanResult:
 
 
 def _run_directories(top: Path, remarks: list[str]) -> list[Path]:
-    """Visits each directory once. Follows links last, so that a run keeps its real name, and never to a parent of
-    `top`.
-    """
+    """Visits each directory once. Follows links last, so a run keeps its real name, and never to a parent of `top`."""
     result: list[Path] = []
     root, seen = Path(os.path.realpath(top)), set[str]()
     starts = [str(top)]

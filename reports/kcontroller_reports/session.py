@@ -319,9 +319,7 @@ def _environment(variables: dict[str, str], temporary: Path) -> Iterator[None]:
 
 
 def _stop(spark: SparkSession, timeout_s: float) -> bool:
-    """Stops Spark and its JVM, which `SparkSession.stop` leaves running. Returns False if it failed or had to be
-    killed.
-    """
+    """Stops Spark and its JVM, which `SparkSession.stop` leaves running. Returns False on a failure or a kill."""
     from pyspark import SparkContext
 
     gateway: Any = spark.sparkContext._gateway

@@ -67,9 +67,7 @@ class Run:
 
 @dataclass(frozen=True, slots=True)
 class Setup:
-    """The runs that share all settings that affect figures. `label` has only the settings that differ within the
-    report.
-    """
+    """Runs that share all settings that affect figures. `label` has only the settings that differ in the report."""
 
     name: str
     label: str
@@ -187,7 +185,7 @@ class Invariant:
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """Every list has a stable order, worst first."""
+    """The content of a report. Every list has a stable order, worst first."""
 
     runs: tuple[Run, ...]
     failures: tuple[Failure, ...]
@@ -291,7 +289,6 @@ def summarize(tables: Tables, remarks: Sequence[str] = ()) -> Summary:
 
 
 def run_rows(runs: DataFrame) -> DataFrame:
-    """Selects the fields of `Run`."""
     derived = {
         "parts": F.struct(*PARTS),
         "coverage": F.struct(*[f"{part}_{suffix}" for part in PARTS for suffix in ("count", "of")]),

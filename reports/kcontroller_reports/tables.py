@@ -143,7 +143,7 @@ def setup() -> Column:
 
 
 def _assignment() -> Column:
-    """Null for a user's program, which has no replicas to place."""
+    """The replica assignment strategy. Null for a user's program, which has no replicas to place."""
     return F.when(F.col("info.system").isNull(), F.col("info.assignment"))
 
 
@@ -154,7 +154,7 @@ def _program() -> Column:
 
 
 def _zookeeper() -> Column:
-    """The version, or the name of the image."""
+    """ZooKeeper's version, or the name of its image."""
     return F.col("info.versions.zookeeper")
 
 

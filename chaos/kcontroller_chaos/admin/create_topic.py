@@ -56,7 +56,7 @@ class CreateTopic(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        """Limits the replication factor to the live nodes, because a higher one is always rejected."""
+        """Returns a random topic with at most as many replicas as live nodes, since more are always rejected."""
         return cls(
             partitions=draw.randint(1, MAX_PARTITIONS),
             replication_factor=draw.randint(1, min(MAX_REPLICAS, at.up)),

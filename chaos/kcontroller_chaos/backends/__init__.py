@@ -66,7 +66,7 @@ class Backend:
         return {name: value for name in self.version_variables.values() if (value := os.environ.get(name))}
 
     def load(self) -> BackendModule:
-        """Raises UsageError if this operating system cannot run the backend."""
+        """Imports the backend's module. Raises UsageError if this operating system cannot run the backend."""
         if not self.simulated:
             require_linux(f"the {self.name} backend", instead=f"use the {simulated().name} backend")
         return cast("BackendModule", importlib.import_module(self.module))
@@ -172,7 +172,7 @@ def supporting(campaign: Campaign) -> tuple[Backend, ...]:
 
 
 def first_supporting(campaign: Campaign) -> Backend:
-    """Falls back to the default backend, whose check then reports what is missing."""
+    """Returns the first backend that can run the campaign, or else the default, whose check reports what is missing."""
     return next(iter(supporting(campaign)), BACKENDS[0])
 
 

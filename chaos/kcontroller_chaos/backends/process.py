@@ -53,7 +53,7 @@ class ProcessRun(RealRun):
     """A run of a `RealCluster`. Without `zookeeper_log`, ZooKeeper's log is copied into `directory` at the end."""
 
     node_kind: type[NodeKind[Any]] | None = None
-    """None selects built-in nodes, or the program in the settings."""
+    """What the nodes run. None selects built-in nodes, or the program in the settings."""
 
     def __init__(
         self,
@@ -107,7 +107,7 @@ class ProcessRun(RealRun):
         return self.cluster.zookeeper.connect_string
 
     def _host(self) -> Host:
-        """Only built-in nodes reuse infrastructure: Kafka brokers and programs need differently wired proxies."""
+        """Returns the nodes' host. Only built-in nodes reuse infrastructure; others need differently wired proxies."""
         builtin = self.node_kind is None and self.settings.program is None
         return LocalHost(self._pool if builtin else None)
 

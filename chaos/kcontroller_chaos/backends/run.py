@@ -42,7 +42,10 @@ SETTLE_S = 2.0
 
 
 class Run(ABC):
-    """`directory` receives `history/` and, on real backends, `logs/` and `zookeeper/`. Event times count from `start`."""
+    """A cluster and its history. `directory` receives `history/` and, on real backends, `logs/` and `zookeeper/`.
+
+    Event times count from `start`.
+    """
 
     def __init__(self, settings: ClusterSettings, directory: Path, start: RunStart, clock: Clock) -> None:
         self.settings, self.directory, self.start, self.clock = settings, directory, start, clock
@@ -54,7 +57,7 @@ class Run(ABC):
     @property
     @abstractmethod
     def cluster(self) -> Cluster:
-        """Available after `open`."""
+        """The running cluster, available after `open`."""
 
     @abstractmethod
     async def open(self) -> None:
@@ -140,7 +143,7 @@ class BackendModule(Protocol):
 
 
 def run_timeout_error(limit_s: float, status: str) -> EnvironmentFailure:
-    """`status` describes what the run was doing at the timeout."""
+    """Returns the error for a run that timed out. `status` describes what the run was doing."""
     hint = "the limit is the campaign's duration_s plus overtime_s"
     return EnvironmentFailure(f"the run did not end within {limit_s:g} s: {status}", hint=hint)
 

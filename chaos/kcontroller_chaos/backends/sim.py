@@ -146,7 +146,7 @@ class Simulation:
         self._run: SimRun | None = None
 
     def execute(self) -> RunStats:
-        """Raises EnvironmentFailure as a real cluster does."""
+        """Runs the simulation. Raises EnvironmentFailure as a real cluster does."""
         with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants):
             world = World(scheduler, self._settings.seed)
             loop = scheduler.process(ENGINE)
@@ -155,7 +155,7 @@ class Simulation:
             return RunStats(scheduler.now_us, scheduler.ran)
 
     def history(self, timeout: EnvironmentFailure | None = None) -> list[Event]:
-        """`timeout` is the error to record if the run was aborted."""
+        """Returns the history of the simulation. `timeout` is the error to record if the run was aborted."""
         if self._run is None:
             return []
         if self._mutant is not None:
@@ -198,7 +198,7 @@ def compat_mutants_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
 
 
 def write_history(directory: Path, events: Sequence[Event]) -> None:
-    """`directory`/<writer>.jsonl, as the processes of a real run write it."""
+    """Writes the events to `directory`/<writer>.jsonl, as the processes of a real run do."""
     files: dict[str, list[str]] = {}
     for event in events:
         files.setdefault(str(event["writer"]), []).append(encoded(event))
@@ -231,7 +231,7 @@ async def execute(
     work: Callable[[Run], Coroutine[Any, Any, None]],
     limit_s: float,
 ) -> None:
-    """Uses a thread, because the simulator has its own event loops. Writes the history even if cancelled."""
+    """Simulates a run in a thread, since the simulator has its own event loops. Writes the history even if cancelled."""
     simulation = Simulation(
         settings, directory.path, work, mutant=mutant_of(settings), compat_mutants=compat_mutants_of(settings)
     )

@@ -33,11 +33,11 @@ from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 
 MAX_NAME_LENGTH = 200
-"""The name is part of a directory name, and file systems allow 255 bytes."""
+"""The maximum length of a name. It is part of a directory name, and file systems allow 255 bytes."""
 MAX_GENERATED = 100_000
-"""Faults and admin actions that `[generator]` produces for an average seed."""
+"""The most faults and admin actions that `[generator]` may produce for an average seed."""
 MAX_GENERATED_ADMIN = 5_000
-"""Lower, because each generated admin action depends on all earlier ones."""
+"""The limit for generated admin actions. It is lower, because each one depends on all earlier ones."""
 
 
 def check_name(section: str, index: int, key: str, name: str) -> None:

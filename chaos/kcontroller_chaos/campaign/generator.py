@@ -158,7 +158,7 @@ class _AdminGenerator:
         self._topics: dict[str, int] = {}
 
     def draw(self, number: int, draw: random.Random) -> AdminAction | None:
-        """Returns None if no configured action is possible yet."""
+        """Returns a random admin action, or None if no configured action is possible yet."""
         deleted = tuple(name for name in self._created if name not in self._topics)
         at = Situation(
             number=number,

@@ -17,7 +17,7 @@ from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 
 OVERTIME_S = 600.0
-"""Starting, healing, converging and stopping a cluster take seconds, or minutes on a busy host."""
+"""Extra time for a run to start, heal, converge and stop its cluster: seconds, or minutes on a busy host."""
 
 DEFAULT_GENERATOR_TARGETS = ("controller", "leader", "random")
 GENERATOR_TARGETS = (*DEFAULT_GENERATOR_TARGETS, "others")
@@ -180,7 +180,7 @@ THRESHOLDS = Section(
         Key("invariants_exercised", "integer", "[[invariants]] entries that must be exercised", 1, minimum=0),
     ),
 )
-"""Setting the first two to 0 declares that a file without faults or workload is intended."""
+"""The `[thresholds]` section. Setting the first two keys to 0 allows a file without faults or workload."""
 
 
 def faults_section(catalogue: Catalogue) -> Section:

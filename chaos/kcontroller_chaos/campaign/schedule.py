@@ -99,7 +99,7 @@ def _time(action: Action) -> int:
 
 
 def _workload(specs: Sequence[AdminSpec], rng: NamedRng) -> list[Action]:
-    """Adds jitter but keeps the actions in order, so that a topic is never deleted before it is created."""
+    """Returns the admin actions with jitter but in order, so that a topic is never deleted before it is created."""
     jittered = [(spec.at_s, _admin(spec, f"schedule/admin-{n}", rng, admin_id(n))) for n, spec in enumerate(specs)]
     actions = [action for _, action in sorted(jittered, key=lambda one: (one[0], _time(one[1])))]
     return [replace(action, at_us=at_us) for action, at_us in zip(actions, sorted(map(_time, actions)), strict=True)]

@@ -13,8 +13,6 @@ from kcontroller_chaos.injection import Placement
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSpec:
-    """The keys of `[cluster]`."""
-
     nodes: int
     log_dirs: int
     zookeeper: int
@@ -22,7 +20,7 @@ class ClusterSpec:
     assignment: Any
     selectors: Mapping[str, Any]
     plugin_limit_s: float
-    """In real time, even on the simulator."""
+    """The timeout for a plugin call. It is real time, even on the simulator."""
     config: Mapping[str, Any]
     kafka_compat: Sequence[str]
 
@@ -67,8 +65,6 @@ class FaultSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class GeneratorSpec:
-    """The keys of `[generator]`."""
-
     faults: tuple[str, ...]
     every_s: tuple[float, float]
     lasting_s: tuple[float, float]

@@ -31,9 +31,7 @@ class Lines:
         return lines
 
     def find(self, section: str, index: int, key: str, inner: str = "") -> int:
-        """Returns the line of the key (or of `inner` in `[section.key]`), falling back to the section's line and then
-        to 1.
-        """
+        """Returns the line of the key (or of `inner` in `[section.key]`), else that of the section, else 1."""
         table = f"{section}.{key}"
         at = self.keys.get((table, 0, inner)) or self.headers.get((table, 0))
         at = at or self.keys.get((section, index, key)) or self.headers.get((section, index))

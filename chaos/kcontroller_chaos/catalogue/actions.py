@@ -11,7 +11,6 @@ from pytest_kcontroller.model.suggestions import nearest
 
 
 def keys_of(kind: str) -> tuple[Key, ...]:
-    """Returns the parameters of this admin action."""
     return parameters(ACTIONS[kind], ACTION_TYPES)
 
 

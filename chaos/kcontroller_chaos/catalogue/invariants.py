@@ -13,7 +13,6 @@ KIND = "kind"
 
 
 def keys_of(kind: str) -> tuple[Key, ...]:
-    """Returns the parameters of this kind of invariant."""
     return parameters(KINDS[kind][0], ACTION_TYPES)
 
 

@@ -30,7 +30,7 @@ class Kind:
 
     @property
     def modes(self) -> tuple[str, ...]:
-        """Empty if the kind has no modes."""
+        """The names of the kind's modes. Empty if it has none."""
         return tuple(cls.mode for cls in self.classes if cls.mode is not None)
 
     @property

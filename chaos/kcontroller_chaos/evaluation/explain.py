@@ -88,7 +88,7 @@ def log_excerpts(directory: Path, times: WallClockConverter, from_us: int, to_us
 
 
 def _between(lines: Sequence[str], times: WallClockConverter, from_us: int, to_us: int) -> Iterator[str]:
-    """A line without a timestamp, as in a stack trace, belongs to the line before it."""
+    """Selects log lines by time. A line without a timestamp, as in a stack trace, belongs to the line before it."""
     inside = False
     for line in lines:
         if match := _TIME.match(line):

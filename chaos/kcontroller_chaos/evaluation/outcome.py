@@ -39,10 +39,7 @@ def worst_exit_code(statuses: Iterable[int]) -> ExitCode:
 
 
 def reported_verdict(overall: V, unexpected: V) -> V:
-    """Returns the verdict that summaries show for a run.
-
-    It matches the run's exit code, except that a run with only known violations is still reported as violated.
-    """
+    """Returns the verdict that summaries show. It matches the exit code, but known violations still show as violated."""
     return overall if unexpected in (Outcome.HELD, Outcome.VIOLATED) else unexpected
 
 

@@ -21,9 +21,9 @@ SKIPPED = "skipped"
 
 T = TypeVar("T")
 FaultKey = tuple[str, int | None]
-"""Fault id and node."""
+"""Identifies a fault on one node: fault id and node id."""
 LeaderTerm = tuple[str, int, int]
-"""Topic, partition and leader epoch."""
+"""Identifies one leadership of a partition: topic, partition and leader epoch."""
 LeaderChange = tuple[str, int, int, int]
 """A LeaderTerm and the run time at which the controller published it."""
 

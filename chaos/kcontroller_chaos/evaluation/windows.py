@@ -181,7 +181,7 @@ def _rank(value: HistoryEvent | None) -> Rank:
 
 
 def _describe(event: Event, value: HistoryEvent | None, focus: Focus) -> str:
-    """Names from the system under test are not escaped here; the code that displays the text does that."""
+    """Describes an event. Names from the system under test are left for the displaying code to escape."""
     if value is not None:
         return value.describe(focus)
     fields = {name: item for name, item in event.items() if name not in ("writer", "seq", "t_us", "kind")}

@@ -126,9 +126,7 @@ class Fault(ABC):
 
     @classmethod
     def generate_random(cls, draw: Random) -> Self:
-        """Returns an instance for `[generator]`. Override it to randomize parameters; by default they keep their
-        defaults.
-        """
+        """Returns an instance with default parameters for `[generator]`. Override it to randomize them."""
         return cls()
 
     def allowed_exit_statuses(self, cluster: Cluster) -> tuple[int, ...] | None:

@@ -13,7 +13,7 @@ from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS, REPORTS, Cap
 from pytest_kcontroller.model.history import BrokerLogDirFailed, ProcessExited
 
 HALT_STATUS = 1
-"""The status of Kafka's Exit.halt(1)."""
+"""The exit status of a halted broker, as from Kafka's Exit.halt(1)."""
 HALT_TIMEOUT_S = 3.0
 """Maximum time from the I/O error to the broker's exit."""
 

@@ -17,7 +17,7 @@ from pytest_kcontroller.runtime.timeouts import within
 
 SIGKILLED = -9
 START_TIMEOUT_S = 15.0
-"""Maximum time from starting a process to its first session, unscaled."""
+"""Maximum time from starting a process to its first session, before KC_TIMEOUT_SCALE."""
 STOP_MARGIN_S = 1.0
 """Added to the observation timeout, so that the specific "did not stop" error is raised before the generic timeout."""
 POLL_US = 10_000
@@ -110,7 +110,7 @@ async def wait_session_end(on: Injection) -> Evidence:
 
 
 def stop_timeout_s(on: Injection) -> float:
-    """Returns the maximum time until the process has exited and its session has ended, unscaled."""
+    """Returns the maximum time until the process has exited and its session has ended, before KC_TIMEOUT_SCALE."""
     expiry_s = 0 if on.cluster.has(BROKERS) else 2 * on.cluster.session_timeout_ms / 1000
     return on.cluster.stop_s + expiry_s + STOP_MARGIN_S
 

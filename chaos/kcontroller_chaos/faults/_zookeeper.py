@@ -20,7 +20,7 @@ LEADER, FOLLOWER, ALL = "leader", "follower", "all"
 PROBE_TIMEOUT_S = 0.5
 POLL_US = 50_000
 ELECTION_S = 10.0
-"""Maximum duration of a ZooKeeper leader election, unscaled."""
+"""Maximum duration of a ZooKeeper leader election, before KC_TIMEOUT_SCALE."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,7 +33,7 @@ class ServerFault(Fault):
     claims = (EVERYTHING,)
 
     async def inject(self, on: Injection) -> None:
-        """Stores the server ids first, so that `heal` reverts a partial injection."""
+        """Applies the fault to its servers. Stores their ids first, so that `heal` reverts a partial injection."""
         on.kept += await self.select_servers(on)
         for server in on.kept:
             await self.inject_server(servers_of(on), server)

@@ -15,7 +15,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.toxics import Stream, Toxic
 
 MIN_TRANSFER_S = 0.1
-"""A transfer that would take less time proves nothing. A short error response is one example."""
+"""The shortest transfer that proves a bandwidth limit. A short error response, for example, proves nothing."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -14,7 +14,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 
 DAY_S = 86_400
 MIN_JUMP_S = 10
-"""A smaller jump looks like a delayed response, which can be seconds old on a busy host."""
+"""The smallest clock jump. A smaller one looks like a delayed response, which can be seconds old on a busy host."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -35,9 +35,7 @@ duration_s = 3
         await on.cluster.capability(CONTAINERS).disconnect(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Waits until the container has only its loopback interface and, if the fault lasts long enough, for session
-        expiry.
-        """
+        """Waits until the container has only a loopback interface and, in a long enough fault, for session expiry."""
         while on.cluster.capability(CONTAINERS).interfaces(on.node) != ():
             await on.clock.sleep_us(POLL_US)
         evidence = {"interfaces": 0, "alone_us": on.clock.now_us()}
@@ -46,7 +44,7 @@ duration_s = 3
         return {**evidence, **await on.wait_closed(by_client=False)}
 
     async def verify_active(self, on: Injection) -> None:
-        """Ignores a restarted program: its new container was never disconnected."""
+        """Checks that the node is still disconnected. Ignores a restarted program, whose new container never was."""
         interfaces = on.cluster.capability(CONTAINERS).interfaces(on.node)
         if interfaces and not has_exited(on):
             raise EnvironmentFailure(

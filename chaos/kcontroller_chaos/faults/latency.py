@@ -16,9 +16,9 @@ from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
 RESPONSE_MARGIN_US = 1_000_000
 MAX_DELAY_MS = 220_000
 MAX_WITH_JITTER_MS = 60_000
-"""Above these limits, `within_s` would exceed the hour that the engine allows for observing a fault."""
+"""The largest delay with jitter. Above these limits, `within_s` would exceed the hour allowed for observing a fault."""
 TRIPS_WITH_JITTER = 6
-"""The mean of this many round trips is almost never more than half the jitter below the delay."""
+"""Round trips per probe with jitter. Their mean is almost never more than half the jitter below the delay."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

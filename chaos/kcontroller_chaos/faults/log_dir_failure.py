@@ -62,7 +62,7 @@ at_s = 2
         return HaltingFault.check_placement(self, at)
 
     async def inject(self, on: Injection) -> None:
-        """Stores in `on.kept` the directory's name and whether it was the last live one."""
+        """Fails a log directory. Stores in `on.kept` its name and whether it was the last live one."""
         disks, count = on.cluster.capability(DISKS), on.cluster.log_dirs
         if self.directory >= count:
             raise EnvironmentFailure(f"node {on.node} has no such log directory: it has {count}, numbered from 0")

@@ -12,7 +12,7 @@ from pytest_kcontroller.cluster.capabilities import CONTAINERS
 from pytest_kcontroller.errors import EnvironmentFailure
 
 MIN_MB = 6
-"""Docker rejects a lower limit."""
+"""The lowest memory limit that Docker accepts."""
 POLL_US = 10_000
 MB = 1 << 20
 
@@ -53,13 +53,13 @@ duration_s = 3
             await on.clock.sleep_us(POLL_US)
 
     async def verify_active(self, on: Injection) -> None:
-        """Ignores a restarted program: its new container never had the limit."""
+        """Checks that the limit is still set. Ignores a restarted program, whose new container never had it."""
         memory = await on.cluster.capability(CONTAINERS).memory(on.node)
         if memory is not None and memory[0] > self.mb * MB and not has_exited(on):
             raise EnvironmentFailure(f"node {on.node} was limited to {self.mb} MB, but now has {memory[0] // MB} MB")
 
     async def heal(self, on: Injection) -> None:
-        """Polls, because an out-of-memory kill only becomes visible a moment later."""
+        """Removes the limit and restarts a killed node. Polls, because an out-of-memory kill shows a moment later."""
         containers = on.cluster.capability(CONTAINERS)
         await containers.limit_memory(on.node, None)
         while on.node in on.cluster.running:

@@ -132,7 +132,7 @@ def _connection(on: Injection) -> int:
 
 
 async def _connect(transport: Transport, address: Address) -> Stream | None:
-    """Returns None if the link is blocked, for example by a request that is paused at a crash point."""
+    """Opens a probe connection. Returns None if the link is blocked, as by a request paused at a crash point."""
     before_s = cpu_wait_s()
     for limit_s in (CONNECT_S, BUSY_CONNECT_S):
         try:

@@ -40,7 +40,7 @@ duration_s = 6
         _background.start(on, self._cycle(on))
 
     async def _cycle(self, on: Injection) -> None:
-        """Resets the connections after each cut, as happens when a machine has lost its address."""
+        """Cuts and restores the link repeatedly. Resets connections after each cut, as if the node lost its address."""
         link_streams, timeout_us = zookeeper_streams(on), on.cluster.session_timeout_ms * 1000
         while True:
             await impair(on, link_streams, cut)

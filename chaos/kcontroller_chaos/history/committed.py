@@ -26,7 +26,7 @@ SERVERS = "server-*"
 class _Proposed:
     txn: Txn
     logs: set[int] = field(default_factory=set)
-    """The indexes of the logs that contain it."""
+    """The indexes of the server logs that contain the transaction."""
 
 
 class CommittedReader:

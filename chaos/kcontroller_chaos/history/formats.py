@@ -34,7 +34,7 @@ def docs_tables() -> str:
 
 
 def _kinds(group: Sequence[type[HistoryEvent]]) -> Iterator[str]:
-    """Fields that all kinds in the group share are listed once, above the table."""
+    """Renders the table of a group of event kinds. Fields that all of them share are listed once, above it."""
     shared = [name for name in field_names(group[0]) if all(name in field_names(kind) for kind in group)]
     if len(group) > 1 and shared:
         yield f"All have {_code_list(shared)}.\n"

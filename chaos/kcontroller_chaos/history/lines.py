@@ -16,7 +16,7 @@ _decode = json.JSONDecoder().raw_decode
 
 @dataclass(slots=True)
 class HistoryFile:
-    """`invalid` has an error for each line that is not a valid event. `cut` is FILE:LINE of a half-written last line."""
+    """One history file. `invalid` has an error per invalid line; `cut` is FILE:LINE of a half-written last line."""
 
     events: list[dict[str, Any]] = field(default_factory=list)
     invalid: list[UsageError] = field(default_factory=list)
@@ -43,7 +43,7 @@ def read_lines(path: Path, *, legacy: bool = False) -> HistoryFile:
 
 
 def _parse(line: bytes) -> Any:
-    """None if the line is not JSON. The usual line skips the encoding and whitespace handling of `json.loads`."""
+    """Parses a line; None if it is not JSON. A fast path skips the encoding and whitespace handling of `json.loads`."""
     try:
         if line.startswith(b"{") and line.endswith(b"}"):
             text = line.decode()

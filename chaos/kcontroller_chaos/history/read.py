@@ -80,7 +80,7 @@ class History:
         return self._last_snapshot(NodeMetadata)
 
     def _last_snapshot(self, kind: type[HistoryEvent]) -> dict[int, Event]:
-        """Considers only the last snapshot. A test may take several, and may have killed a node since the previous one."""
+        """Returns events of the last snapshot only. A test may take several, and may kill a node in between."""
         events = self.of(kind, ZkTree)
         trees = [at for at, event in enumerate(events) if event["kind"] == ZkTree.kind]
         since = trees[-2] if len(trees) > 1 else 0

@@ -77,7 +77,7 @@ class RunDirectory:
 
     @classmethod
     def open(cls, path: Path) -> RunDirectory:
-        """Raises UsageError if run.json is missing or unreadable, or has a newer schema."""
+        """Opens a run directory. Raises UsageError if run.json is missing or unreadable, or has a newer schema."""
         run = cls(path)
         run.read_run()
         return run
@@ -104,9 +104,7 @@ class RunDirectory:
         write_json(self.path / "run.json", value)
 
     def end(self, wall_ns: int, verdict: str, **facts: Any) -> None:
-        """Replaces run.json atomically. Pass the start plus the elapsed time as `wall_ns`, so that clock steps have no
-        effect.
-        """
+        """Records the end in run.json, atomically. `wall_ns` is the start plus elapsed time, to ignore clock steps."""
         self.write_run({**self.read_run(), **facts, "ended": utc_timestamp(wall_ns), "verdict": verdict})
 
     @property
@@ -145,7 +143,7 @@ def read_document(path: Path) -> dict[str, Any]:
 
 
 def read_json(path: Path) -> dict[str, Any]:
-    """Raises UsageError if the file cannot be read or is not a JSON object."""
+    """Reads a JSON object from a file. Raises UsageError if the file is unreadable or holds anything else."""
     try:
         value = json.loads(path.read_text(encoding="utf-8"))
     except OSError as error:

@@ -12,7 +12,7 @@ from pytest_kcontroller.model.text_files import MIB, parse_json, read_text
 
 SCHEDULE_HINT = "restore it, or run the campaign file: kcontroller replay FILE --seed N"
 MAX_BYTES = 64 * MIB
-"""A generated schedule can be much larger than its campaign file."""
+"""The size limit of schedule.jsonl. A generated schedule can be much larger than its campaign file."""
 
 
 def read_actions(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:

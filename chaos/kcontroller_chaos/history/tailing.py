@@ -21,13 +21,13 @@ from pytest_kcontroller.runtime.real import RunStart
 
 POLL_INTERVAL_US = 50_000
 MIN_STEP_US = 2_000
-"""A smaller change of the offset is noise from reading the clocks and from millisecond timestamps."""
+"""The smallest change that counts as a wall clock step. Less is noise from clock reads and millisecond timestamps."""
 SETTLE_US = 50_000
 """The time after which every transaction stamped before a step is in the log."""
 
 
 class Clocks(Protocol):
-    """Implemented by runtime.real.RealClock."""
+    """The wall clock and the monotonic clock of a run. Implemented by runtime.real.RealClock."""
 
     def now_us(self) -> int: ...
     def wall_ahead_us(self) -> int | None: ...
@@ -36,7 +36,7 @@ class Clocks(Protocol):
 
 @dataclass(slots=True)
 class _Poll:
-    """`zxid` is the latest transaction that was in the log at `at_us`."""
+    """One poll of ZooKeeper's log. `zxid` is the latest transaction that was in it at `at_us`."""
 
     at_us: int = 0
     zxid: int = 0

@@ -1,6 +1,4 @@
-"""`zk.txn`, the history event for a ZooKeeper transaction. It is the only kind that the project's processes do not
-write.
-"""
+"""`zk.txn`, the history event for a ZooKeeper transaction: the only kind that this project's processes do not write."""
 
 from __future__ import annotations
 
@@ -48,12 +46,12 @@ class ZkTxn(HistoryEvent):
     ops: Annotated[list[dict[str, Any]] | None, About("the operations; see below")] = None
 
     def fields(self) -> dict[str, object]:
-        """Omits `error` and `ops` if they are None."""
+        """Returns the event's fields, without `error` and `ops` if they are None."""
         fields = HistoryEvent.fields(self)
         return {name: value for name, value in fields.items() if value is not None or name not in ("error", "ops")}
 
     def weight(self) -> Rank:
-        """Sessions, /controller and failed epoch checks rank first, then partition states, then other writes."""
+        """Ranks the event: sessions, /controller and failed epoch checks, then partition states, then other writes."""
         if self.type in ("create-session", "close-session"):
             return Rank.DECISIVE
         if self.type == "error":
@@ -79,7 +77,7 @@ class ZkTxn(HistoryEvent):
 
     @property
     def _operations(self) -> list[dict[str, Any]]:
-        """Skips anything in a damaged line that is not an operation."""
+        """Returns a transaction's operations, skipping anything else in a damaged line."""
         return [op for op in self.ops if isinstance(op, dict)] if isinstance(self.ops, list) else []
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:

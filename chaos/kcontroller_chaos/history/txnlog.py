@@ -67,7 +67,7 @@ class _JuteReader:
 
 
 def decode_txn(data: bytes) -> Txn:
-    """Raises ValueError if the bytes are not one valid transaction."""
+    """Decodes a transaction. Raises ValueError if the bytes are not one valid transaction."""
     if len(data) < _TXN.size:
         raise ValueError("a transaction is shorter than its header")
     session, cxid, zxid, time_ms, number = _TXN.unpack_from(data)
@@ -131,9 +131,7 @@ class TxnLogReader:
         """Where the newest file ended inside a transaction at the last poll, or None if it ended cleanly."""
 
     def poll(self) -> tuple[Txn, ...]:
-        """Returns the new transactions in zxid order. Raises CorruptLogError for a bad checksum before the end of the
-        log.
-        """
+        """Returns new transactions in zxid order. Raises CorruptLogError for a bad checksum before the log's end."""
         result: list[Txn] = []
         files = log_files(self._directory)
         for path in files:

@@ -147,7 +147,7 @@ def complete_events(events: Sequence[Json], history: Path) -> None:
 
 
 def _run(run: Json, directory: Path) -> Json:
-    """Legacy runs had no thresholds: a run could hold although every fault was skipped."""
+    """Upgrades a legacy run.json. It had no thresholds: a run could hold although every fault was skipped."""
     thresholds = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
     run = _with(run, thresholds=thresholds, kafka_compat=[], system=None, plugin_versions={}, invariants=[])
     if isinstance(run.get("schedule"), dict):
@@ -228,7 +228,7 @@ _DOCUMENTS = {
 
 
 def _is_legacy_run(run: Path) -> bool | None:
-    """None if there is no readable run.json. Raises NewerSchemaError."""
+    """Whether a run has the legacy format. None if there is no readable run.json. Raises NewerSchemaError."""
     file = run / "run.json"
     document = json_or_none(_bytes(file).decode(errors="replace"))
     schema = document.get("schema") if isinstance(document, dict) else None
@@ -249,7 +249,7 @@ def _objects(file: Path) -> list[Json]:
 
 
 def _bytes(file: Path) -> bytes:
-    """Empty if the file cannot be read: its own reader reports that."""
+    """Returns a file's content, which is empty if it is unreadable: the file's own reader reports that."""
     try:
         return file.read_bytes()
     except OSError:

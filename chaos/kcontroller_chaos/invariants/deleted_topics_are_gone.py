@@ -56,9 +56,7 @@ def _undeleted(tree: Event) -> dict[str, str]:
 
 
 def _leftover_configs(history: History, deleted: Mapping[str, int]) -> dict[str, str]:
-    """Finds configs older than their topic's deletion. A newer one may belong to a failed attempt to recreate the
-    topic.
-    """
+    """Finds configs older than their topic's deletion. A newer one may be from a failed attempt to recreate the topic."""
     created: dict[str, int] = {}
     for write in writes(history):
         if write.type == "delete":

@@ -45,5 +45,5 @@ def _is_controller_write(write: Write) -> bool:
 
 
 def _passed_epoch_check(txn: Event) -> bool:
-    """Also true for a rejected multi, because ZooKeeper's log has the operations before the one that failed."""
+    """Whether a write passed the epoch check, even in a rejected multi: the log has the operations before the failure."""
     return any(op["type"] == "check" and op["path"] == CONTROLLER_EPOCH for op in txn.get("ops") or ())

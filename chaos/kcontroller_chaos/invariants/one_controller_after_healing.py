@@ -32,7 +32,7 @@ class OneControllerAfterHealing(Invariant):
 
     @staticmethod
     def _by_zookeeper(tree: Event) -> Verdict:
-        """Only built-in nodes report their status. For other nodes, the broker in /controller must be registered."""
+        """Checks the controller of nodes that report no status: the broker in /controller must be registered."""
         if tree["controller"] in tree["brokers"]:
             return Verdict.of(1)
         seen = f"/controller names {tree['controller']}, but the registered brokers are {tree['brokers']}"

@@ -50,9 +50,7 @@ class RemovedReplicasAreGone(Invariant):
 
 
 def _is_offline(request: Event, failed: Mapping[str, int]) -> bool:
-    """Whether the broker returned a storage error after reporting a failed log directory. `failed` has that report's
-    `seq`.
-    """
+    """Whether the broker returned a storage error after reporting a failed log directory (`failed` has its `seq`)."""
     since = failed.get(str(request["writer"]), int(request["seq"]))
     return bool(request["refused"] == ErrorCode.KAFKA_STORAGE_ERROR and since < int(request["seq"]))
 

@@ -24,7 +24,7 @@ class ResponsesMatchZooKeeper(Invariant):
     source = "kafka.controller.KafkaController.processAlterPartition, kafka.server.ZkAdminManager"
 
     def check(self, history: History) -> Verdict:
-        """Compares contents, not times, because the nodes and ZooKeeper have separate clocks."""
+        """Compares responses with ZooKeeper's log by content, not by time, because their clocks differ."""
         written: dict[str, list[Write]] = {}
         for write in writes(history):
             if write.type in WRITES:
@@ -55,7 +55,7 @@ def _matches(write: Write, holds: Mapping[str, Any]) -> bool:
 
 
 def _value(write: Write, name: str) -> Any:
-    """`version` is the znode's version, `partitions` is a count, and config znodes nest their values under `config`."""
+    """Reads one value of a write: the znode's `version`, the number of `partitions`, or a key under `config`."""
     if name == "version":
         return write.version
     value = write.json

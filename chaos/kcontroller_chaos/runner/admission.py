@@ -86,7 +86,7 @@ class Admission:
                 self._check_connected(on, await target_session(self.cluster, on.target, on.node))
 
     async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
-        """Retries until the timeout. A fault with a trigger gets one attempt, because its moment would have passed."""
+        """Retries an optional fault until the timeout. One with a trigger gets one attempt, as its moment would pass."""
         timeout_s = scaled(CONFLICT_TIMEOUT_S) if action.when is None else 0.0
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         while True:

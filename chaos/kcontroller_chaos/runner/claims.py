@@ -24,9 +24,7 @@ class Claims:
     released: asyncio.Event = field(default_factory=asyncio.Event)
 
     def of(self, names: Sequence[str], members: Sequence[Injection], running: Sequence[int]) -> list[Claim]:
-        """Returns the claims of a fault on these members. It also claims the network if fewer than two nodes stay
-        unaffected.
-        """
+        """Returns a fault's claims on these members, and on the network if fewer than two nodes stay unaffected."""
         claims = [(claim, _scope(claim, member)) for member in members for claim in names]
         if PROCESS in names and len(self._free(running, {member.node for member in members})) < ENDS_OF_A_LINK:
             claims.append((NETWORK, None))  # a link fault would have no healthy peer to probe

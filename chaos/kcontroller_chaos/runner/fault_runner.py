@@ -188,7 +188,7 @@ class FaultRunner:
 
 
 class _StepFailedError(Exception):
-    """`reported`: the fault raised a KControllerError. `timed_out`: the step took too long. Neither: the fault has a bug."""
+    """A step of a fault failed: with a KControllerError (`reported`), by timeout (`timed_out`), or else by a bug."""
 
     def __init__(self, why: str, *, reported: bool = False, timed_out: bool = False) -> None:
         self.why, self.reported, self.timed_out = why, reported, timed_out

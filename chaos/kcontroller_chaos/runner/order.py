@@ -17,7 +17,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.ports import Clock
 
 LATE_US = 2 * JITTER_US
-"""A smaller delay is within the seed's jitter, so it is not reported."""
+"""The smallest delay of a fault that is reported. A smaller one is within the seed's jitter."""
 WORK_DUE_S = 4.0
 """After this long, a fault that needs workload gets an admin action that is waiting for another fault. Built-in faults
 stop waiting after 5 s.
@@ -37,9 +37,9 @@ class Order:
         self._begun = defaultdict[str, asyncio.Event](asyncio.Event)
         self._applied: set[str] = set()
         self._work_due_us: dict[str, int] = {}
-        """For applied faults that still need workload: when they must get it."""
+        """Maps each applied fault that still needs workload to the time by which it must get an admin action."""
         self._late_us: dict[str, int] = {}
-        """For started faults: their delay."""
+        """Maps each started fault to its delay."""
         self._ended_us: dict[str, int] = {}
         self._delayed: dict[str, None] = {}
         self._blocking: set[str] = set()

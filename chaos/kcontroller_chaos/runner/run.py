@@ -172,7 +172,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
         await run_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
 
     def evaluate() -> Verdicts:
-        """A violation in the history stands, however the run ended."""
+        """Evaluates the run. A violation in the history stands, however the run ended."""
         details = evaluate_run(directory.path, invariants)
         directory.end(start.wall_ns + clock.now_us() * 1000, details["overall"])
         return details

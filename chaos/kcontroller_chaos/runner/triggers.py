@@ -52,7 +52,7 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
 
 
 async def _step(feed: Feed, fault: str, done: str, *failed: str) -> Event | None:
-    """Waits for the fault's `done` event, past or future. Returns None if it can no longer occur."""
+    """Waits for one step of a fault, recorded as the event kind `done`, past or future. None if it can no longer occur."""
     event = await feed.wait(lambda e: e["kind"] in (done, *failed, *FINAL_EVENTS) and e["fault"] == fault)
     return event if event["kind"] == done else None
 

@@ -64,7 +64,7 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
 
 
 def _by_importance(run: RunSummary) -> list[InvariantEntry]:
-    """New violations before known ones, and safety before liveness, which often fails as a consequence."""
+    """Sorts violations: new before known, and safety before liveness, which often fails as a consequence."""
     return sorted(run.invariants, key=lambda one: (bool(one.get("known")), one["kind"] != SAFETY))
 
 
@@ -120,7 +120,7 @@ def failure_cause(run: RunSummary) -> str:
 
 
 def failure_key(run: RunSummary) -> tuple[Outcome, str]:
-    """Equal for runs that failed alike. Numbers are ignored, except in invariant names, which can contain paths."""
+    """Returns a key that is equal for runs that failed alike. Ignores numbers, except in invariant names (paths)."""
     cause = failure_cause(run)
     return run.unexpected, cause if run.unexpected == Outcome.VIOLATED else without_numbers(cause)
 

@@ -67,7 +67,7 @@ class Hunt:
 
     @property
     def mutant_fate(self) -> str | None:
-        """`found`, `survived`, `not reached`, or `not it` if the violation happened without the mutant's code."""
+        """The mutant's result: `found`, `survived`, `not reached`, or `not it` if the violation did not involve it."""
         if self.spec.mutant is None:
             return None
         if self.failures and self.failures[0].unexpected == Outcome.VIOLATED:

@@ -50,9 +50,9 @@ class Shrink:
         self, stored: StoredRun, *, tries: int | None = None, max_runs: int = 500, max_seconds: float | None = None
     ) -> None:
         self.spec: RunSpec = stored.spec
-        """The original run."""
+        """The spec of the run that is being shrunk."""
         self.invariant: str = _target_invariant(stored)
-        """The invariant that must stay violated."""
+        """The invariant that every smaller schedule must still violate."""
         self.tries: int = tries or (1 if self.spec.simulated else REAL_TRIES)
         """The number of runs without the violation after which a subset is rejected."""
         self.attempts: list[Attempt] = []
@@ -170,7 +170,7 @@ def shrink(
 
 
 def _target_invariant(stored: StoredRun) -> str:
-    """Prefers a safety violation: a liveness violation may be its consequence, or the environment's."""
+    """Picks the invariant to keep. Prefers safety: a liveness violation may follow from it, or from the environment."""
     if stored.verdict is None:
         command = command_line(stored.spec, "kcontroller", "replay", str(stored.path))
         hint = f"replay it first, and shrink the new run: {command}"

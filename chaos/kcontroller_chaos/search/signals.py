@@ -51,7 +51,7 @@ async def _cancel_on_signal(work: Coroutine[Any, Any, T], on_signal: Callable[[]
 
 
 class _SignalHandler:
-    """Runs in the main thread between two bytecodes, so it works even while the event loop is blocked."""
+    """Handles a signal in the main thread between two bytecodes, so it works even while the event loop is blocked."""
 
     def __init__(self, task: asyncio.Task[Any], on_signal: Callable[[], object]) -> None:
         self._task, self._on_signal = task, on_signal

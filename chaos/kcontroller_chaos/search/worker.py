@@ -24,7 +24,7 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
 GC_THRESHOLDS = (20_000, 50, 1_000)
-"""Simulations allocate many objects. With Python's default thresholds, collection takes about a seventh of the time."""
+"""Garbage collection thresholds. With Python's defaults, collection takes about a seventh of a simulation's time."""
 COLLECT_EVERY = 20
 """Runs between full collections. These thresholds alone would keep the cyclic garbage of finished runs for too long."""
 

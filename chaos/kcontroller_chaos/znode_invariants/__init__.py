@@ -70,9 +70,7 @@ def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant
 
 
 def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
-    """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or a number of
-    seconds.
-    """
+    """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds."""
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
 

@@ -35,9 +35,7 @@ class Claim:
 
 
 def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
-    """Returns the claims on matching znodes, sorted by start. A program may name a lock by its directory or by a znode
-    in it.
-    """
+    """Returns the claims on matching znodes, by start. A program may name a lock by its directory or a znode in it."""
     last_us = end_us(history)
     active: dict[tuple[int, str], Claim] = {}
     result: list[Claim] = []
@@ -76,9 +74,7 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
 
 
 def claimed_paths(history: History, but: Pattern) -> set[str]:
-    """Returns the claimed znodes that do not match `but`. Matching ones are left out because they were claimed after
-    the end.
-    """
+    """Returns the claimed znodes, except those that match `but`, which were claimed only after the run's end."""
     paths = (event["said"].get("leads") for event in history.of(ProgramSaid) if isinstance(event["said"], Mapping))
     return {printable(path, 100) for path in paths if isinstance(path, str) and _matching_lock(path, but) is None}
 
@@ -88,9 +84,7 @@ def _exact_or(exact_us: int | None, bound_us: int) -> int:
 
 
 def _alive_us(history: History, exited: Event) -> int:
-    """Returns the last time at which the process was certainly alive: a fault was requested to end it, or it wrote a
-    line.
-    """
+    """Returns when the process was last certainly alive: a fault was requested to end it, or it wrote a line."""
     node, t_us = exited["node"], int(exited["t_us"])
     alive_us = [
         int(event["t_us"]) for event in history.of(FaultAsked) if node in event["nodes"] and event["ends_process"]

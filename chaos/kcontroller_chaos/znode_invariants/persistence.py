@@ -126,10 +126,8 @@ class EphemeralBackWithin(ZnodeInvariant):
         return self.within_s
 
     def _absences(self, history: History) -> Iterator[tuple[Lifetime, int | None, int, bool]]:
-        """Yields four values for each znode that ended with its session.
-
-        They are the znode, when it was recreated, how long it was missing outside faults, and whether its node is down
-        at the end.
+        """Yields (znode, recreation time, time missing outside faults, node down at the end) per znode lost with its
+        session.
         """
         pattern, nodes, last_us = Pattern(self.path), session_nodes(history), end_us(history)
         matching = [znode for znode in lifetimes(history) if znode.ephemeral and pattern.matches(znode.path)]

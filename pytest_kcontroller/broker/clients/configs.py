@@ -32,7 +32,7 @@ class Source(IntEnum):
     BROKER = 2
     ALL_BROKERS = 3
     NODE = 4
-    """The node's static settings."""
+    """The value comes from the node's static settings."""
     DEFAULT = 5
 
 

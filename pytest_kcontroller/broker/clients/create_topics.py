@@ -40,7 +40,7 @@ from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, TOPICS, encode_to
 USE_DEFAULT = -1
 """A partition count or replication factor that defers to the broker config or the explicit assignment."""
 MAX_PARTITIONS = 100_000
-"""More partitions do not fit into a topic znode."""
+"""The partition limit of a new topic. More do not fit into a topic znode."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -133,7 +133,7 @@ def _new_id(context: ClientContext) -> str:
 
 
 async def _write(store: Store, plan: _Plan) -> None:
-    """Writes the config first, so that every reader of the topic finds it. As in Kafka, these are separate writes."""
+    """Creates a topic, its config first so that every reader finds it. As in Kafka, these are separate writes."""
     name = plan.topic.name
     await change(store, config_path(TOPIC_CONFIGS, name), lambda _: encode_config(plan.config))
     if not await create(store, topic_path(name), encode_topic(plan.topic)):

@@ -40,7 +40,7 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, topic_path
 
 
 class Operation(IntEnum):
-    """org.apache.kafka.clients.admin.AlterConfigOp.OpType, without the list operations: no config here is a list."""
+    """The type of a config change (org.apache.kafka.clients.admin.AlterConfigOp.OpType), without those for lists."""
 
     SET = 0
     DELETE = 1

@@ -64,7 +64,7 @@ class Found:
 
 
 def survey() -> list[Found]:
-    """Lists the resources of every kind, in removal order."""
+    """Lists the processes, Docker objects, proxies and directories that sessions created, in removal order."""
     return [_find(kind, finder) for kind, finder in KINDS.items()]
 
 
@@ -151,7 +151,7 @@ def _try_remove(remove: Callable[[str], None], name: str) -> str:
 
 
 def _proxies() -> list[Item]:
-    """Searches only a configured toxiproxy server. One that a cluster started exits with that cluster."""
+    """Finds proxies on a configured toxiproxy server. A server that a cluster started exits with that cluster."""
     if (choice := configured_server()).kind != "url":
         return []
     url = choice.location
@@ -234,4 +234,4 @@ KINDS: dict[str, Callable[[], list[Item]]] = {
     "proxies": _proxies,
     "directories": _directories,
 }
-"""Directories come last, because a running process may still write to them."""
+"""The finder for each kind of resource. Directories come last, because a running process may still write to them."""

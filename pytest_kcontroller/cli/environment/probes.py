@@ -20,10 +20,10 @@ from pytest_kcontroller.errors import EnvironmentFailure, UsageError, install_hi
 from pytest_kcontroller.runtime.platforms import usable_cpus
 
 OK, MISSING, NOTE = "ok", "missing", "note"
-"""`note` means not ideal, but everything still works."""
+"""The statuses of a probe. `note` means not ideal, but everything still works."""
 
 MIN_DESCRIPTORS = 256
-"""A nine-node cluster has 90 proxies in one process, each with a listener and two sockets per connection."""
+"""The descriptors needed: nine nodes have 90 proxies in one process, each with a listener and two per connection."""
 MIN_DISK_MB = 200
 
 
@@ -38,9 +38,7 @@ class Finding:
 
 
 def run_probes(release: str | None = None) -> list[Finding]:
-    """Runs all probes in parallel. Returns findings in the order of `PROBES`, then one for the Kafka `release`, if
-    given.
-    """
+    """Runs all probes in parallel. Returns findings in the order of `PROBES`, then one for Kafka `release`, if given."""
     probes = dict(PROBES)
     if release is not None:
         probes[f"kafka {release}"] = partial(_kafka_release, release=release)
@@ -158,7 +156,7 @@ def _kafka_release(name: str, release: str) -> Finding:
 
 
 def _spark(name: str) -> Finding:
-    """Spark can need a different Java version than ZooKeeper."""
+    """Checks Spark, which can need a different Java version than ZooKeeper."""
     from pytest_kcontroller.infra.jvm.java import find_java, java_version, spark_requirement
 
     found = _package(name, module="pyspark", distribution="pyspark", extra="reports")
@@ -175,7 +173,7 @@ def _spark(name: str) -> Finding:
 
 
 def _loopback(name: str) -> Finding:
-    """Each link needs its own address in 127.1.0.0/16 or 127.2.0.0/16. Systems other than Linux have only 127.0.0.1."""
+    """Checks for 127.1.0.0/16 and 127.2.0.0/16, where each link gets an address. Outside Linux there is only 127.0.0.1."""
     for address in ("127.1.1.1", "127.2.1.250"):
         try:
             with socket.create_server((address, 0)):
@@ -195,7 +193,7 @@ def _descriptors(name: str) -> Finding:
 
 
 def _temporary(name: str) -> Finding:
-    """Creates a directory, a file and a Unix socket, as a node does."""
+    """Checks that a directory, a file and a Unix socket can be created, as a node does."""
     from pytest_kcontroller.cluster.hosts.local import short_temp_dir
     from pytest_kcontroller.infra.supervision.directories import temporary_name
 

@@ -29,7 +29,7 @@ def select_partitions(tree: Tree, topic: str) -> list[TopicPartition]:
 
 
 async def request_preferred_election(session: ZkSession, *, partitions: Sequence[TopicPartition]) -> None:
-    """Raises UsageError if an earlier request is still pending."""
+    """Writes the request for a preferred leader election. Raises UsageError if an earlier one is still pending."""
     try:
         await session.submit(Create(PREFERRED_ELECTION, encode_partitions(partitions)))
     except NodeExistsError:

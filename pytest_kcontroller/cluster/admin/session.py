@@ -11,13 +11,13 @@ from pytest_kcontroller.zookeeper.kazoo_session import KazooConnector, KazooSess
 from pytest_kcontroller.zookeeper.session import CLOSE_GRACE_S, Listener, SessionEvent, ZkSession
 
 TIMEOUT_MS = 30_000
-"""Long, so that the session survives on a busy machine."""
+"""The admin session's timeout. It is long, so that the session survives on a busy machine."""
 OPEN_S = 30.0
 """Timeout for opening a session on a server that was just seen to be up."""
 
 
 async def open_session(connector: KazooConnector, servers: str, listener: Listener) -> KazooSession:
-    """Raises EnvironmentFailure on a timeout. The client alone would retry indefinitely."""
+    """Opens a ZooKeeper session. Raises EnvironmentFailure on a timeout; the client alone would retry indefinitely."""
     limit_s = scaled(OPEN_S)
     try:
         async with within(limit_s):
@@ -34,7 +34,7 @@ class AdminSession:
 
     @classmethod
     async def open(cls, servers: str, user: str | None = None) -> Self:
-        """`user` is USER:PASSWORD for the `digest` scheme. None opens an anonymous session."""
+        """Opens the admin session. `user` is USER:PASSWORD for the `digest` scheme, or None for an anonymous session."""
         grace_s = scaled(CLOSE_GRACE_S)
         connector = KazooConnector(servers, timeout_ms=TIMEOUT_MS, close_grace_s=grace_s, user=user)
         return cls(connector, servers, await open_session(connector, servers, _ignore))
@@ -48,4 +48,4 @@ class AdminSession:
 
 
 def _ignore(event: SessionEvent) -> None:
-    """The harness polls instead of reacting to session events."""
+    """Discards session events, because the harness polls instead."""

@@ -29,7 +29,7 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.znodes import TOPICS, decode_topic, delete_topic_path, encode_topic, topic_path
 
 MAX_PARTITIONS = 10_000
-"""Per topic, as in campaign files."""
+"""The most partitions per topic, as in campaign files."""
 
 
 def check_topic(
@@ -154,7 +154,7 @@ def check_added(topic: TopicState, assignment: Mapping[int, Sequence[int]], node
 async def extend_topic(
     session: ZkSession, *, topic: TopicState, version: int, assignment: Mapping[int, Sequence[int]]
 ) -> None:
-    """Raises UsageError if the topic's znode is no longer at `version`."""
+    """Adds partitions to the topic's znode. Raises UsageError if the znode is no longer at `version`."""
     added = {number: Assignment(tuple(replicas)) for number, replicas in sorted(assignment.items())}
     try:
         extended = replace(topic, partitions=topic.partitions | added)
@@ -174,7 +174,7 @@ async def mark_deleted(session: ZkSession, name: str) -> None:
 
 
 async def _check_deletion(session: ZkSession, name: str) -> None:
-    """Since Kafka 3.1, a topic that is being deleted counts as existing."""
+    """Rejects a topic that is being deleted. Since Kafka 3.1, such a topic counts as existing."""
     if await session.submit(Exists(delete_topic_path(name))) is not None:
         raise UsageError(f"the topic {name!r} is being deleted", hint="wait for the deletion, or choose another name")
 

@@ -96,7 +96,7 @@ class HostConfig:
     """Where ZooKeeper writes its transaction log. None: in the work directory."""
     by_name: bool
     relayed: bool
-    """For `by_name` and `relayed`, see `Links.start`."""
+    """Whether links between nodes end at peer relays. For this and `by_name`, see `Links.start`."""
     sized_disks: bool
 
     @property

@@ -204,7 +204,7 @@ class Infra:
 
 
 async def _delete_znodes(session: ZkSession) -> None:
-    """Raises NotReusableError, or ZkError if an ACL forbids a deletion."""
+    """Deletes the last cluster's znodes. Raises NotReusableError, or ZkError if an ACL forbids a deletion."""
     while levels := await _levels(session):
         paths = [path for level in reversed(levels) for path in level]
         for at in range(0, len(paths), CHUNK_OPS):

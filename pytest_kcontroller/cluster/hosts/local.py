@@ -38,7 +38,7 @@ def short_temp_dir() -> Path:
 
 
 def process_state(pid: int) -> str | None:
-    """See `Machine.state`. A zombie counts as running until its exit is observed."""
+    """Returns a process's state, as `Machine.state` does. A zombie counts as running until its exit is observed."""
     try:
         return "T" if psutil.Process(pid).status() == psutil.STATUS_STOPPED else "S"
     except psutil.NoSuchProcess:

@@ -56,7 +56,7 @@ class Links:
         self._proxy_names: list[str] = []
         """The names of all proxies that may exist, including one whose creation was cancelled."""
         self._ports: dict[tuple[int, str], ReservedPort] = {}
-        """Keyed by node and plane. A plane without an entry uses the control port."""
+        """The reserved ports by node and plane (kind of traffic). A plane without an entry uses the control port."""
         # On a shared server, another run or a killed one may hold the unprefixed name.
         self._prefix = "" if process is not None else prefix(next(_shared))
         self._proxies = ProxyOperations(client)
@@ -195,7 +195,7 @@ class Links:
         return self.address(CLIENT, str(node), "client")
 
     def address(self, source: str, target: str, plane: str) -> Address:
-        """Returns the address of the link's proxy, or of the first one if it has sublinks."""
+        """Returns the address of the link's proxy. A link to a ZooKeeper ensemble has several; this is the first."""
         return self._addresses[self.sublinks(source, target, plane)[0]]
 
     def to_zookeeper(self, node: int) -> tuple[Address, ...]:
@@ -223,7 +223,7 @@ class Links:
             await self._proxies.restore(self._name(sublink), toxic)
 
     async def cut(self, source: str, target: str, plane: str, *, direction: Direction = "both") -> None:
-        """Drops all data, but leaves connections open. Idempotent."""
+        """Drops all data on the link, but leaves its connections open. Idempotent."""
         for toxic in cut_toxics(direction):
             await self.impair(source, target, plane, toxic)
 
@@ -253,12 +253,12 @@ class Links:
             await self._proxies.heal(self._name(sublink))
 
     async def toxics(self, source: str, target: str, plane: str) -> list[dict[str, Any]]:
-        """Returns the toxics that the server reports for a link without sublinks, or for one sublink."""
+        """Returns the toxics that the server reports for one proxy. For an ensemble, name the link to one server."""
         (sublink,) = self.sublinks(source, target, plane)
         return await self._proxies.toxics(self._name(sublink))
 
     async def in_force(self, source: str, target: str, plane: str) -> tuple[Toxic, ...]:
-        """Returns the toxics that apply to every connection of every sublink."""
+        """Returns the toxics that apply to every connection of the link, through all of its proxies."""
         found = [await self._on_all_connections(sublink) for sublink in self.sublinks(source, target, plane)]
         return tuple(toxic for toxic in found[0] if all(contains_toxic(others, toxic) for others in found))
 

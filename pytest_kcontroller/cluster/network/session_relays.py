@@ -98,7 +98,7 @@ class SessionRelays:
     async def start(
         cls, nodes: Sequence[int], zookeeper: str, *, directory: Path, logs: Path, spawn: Spawn = spawn_locally
     ) -> Self:
-        """`zookeeper` is a connect string. `directory` receives a file with session passwords. Raises StartError."""
+        """Starts relays to the connect string `zookeeper`. `directory` receives session passwords. Raises StartError."""
         relays = cls(directory / "sessions.jsonl", nodes)
         arguments = [MODULE, zookeeper, ",".join(map(str, nodes)), str(relays._file)]
         log = logs / "session-relay.log"

@@ -44,7 +44,7 @@ class NodeKind(ABC, Generic[N]):
     traits = NodeTraits()
     by_name = False
     relayed = False
-    """For `by_name` and `relayed`, see `Links.start`."""
+    """Whether links between nodes end at peer relays. For this and `by_name`, see `Links.start`."""
     transport: ClassVar[type[SocketTransport]] = SocketTransport
     """Connects the harness to a node over a link between nodes."""
 
@@ -69,10 +69,10 @@ class NodeKind(ABC, Generic[N]):
         return sorted({*range(self._settings.nodes), *self.nodes, node})
 
     async def prepare(self) -> None:
-        """Runs before the host starts."""
+        """Prepares what the nodes need, before the host starts."""
 
     async def start_helpers(self) -> None:
-        """Runs after the host has started, before any node is created."""
+        """Starts helper processes, after the host has started and before any node is created."""
 
     async def start_all(self) -> None:
         """Starts all nodes concurrently. Raises the first StartError, since later ones may be its consequence."""

@@ -117,7 +117,7 @@ class BuiltinNodes(NodeKind[BuiltinNode]):
         await gather_all([self._send_links(self.nodes[other], node) for other in self._cluster.running])
 
     async def _send_links(self, recipient: BuiltinNode, node: int) -> None:
-        """Retries, because the recipient may still be starting."""
+        """Sends link addresses to a running node. Retries, because the recipient may still be starting."""
 
         async def send(plane: str, address: str) -> str | None:
             if (

@@ -29,7 +29,7 @@ from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
 
 RELEASE = "3.9.1"
 STOP_S = 30.0
-"""Long enough for a broker to retry controlled shutdown and close its logs."""
+"""The timeout for stopping a broker: long enough to retry controlled shutdown and close its logs."""
 STARTUP_FAILED = 1
 """The exit status of a broker that cannot start, for example because another session owns its registration."""
 
@@ -131,7 +131,7 @@ class KafkaNodes(NodeKind[KafkaNode]):
         return None if BrokerSettings.has_started(self.nodes[node].log, 0) else "it is registered but still starting"
 
     async def restart(self, node: int) -> None:
-        """Waits for the previous registration to expire first, because a broker exits if it finds one."""
+        """Restarts a broker once its previous registration has expired, because a broker exits if it finds one."""
 
         async def registered() -> str | None:
             owner = await self._cluster.broker_owner(node)

@@ -33,9 +33,9 @@ class SupervisedNode(ABC):
     """
 
     stop_signal = signal.SIGTERM
-    """Requests a graceful stop."""
+    """The signal that requests a graceful stop."""
     shutdown_signal = signal.SIGINT
-    """Stops the node at the end of a run. SIGINT skips controlled shutdown, because no node is left to take over."""
+    """The signal for the end of a run. SIGINT skips controlled shutdown, because no node is left to take over."""
 
     def __init__(self, machine: Machine, run: Path, on_exit: Callable[[int, int], None], *, start_s: float) -> None:
         self.node, self.machine = machine.node, machine
@@ -156,7 +156,7 @@ class SupervisedNode(ABC):
         await self._wait_paused(False)
 
     async def _wait_paused(self, paused: bool) -> None:
-        """Gives up silently after PAUSE_S, because another signal may have reversed this one."""
+        """Waits for a pause or resume to take effect, at most PAUSE_S: another signal may have reversed it."""
         with contextlib.suppress(TimeoutError):
             async with within(scaled(PAUSE_S)):
                 while self.alive and (self.state() == "T") is not paused:  # noqa: ASYNC110 - there is no event

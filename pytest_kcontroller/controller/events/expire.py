@@ -30,6 +30,5 @@ class Expire(Event):
 
 @seam("controller.end-session")
 def end_session(controller: Controller) -> None:
-    """Resigns and drops the session."""
     controller.resign("the session expired")
     controller.leave_session()

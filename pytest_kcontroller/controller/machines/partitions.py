@@ -23,7 +23,7 @@ FIRST_LEADER = "new"
 
 
 class PartitionMachine:
-    """The partition state machine of one term."""
+    """The partition state machine of the active controller. Each controller election creates a new one."""
 
     def __init__(
         self,

@@ -17,7 +17,7 @@ _log = logging.getLogger(__name__)
 
 
 class StateChangeLog:
-    """Kafka's state-change log, for one term."""
+    """The active controller's log of failed state changes (Kafka's state-change log)."""
 
     def __init__(self, context: Context, record: Record) -> None:
         self._context, self._record = context, record

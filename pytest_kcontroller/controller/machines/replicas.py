@@ -22,7 +22,7 @@ _NO_STATE_ZNODE = (FailureReason.VANISHED, FailureReason.NO_STATE)
 
 
 class ReplicaMachine:
-    """The replica state machine of one term."""
+    """The replica state machine of the active controller. Each controller election creates a new one."""
 
     def __init__(
         self, context: Context, states: StateZnodes, requests: Requests, state_change_log: StateChangeLog

@@ -47,7 +47,7 @@ class WriteOutcome:
 
 
 class StateZnodes:
-    """Reads and writes the partition state znodes in one term."""
+    """Reads and writes the partition state znodes for the active controller, until it resigns."""
 
     def __init__(self, context: Context, store: Store, holds: Holds, record: Record, skipped: Skipped) -> None:
         self._context, self._store, self._holds, self._record = context, store, holds, record

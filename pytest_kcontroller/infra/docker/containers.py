@@ -32,7 +32,7 @@ SPEC_VARIABLE = "KCONTROLLER_CONTAINER"
 DISK_MB = 8
 """The size of a disk volume. A built-in node writes far less, and filling it takes milliseconds."""
 START_TIMEOUT_S = 600.0
-"""Long enough to pull an image."""
+"""The timeout for starting a container, long enough to pull an image."""
 STOP_S = 5
 DEFAULT_URL = "unix:///var/run/docker.sock"
 

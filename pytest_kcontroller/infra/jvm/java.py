@@ -22,7 +22,7 @@ VERSION_TIMEOUT_S = 30.0
 LAST_LINES = 5
 DEBIAN = Path("/usr/share/java")
 UTF_8 = {"LC_ALL": "C.UTF-8"}
-"""A JVM decodes file names in its locale's encoding, and replaces other characters with question marks."""
+"""The locale for JVMs, which decode file names in its encoding and replace other characters with question marks."""
 OLDEST_ZOOKEEPER = (3, 6)
 """The first release with multi-read requests, which clusters use to read many znodes at once."""
 
@@ -39,7 +39,7 @@ class JavaRequirement:
         return f"{self.program} needs Java {self.oldest} {'or newer' if self.newest is None else f'to {self.newest}'}"
 
     def accepts(self, version: str) -> bool:
-        """`version` is as Java prints it: 17.0.15, 1.8.0_452. An unknown version is accepted."""
+        """Whether the program runs on `version`, as Java prints it: 17.0.15, 1.8.0_452. An unknown one is accepted."""
         found = re.match(r"(?:1\.)?(\d+)", version)
         if found is None:
             return True

@@ -24,7 +24,7 @@ from pytest_kcontroller.zookeeper.session import Exists, GetData, Node, SessionE
 from pytest_kcontroller.zookeeper.znodes import broker_path, decode_broker
 
 START_S = 60.0
-"""A single broker registers after 2 to 3 s, or later on a busy machine."""
+"""The timeout for a broker's start. A single broker registers after 2 to 3 s, or later on a busy machine."""
 STOP_S = 15.0
 REQUEST_TIMEOUT_S = 5.0
 """The timeout of one request to ZooKeeper, which may be paused."""

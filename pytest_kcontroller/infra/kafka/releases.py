@@ -30,7 +30,7 @@ class Requirements:
 
 
 FIRST_WITH_OFFLINE_LOG_DIRS = (1, 0)
-"""Before KIP-112, a broker halts when any log directory fails and does not notify the controller."""
+"""The first release that survives a failed log directory (KIP-112). Older brokers halt without a notification."""
 
 _LOG4J, _RELOAD4J = "org.slf4j:slf4j-log4j12:1.7.25", "org.slf4j:slf4j-reload4j:1.7.36"
 

@@ -29,7 +29,7 @@ from pytest_kcontroller.model.cluster import Address
 START_S = 15.0
 POLL_S = 0.02
 VERSION_TIMEOUT_S = 30.0
-"""Not scaled, because `kcontroller doctor` must work even if $KC_TIMEOUT_SCALE is invalid."""
+"""The timeout of a version query. Not scaled: `kcontroller doctor` must work even if $KC_TIMEOUT_SCALE is invalid."""
 T = TypeVar("T")
 
 

@@ -25,7 +25,7 @@ OPTION = f"--kc-toxiproxy or ${CHOICE_VARIABLE}"
 """How a user chooses the server, for error hints."""
 BINARY = "toxiproxy-server"
 IMAGE = "ghcr.io/shopify/toxiproxy:2.12.0"
-"""Docker Hub has no image newer than 2.1.4."""
+"""The default toxiproxy image. Docker Hub has none newer than 2.1.4."""
 
 
 @dataclass(frozen=True, slots=True)

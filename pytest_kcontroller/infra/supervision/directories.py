@@ -23,7 +23,7 @@ _TEMPORARY = re.compile(rf"kcontroller-({SESSION.pattern})-[0-9a-f]{{8}}")
 
 _lock = threading.Lock()
 _guards: list[_Guard] = []
-"""The current guard, if any."""
+"""The guard process that removes this process's temporary directories, if it has been started."""
 
 
 def temporary_name() -> str:

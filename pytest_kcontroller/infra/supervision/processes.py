@@ -76,7 +76,7 @@ class Supervised:
     """A child process under a supervisor. `pid` is the child's, so signals reach the child and not the supervisor."""
 
     def __init__(self, name: str, pids: Sequence[int], owner_pipe: int, reap: Callable[[], Awaitable[object]]) -> None:
-        """`pids` are the child's and the supervisor's. `reap` returns when the supervisor has exited."""
+        """Wraps a started child. `pids` are the child's and the supervisor's. `reap` waits for the supervisor's exit."""
         self.name, (self.pid, self._supervisor), self._reap = name, pids, reap
         self._owner_pipe: int | None = owner_pipe
         self._exit: asyncio.Task[int] | None = None

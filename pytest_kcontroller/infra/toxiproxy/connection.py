@@ -171,7 +171,6 @@ class Pipeline:
         return stage
 
     def feed(self, data: bytes) -> None:
-        """Passes bytes read from the source socket into the pipeline."""
         if self._has_ended or self._sink.transport.is_closing():
             return
         if not self._stages:
@@ -293,7 +292,6 @@ class Connection:
             pipeline.pause_or_resume()
 
     def pipeline(self, entry: ToxicEntry) -> Pipeline:
-        """Returns the pipeline for the toxic's direction."""
         return self._pipelines[entry.direction]
 
     def lost(self, end: Endpoint) -> None:

@@ -21,7 +21,7 @@ KEPT_BYTES = 1 << 20
 
 
 class ChildWatches:
-    """A server keeps watches per connection: a client that reconnects has only those that it sets again."""
+    """The child watches of one connection. A client that reconnects has only those that it sets again."""
 
     def __init__(self) -> None:
         self.paths: set[str] = set()

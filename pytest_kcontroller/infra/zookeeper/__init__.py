@@ -5,4 +5,4 @@ ZOOKEEPER_KINDS = (EMBEDDED, CONTAINER)
 """Where a server can run: in a local JVM or in a container."""
 
 ENSEMBLE_SIZES = (1, 3)
-"""Two servers are no safer than one, and five show nothing that three do not."""
+"""The supported numbers of servers. Two are no safer than one, and five show nothing that three do not."""

@@ -92,7 +92,6 @@ class ContainerZooKeeper(ZooKeeper):
 
     @property
     def name(self) -> str:
-        """The container's name."""
         return self._spec.name
 
     @property
@@ -166,8 +165,7 @@ class ContainerZooKeeper(ZooKeeper):
 
 
 def _make_mount(directory: Path) -> None:
-    """The image changes the owner of a mount to its own user, but not the group. Through the group we can still read and
-    remove the files, however the container ends."""
+    """Creates a directory to mount. The image changes its owner but not its group, so we can still remove it."""
     if not directory.is_dir():
         directory.mkdir(parents=True)
         directory.chmod(directory.stat().st_mode | stat.S_IRWXG)

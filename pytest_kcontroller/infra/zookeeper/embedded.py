@@ -21,7 +21,7 @@ STOP_S = 5.0
 TERMINATED = 128 + signal.SIGTERM
 """The exit status of a JVM that shut down cleanly on SIGTERM."""
 HEAP = "256m"
-"""Enough for the few znodes of a test."""
+"""The JVM's heap size, enough for the few znodes of a test."""
 _JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Xms64m")
 
 _CONFIG = """\

@@ -17,7 +17,7 @@ MIN_LENGTH, MAX_LENGTH = 32, 1024
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Granted:
     session_id: int
-    """Unsigned, as ZooKeeper prints it."""
+    """The session id, unsigned, as ZooKeeper prints it."""
     password: bytes
     timeout_ms: int
     """The negotiated session timeout."""

@@ -44,7 +44,7 @@ class EnsembleMember:
     """
 
     number: int
-    """Starts at 1, as in the file `myid`."""
+    """The server's number. It starts at 1, as in the file `myid`."""
     ports: tuple[tuple[ReservedPort, ReservedPort], ...]
     hosts: tuple[str, ...] = ()
 

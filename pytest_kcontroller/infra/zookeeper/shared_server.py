@@ -30,7 +30,7 @@ from pytest_kcontroller.runtime.real import RealClock, RunStart
 KEEPER = "pytest_kcontroller.infra.zookeeper.shared_server_main"
 STARTING, SERVER = "starting.lock", "server.json"
 KEEPER_TIMEOUT_S = START_TIMEOUT_S + 120.0
-"""An outer bound. The keeper has its own timeouts for pulling the image and starting the server."""
+"""The timeout for the process that starts the shared server. It has its own for the image pull and the start."""
 EXIT_TIMEOUT_S = 10.0
 POLL_S = 0.02
 

@@ -251,7 +251,6 @@ class ZkLink:
 
     @property
     def in_flight(self) -> int:
-        """The number of requests in flight."""
         return sum(len(connection.up) for connection in self._connections if connection.open)
 
     @property

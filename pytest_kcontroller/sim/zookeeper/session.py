@@ -117,7 +117,7 @@ class SimSession:
         await self._first
 
     def abandon(self) -> None:
-        """Closes in the background."""
+        """Closes the session in the background."""
         if self._closing:
             return
         self._closing = True

@@ -100,7 +100,7 @@ def groups(schema: MessageSchema) -> list[Group]:
 
 
 def _has_structs(struct: StructSchema) -> bool:
-    """A struct with nested structs needs a separate encoder for the newest version; see `write_array`."""
+    """Whether the struct has nested structs. It then needs a separate encoder for the newest version (`write_array`)."""
     return any(f.type.is_struct for f in struct.fields)
 
 

@@ -152,7 +152,7 @@ def load_schema(path: Path) -> MessageSchema:
 
 
 def parse_schema(content: Mapping[str, Any]) -> MessageSchema:
-    """Raises UsageError, KeyError, TypeError or ValueError."""
+    """Parses one message definition. Raises UsageError, KeyError, TypeError or ValueError."""
     schema = MessageSchema(
         api_key=int(content["apiKey"]),
         is_request={"request": True, "response": False}[content["type"]],

@@ -24,11 +24,11 @@ from pytest_kcontroller.plugin.manager import PATH_VARIABLE
 
 DISTRIBUTION = "pytest-kcontroller"
 EXTRAS = ("toxiproxy",)
-"""The embedded proxy server also runs in the image."""
+"""The package extras in the node image, where the embedded proxy server also runs."""
 OWN_PACKAGES = ("pytest_kcontroller", "kcontroller_plugins", "kcontroller_chaos")
-"""Located by import, because an editable install keeps them outside the distribution."""
+"""This project's packages. They are located by import, since an editable install keeps them elsewhere."""
 NOT_NEEDED = ("pytest", "toxiproxy-python")
-"""Left out of the image unless the project asks for them."""
+"""Dependencies that are left out of the image unless the project asks for them."""
 REQUIREMENTS_VARIABLE = "KCONTROLLER_NODE_REQUIREMENTS"
 
 Files = dict[str, Path]
@@ -142,7 +142,7 @@ def _files_of(distribution: Distribution) -> Files:
 
 
 def _is_editable(distribution: Distribution) -> bool:
-    """Reads the installer's record (PEP 610, PEP 660)."""
+    """Whether the distribution is an editable install, according to the installer's record (PEP 610, PEP 660)."""
     record = json.loads(distribution.read_text("direct_url.json") or "{}")
     return bool(record.get("dir_info", {}).get("editable"))
 

@@ -111,7 +111,7 @@ class DockerHost(Host):
 
 
 def _check_local(running: SupervisedContainer) -> None:
-    """Nodes are signalled and inspected by pid. A pid from another namespace would reach an unrelated process."""
+    """Checks that containers' pids are valid here. Signalling one from another namespace hits an unrelated process."""
     if not running.container.pid_is_local:
         raise EnvironmentFailure(
             "this backend cannot see the processes of its containers: the Docker engine is in a virtual machine or "

@@ -38,13 +38,13 @@ _SAME_PYTHON = (
     "import sys; here = '%d.%d' % sys.version_info[:2]; "
     f"here == '{PYTHON}' or sys.exit(f'the base image has Python {{here}}, but {PYTHON} is required')"
 )
-"""Runs before any COPY, because a failed build leaves its layers behind as a dangling image."""
+"""The Python version check. It runs before any COPY, because a failed build leaves its layers as a dangling image."""
 
 _COMPILE = (
     f"import compileall; compileall.compile_dir('{INSTALL_DIR}', quiet=1); "
     "import pytest_kcontroller.node.process, pytest_kcontroller.infra.toxiproxy.api"
 )
-"""Compiles the remaining modules once for all nodes."""
+"""The build step that compiles the remaining modules once for all nodes."""
 
 
 def base() -> str:
@@ -107,7 +107,7 @@ def _base_id(client: Any) -> str:
 
 
 def _dockerfile() -> str:
-    """Puts the rarely changing steps first, so that the engine can reuse their layers."""
+    """Returns the Dockerfile, with the rarely changing steps first so that the engine can reuse their layers."""
     return (
         f"FROM {base()}\n"
         f"RUN {json.dumps(['python3', '-c', _SAME_PYTHON])}\n"

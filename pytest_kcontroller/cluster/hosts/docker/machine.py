@@ -102,7 +102,7 @@ class ContainerMachine(Machine):
         return (state_of(children[0].pid) if children else None) or process_state(pid)
 
     async def finish_pause(self, pid: int) -> None:
-        """A process forked during the signal misses it. Rescans until every process was already stopped in the last scan."""
+        """Stops processes that were forked during SIGSTOP and missed it. Rescans until all were already stopped."""
         stopped = set[int]()
         while self._has_init:
             processes = process_tree(pid)

@@ -75,7 +75,7 @@ class ContainerNetwork:
     disks: Sequence[int]
     """The nodes that have a size-limited disk."""
     work: Path
-    """Removed if the harness dies."""
+    """The cluster's work directory, which is removed if the harness dies."""
     directory: Path
 
     def spec(self, role: str, address: int, **fields: Any) -> ContainerSpec:
@@ -97,7 +97,7 @@ class ContainerNetwork:
         return {f"{self.bridge.name}-disk-{node}": str(disk_mount(node)) for node in nodes}
 
     async def spawn_session_relays(self, name: str, arguments: Sequence[str], log: Path) -> SupervisedContainer:
-        """The relays outlive every node, so they also mount the disks. Otherwise a disk would be empty after a restart."""
+        """Starts the session relays. They outlive every node, so they also mount the disks to keep their content."""
         command = (PYTHON, "-m", *arguments, self.bridge.address(RELAYS))
         disks = self.disk_volumes(self.disks)
         spec = self.spec("relays", RELAYS, command=command, volumes={str(self.work): str(self.work)}, disks=disks)
@@ -134,7 +134,7 @@ class ContainerLinks(Links):
         self._network, self._published = network, process.container.published
 
     def _reserve_all(self, node: int) -> None:
-        """No port needs reserving, because each node has its own address."""
+        """Reserves no ports, because each node has its own address."""
 
     def listen(self, node: int, plane: str = "control") -> str:
         return f"{self._network.bridge.address(NODES + node)}:{NODE_PORT}"
@@ -148,6 +148,6 @@ class ContainerLinks(Links):
         return f"{self._network.bridge.address(PROXIES)}:{port}"
 
     def _reached_at(self, link: Link, listening: Address) -> Address:
-        """Client links are published on the loopback, except those of nodes that join later."""
+        """Returns a proxy's address. Client links are published on the loopback, except for nodes that join later."""
         port = self._published.get(listening.port) if link[2] == "client" else None
         return listening if port is None else Address("127.0.0.1", port)

@@ -90,7 +90,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self._context.monitor.watch("the peer relays have exited", log.name, describe_exit(self._peer_relays))
 
     async def start_all(self) -> None:
-        """If another node exited first, reports that exit, since it is the likely cause."""
+        """Starts all nodes. On failure, reports the node that exited first, since it is the likely cause."""
         try:
             await super().start_all()
         except StartError as error:
@@ -106,7 +106,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         return ProgramNode(self._program, values, machine, self._directory, self._on_exit, self._output)
 
     async def introduce(self, node: int) -> None:
-        """Takes effect at each node's next start. A running program can only discover the node through ZooKeeper."""
+        """Passes a new node's address to each node at its next start. A running program must find it in ZooKeeper."""
         for other in self.nodes.values():
             other.values = self._values(other.node, self._ids_with(node))
 

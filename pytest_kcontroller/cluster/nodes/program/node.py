@@ -15,11 +15,11 @@ from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
 DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
-"""Makes Python output appear immediately. Programs in other languages must flush stdout themselves."""
+"""Variables that make Python output appear immediately. Programs in other languages must flush stdout themselves."""
 
 
 class ProgramNode(SupervisedNode):
-    """Pausing, resuming and killing affect the program's descendants too. The stop signal goes to the program only."""
+    """A node that runs a user's program. Pause, resume and kill include its descendants; the stop signal does not."""
 
     def __init__(
         self,

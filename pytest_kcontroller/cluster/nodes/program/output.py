@@ -195,7 +195,7 @@ class _Stream:
         now_us = output.now_us()
         self._polled_us = now_us
         self._marks = deque([_Mark(0, now_us, now_us)])
-        """Starts at the last mark before the next unread line."""
+        """The recorded file sizes, starting with the last one before the next unread line."""
         self.ended = self.size_final = self.closed = False
         """In order: the process has exited; its final output size is known; all of its output was read."""
 
@@ -356,7 +356,7 @@ class Search:
 
 
 def _object(line: bytes) -> dict[str, Any] | None:
-    """Returns None unless the line is a JSON object without NaN or infinite numbers, which cannot be stored."""
+    """Parses a line as a JSON object. Returns None for anything else, or if it has NaN or infinity (not storable)."""
     if not line.startswith(b"{"):
         return None
     try:
@@ -377,4 +377,4 @@ def _reject_constant(text: str) -> NoReturn:
 
 
 _decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_reject_constant)
-"""Shared, because creating a decoder costs as much as parsing a line."""
+"""Returns a shared JSON decoder, because creating one costs as much as parsing a line."""

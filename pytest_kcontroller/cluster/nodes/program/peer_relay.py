@@ -30,15 +30,13 @@ from pytest_kcontroller.wire.server import Service, serve
 
 PROBE_MARKER = b"\xc0\xc1kcontroller\xc1\xc0"
 SILENT_S = 0.5
-"""Longer than most probes take to send the marker, and short enough for protocols where the server speaks first."""
+"""How long to wait for the probe marker: enough for most probes, yet short if the server must speak first."""
 CHUNK_BYTES = 1 << 16
 NO_LINGER = struct.pack("ii", 1, 0)
 PROBE_SERVICE = Service(handlers={})
 
 
 class PeerRelay:
-    """The relay of one node."""
-
     def __init__(self, listen: Address, target: Address) -> None:
         self._listen, self._target = listen, target
 
