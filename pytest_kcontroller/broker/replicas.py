@@ -56,7 +56,7 @@ class Replica:
 
 
 Online = Callable[[Replica, int], bool | None]
-"""Whether a broker's replica of the partition is online; None if unknown for the current leader epoch."""
+"""Returns whether a broker's replica of a partition is online, or None if unknown for the current leader epoch."""
 
 OUTDATED_ERRORS = (
     ErrorCode.FENCED_LEADER_EPOCH,

@@ -327,6 +327,6 @@ OPTIONAL: tuple[Capability[object], ...] = (
     ZOOKEEPER_BYTES,
     CONTAINERS,
 )
-"""All capabilities."""
+"""All optional cluster capabilities."""
 PROGRAM_CAPABILITIES: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)
 """The capabilities of every real cluster, including one that runs a user's program."""

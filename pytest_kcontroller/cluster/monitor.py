@@ -25,7 +25,7 @@ class FailureMonitor:
         self._failed = asyncio.Event()
         self.failure: EnvironmentFailure | None = None
         self.reported = False
-        """True once the failure was raised to a caller."""
+        """True once the infrastructure failure was raised to a caller."""
         self.stopping = False
         """True once the cluster is being stopped. Exits are expected from then on."""
 

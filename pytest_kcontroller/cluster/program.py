@@ -44,7 +44,7 @@ NO_NUL = "contains a NUL character, which cannot be passed to a process"
 SHELLS = ("sh", "bash", "dash", "zsh")
 _VARIABLE = re.compile(r"\$\{?[A-Za-z_]\w*\}?|^~(?=/|$)")
 _NAME = r"[a-z_]+|peer:\d+|python[\d.]+"
-"""Matches placeholder names. Other names with digits, as in `${x1}`, are left to the program."""
+"""Matches the names of placeholders in a command. Other names with digits, as in `${x1}`, are left to the program."""
 _PLACEHOLDER = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
 _UNCLOSED = re.compile(
     rf"\{{({'|'.join(name for name in PLACEHOLDERS if name != 'peer:N')}|peer:\d+)\b(?=[^{{}}]*(?:\{{|$))"

@@ -108,5 +108,5 @@ JSON_KEYS = {"doctor": {"said": "found"}}
 
 
 def with_former_keys(command: str, record: dict[str, object]) -> dict[str, object]:
-    """A record of this command's `--json` output, with its former keys added."""
+    """Adds the former keys to a record of this command's `--json` output."""
     return record | {former: record[key] for former, key in JSON_KEYS[command].items() if key in record}

@@ -17,7 +17,7 @@ _MISSING = object()
 
 
 def _current_module(name: str) -> str | None:
-    """Where this module, or the nearest package around it, has moved; None if it has not."""
+    """Returns where this module, or the nearest package around it, has moved, or None if it has not."""
     moved = name
     while moved and moved not in MODULES:
         moved = moved.rpartition(".")[0]

@@ -12,16 +12,16 @@ from types import ModuleType
 from typing import Any
 
 ISR_WITHOUT = "controller.isr-without"
-"""This seam took `(isr, broker)`. It now takes the assigned replicas too."""
+"""The name of a seam that took `(isr, broker)`, and now takes the assigned replicas too."""
 
 
 def is_former_invariant(offer: object) -> bool:
-    """Whether it is a module with `KIND`, `EXPECTED` and `check`."""
+    """Whether a plugin is an invariant in the former form: a module with `KIND`, `EXPECTED` and `check`."""
     return isinstance(offer, ModuleType) and {"KIND", "EXPECTED", "check"} <= vars(offer).keys()
 
 
 def is_former_fault(offer: object) -> bool:
-    """Whether it is a fault class that declares `work` and leaves `inject` abstract."""
+    """Whether a fault class has the former form: it declares `work` and leaves `inject` abstract."""
     abstract = getattr(offer, "__abstractmethods__", ())
     return isinstance(offer, type) and "inject" in abstract and isinstance(getattr(offer, "work", None), dict)
 
@@ -40,7 +40,7 @@ def add_missing_hooks(plugin: object, hookimpl: Callable[[Callable[[], object]],
 
 
 def with_current_parameters(seam: str, replacement: Callable[..., Any]) -> Callable[..., Any]:
-    """A mutant's replacement, callable with what the seam takes now."""
+    """Adapts a mutant's replacement function to the parameters that its seam takes now."""
     if seam == ISR_WITHOUT:
         try:
             inspect.signature(replacement).bind((), 0, ())
@@ -50,7 +50,7 @@ def with_current_parameters(seam: str, replacement: Callable[..., Any]) -> Calla
 
 
 def with_former_parameters(seam: str, step: Callable[..., Any]) -> Callable[..., Any]:
-    """The seam's own step, also callable with what it used to take."""
+    """Wraps a seam's original function, so that it also accepts its former parameters."""
     if seam == ISR_WITHOUT:
         return lambda isr, broker, replicas=None: step(isr, broker, isr if replicas is None else replicas)
     return step

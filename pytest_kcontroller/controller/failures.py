@@ -37,9 +37,9 @@ class Consequence:
     traceback: bool = False
     """Log the traceback too, because the message alone does not locate the problem."""
     recheck: bool = False
-    """Reread /controller, because the term may be over."""
+    """Whether to reread /controller, because this node may no longer be the controller."""
     ends_term: bool = False
-    """No further work can succeed in this term."""
+    """Whether the controller must resign, because none of its further work can succeed."""
     ends_failover: bool = True
     """During failover, resign and delete /controller."""
 

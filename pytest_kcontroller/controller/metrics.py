@@ -33,7 +33,7 @@ class Timer:
 
 @dataclass(slots=True)
 class Metrics:
-    """The timers since the node's process started."""
+    """The controller's timing metrics, accumulated since the node's process started."""
 
     timers: dict[str, Timer] = field(default_factory=lambda: {QUEUE_TIME: Timer()})
 

@@ -32,7 +32,7 @@ _QUOTES = "\u2018\u2019\u201a\u201c\u201d\u201e\u00ab\u00bb\u2032\u2033"
 
 
 def read_text(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> str:
-    """The file's text, with `\\n` line endings. `hint` tells the user what to do if the file cannot be read or decoded."""
+    r"""Returns a file's text, with `\n` line endings. `hint` is the advice if it cannot be read or decoded."""
     return decode(read_bytes(path, max_bytes=max_bytes, hint=hint), path, hint=hint)
 
 

@@ -44,7 +44,7 @@ INTERRUPTED = 130
 GC_INTERVAL_S = 0.25
 GC_FREEZE_OBJECTS = 10_000
 GC_FREEZE_AFTER_S = 0.01
-"""See `collect_garbage`."""
+"""The duration of a garbage collection that counts as slow; see `collect_garbage`."""
 
 
 def command(arguments: Sequence[str]) -> int:

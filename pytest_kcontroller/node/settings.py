@@ -35,7 +35,10 @@ class NodeSettings:
     rack: str | None = None
     session_timeout_ms: int = 3000
     selectors: Mapping[str, Any] = field(default_factory=dict)
-    """Reason -> name, or {"name": ..., options}. Reasons: offline, reassigned, preferred, controlled_shutdown."""
+    """The leader selector for each election reason: offline, reassigned, preferred or controlled_shutdown.
+
+    A value is a name, or {"name": ..., options}.
+    """
     assignment: Any = "striped"
     config: Mapping[str, Any] = field(default_factory=dict)
     """Kafka settings, by Kafka's names (model.kafka_config)."""

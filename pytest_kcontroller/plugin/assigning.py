@@ -21,7 +21,7 @@ class Assigned:
 
     replicas: dict[int, tuple[int, ...]]
     by: str
-    """The name of the chosen strategy."""
+    """The name of the strategy that was chosen."""
     bad_answer: str | None = None
 
 

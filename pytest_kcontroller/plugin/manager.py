@@ -47,7 +47,7 @@ PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
 """Extra import paths for plugins in a child process, so that it finds the same modules as its parent."""
 
 Choice = str | Mapping[str, Any]
-"""A name, or a mapping with the key "name" and options."""
+"""Selects a plugin object: a name, or a mapping with the key "name" and options."""
 
 T = TypeVar("T")
 

@@ -418,7 +418,7 @@ def _unwind(task: asyncio.Task[Any]) -> bool:
 
 
 def _frames(task: asyncio.Task[Any]) -> list[FrameType]:
-    """The frames of the task's await chain, innermost last."""
+    """Returns the frames of the task's await chain, innermost last."""
     frames: list[FrameType] = []
     step: Any = task.get_coro()
     while step is not None:
@@ -431,7 +431,7 @@ def _frames(task: asyncio.Task[Any]) -> list[FrameType]:
 
 
 def _where(task: asyncio.Task[Any]) -> str:
-    """The innermost coroutine outside asyncio in which `task` waits, such as `consume (worker.py:12)`."""
+    """Returns the innermost coroutine outside asyncio in which `task` waits, such as `consume (worker.py:12)`."""
     inner, own = "? ()", ""
     for frame in _frames(task):
         code = frame.f_code

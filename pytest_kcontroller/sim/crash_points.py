@@ -36,7 +36,7 @@ _NAMES = {Create: "create", SetData: "set", Delete: "delete"}
 class _Armed:
     point: str
     remaining: dict[str, int]
-    """Per machine: how many more times the point must be reached, or the rarity threshold."""
+    """Per machine: how many more times it must reach the crash point or, for a rare point, the rarity threshold."""
     reached: asyncio.Future[str]
 
 

@@ -29,7 +29,7 @@ _MAX_CACHED_BYTES = 64 * 1024
 """The size of the decode cache, and the largest cached body. Larger ones would only waste a real broker's memory."""
 
 _NEWEST: dict[type[Entry], Callable[[Any, Write], None]] = {}
-"""The newest encoder of each entry type. Finding it per entry would add a tenth to the cost of encoding."""
+"""The encoder of the newest version for each entry type. Looking it up per entry would add a tenth to the cost."""
 
 
 def encode(message: Message, version: int) -> bytes:

@@ -23,7 +23,7 @@ Read = Callable[[bytes, int], tuple[T, int]]
 
 NULL = b"\0"
 NULL_STRING, NULL_LENGTH = b"\xff\xff", b"\xff\xff\xff\xff"
-"""Null in non-flexible versions: for a string, and for bytes and arrays."""
+"""The encodings of null in non-flexible versions: for a string, and for bytes and arrays."""
 NO_TAGS = b"\0"
 _SHORT_VARINTS = tuple(bytes([n]) for n in range(0x80))
 _VARINT_BITS = 35

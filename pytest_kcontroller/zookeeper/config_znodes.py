@@ -13,7 +13,7 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, json_bytes, j
 CONFIG = "/config"
 CONFIG_CHANGES = f"{CONFIG}/changes"
 CONFIG_CHANGE_PREFIX = f"{CONFIG_CHANGES}/config_change_"
-"""The path prefix of a notification. ZooKeeper appends a sequence number."""
+"""The path prefix of a config change notification. ZooKeeper appends a sequence number."""
 TOPIC_CONFIGS, BROKER_CONFIGS = "topics", "brokers"
 DEFAULT = "<default>"
 """The entity name of the configuration that all brokers share."""

@@ -51,7 +51,7 @@ class RecoveryLine:
 
 @dataclass(frozen=True, slots=True)
 class RecoveryLines:
-    """The recovery table of one setup. `idle` lists the faults after which there was nothing to recover."""
+    """The recovery table of runs with the same settings. `idle` lists the faults that left nothing to recover."""
 
     setup: str
     rows: tuple[RecoveryLine, ...]

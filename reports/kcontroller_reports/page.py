@@ -41,7 +41,7 @@ _FACTS = (
 
 @dataclass(frozen=True, slots=True)
 class SetupFigures:
-    """The figures of one setup."""
+    """The report's figures for one setup: a group of runs with the same settings."""
 
     setup: Setup
     invariants: tuple[Invariant, ...]

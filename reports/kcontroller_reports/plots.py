@@ -22,7 +22,7 @@ _LETTER = 0.068  # inches, average width
 _MAX_FAULT_ROWS = 6
 _MIN_LETTERS = 8
 Side = Literal["right", "left", "inside"]
-"""Where a label is, relative to its bar."""
+"""Where a label is placed, relative to its bar in the plot."""
 _VIEWS = {"zookeeper": "ZooKeeper", "client": "client"}
 
 

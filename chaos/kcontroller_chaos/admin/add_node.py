@@ -1,4 +1,4 @@
-"""The `add_node` admin action."""
+"""The `add_node` admin action, which grows a running cluster by one node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `create_topic` admin action."""
+"""The `create_topic` admin action, which adds a topic to a running cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `delete_topic` admin action."""
+"""The `delete_topic` admin action, which asks the controller to delete a topic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `reassign` and `cancel_reassignment` admin actions."""
+"""The `reassign` and `cancel_reassignment` admin actions, which move partitions between brokers."""
 
 from __future__ import annotations
 

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 PLUGINS = ("plugins", "settings")
-"""The `doctor` checks that every backend needs."""
+"""The `kcontroller doctor` checks that every backend needs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,7 +37,7 @@ class Backend:
     help: str
     """A phrase that describes the backend in help texts."""
     module: str
-    """The name of its `BackendModule`."""
+    """The import name of the backend's module, which implements `BackendModule`."""
     simulated: bool = False
     """True if it uses virtual time and no sockets, so that runs are deterministic and can execute in parallel."""
     needs: tuple[str, ...] = PLUGINS
@@ -50,7 +50,7 @@ class Backend:
     containers: bool = False
     """True if its nodes are containers, which run the same code as processes but start more slowly."""
     requirement: str | None = None
-    """The `--kc-require` name of its additional prerequisite."""
+    """The name under which `--kc-require` knows the backend's additional prerequisite."""
     version_variables: Mapping[str, str] = field(default_factory=dict)
     """Maps a version key in run.json to the environment variable that selects that version."""
     default_version_patterns: Mapping[str, str] = field(default_factory=dict)

@@ -110,7 +110,7 @@ class RealRun(Run):
 
 
 class BackendModule(Protocol):
-    """The functions of a backend's module."""
+    """The functions that the module of every backend implements."""
 
     def check(self, zookeeper_image: str | None) -> None:
         """Checks the prerequisites on this machine. Raises UsageError or EnvironmentFailure."""
@@ -121,7 +121,7 @@ class BackendModule(Protocol):
         ...
 
     def start_of(self, now: RunStart) -> RunStart:
-        """Returns the time origin of a run that begins `now`."""
+        """Returns the origin of the timestamps of a run that begins `now`."""
         ...
 
     def new_run(self, settings: ClusterSettings, directory: Path, pool: InfraPool | None = None) -> RealRun:

@@ -31,7 +31,7 @@ MEAN_WRITES, MEAN_REQUESTS = 2, 5
 MAX_WAIT_US = 4_000_000
 """The maximum wait for a generated crash point. It counts towards `max_concurrent` meanwhile."""
 STILL_S = (0.001, 0.3)
-"""The range of the pause at a generated crash point, during which other nodes can act."""
+"""The range of how long a node stays paused at a generated crash point, while other nodes can act."""
 PROVOKED_S = (0.001, 0.1)
 """The range of the delay between arming a crash point and the action that provokes it."""
 PROVOKE_WITH_ADMIN = 0.7
@@ -40,9 +40,9 @@ REQUEST = "request"
 RARE = tuple(point for point in POINTS if point.startswith("rare-"))
 COUNTED = tuple(point for point in POINTS if point not in RARE)
 RARE_SHARE = 0.6
-"""The share of crash points at a rare kind of write, which counting all writes would seldom reach."""
+"""The share of generated crash points that wait for a rare kind of write, which plain counting seldom reaches."""
 MIN_US = 100
-"""The lower bound for ranges that start at 0."""
+"""The lower bound of a random duration whose configured range starts at 0."""
 
 
 def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Action]:

@@ -34,7 +34,7 @@ class Section:
     many: bool = False
     required: bool = False
     optional: bool = False
-    """If true, an omitted section is absent instead of having its defaults."""
+    """If true, a section that the file omits is absent instead of being filled with defaults."""
 
     @property
     def header(self) -> str:

@@ -33,9 +33,9 @@ def follows(campaign: Campaign) -> Mapping[str, _Ids]:
 
 
 def during(campaign: Campaign) -> Mapping[str, _Ids]:
-    """Maps each required, timed fault to the other such faults that are active when it starts.
+    """Maps each action to the faults that must be active when it starts, among those that are required and timed.
 
-    Maps each admin action to those of the faults that need it as workload, such as a `hold`.
+    For an admin action, only faults that need workload count, such as a `hold`.
     """
     required = [spec for spec in campaign.faults if spec.when is None and not spec.if_possible]
     timed = [(spec, spec.at_s) for spec in required if spec.at_s is not None]

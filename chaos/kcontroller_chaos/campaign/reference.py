@@ -15,7 +15,7 @@ from kcontroller_chaos.catalogue.kind import Kind, docstring_summary
 from kcontroller_chaos.znode_invariants import KINDS
 
 _SEEDS = r"^\s*\d+(\.\.\d+)?\s*(,\s*\d+(\.\.\d+)?\s*)*$"
-"""The syntax that seeds.py parses."""
+"""The pattern of a seed list, as seeds.py parses it."""
 
 
 def json_schema(catalogue: Catalogue) -> dict[str, Any]:

@@ -93,7 +93,7 @@ def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) ->
 
 
 def _workload_row(section: Section, index: int, table: Row) -> Row:
-    """Puts the AdminAction, or None for the kind `none`, under `does`."""
+    """Reads a `[[workload]]` entry. Its AdminAction, or None for the kind `none`, goes under `does`."""
     _reject_unknown_keys(section, index, table)
     row, parameters = _split(section, index, table, keys.WORKLOAD_KEYS)
     if row["kind"] == "none":
@@ -105,7 +105,7 @@ def _workload_row(section: Section, index: int, table: Row) -> Row:
 
 
 def _invariant_row(section: Section, index: int, table: Row) -> Row:
-    """Puts the entry's ZnodeInvariant objects under `invariants`."""
+    """Reads an `[[invariants]]` entry. Its ZnodeInvariant objects go under `invariants`."""
     kind = section.keys[0]
     row, parameters = _split(section, index, table, (kind if "kind" in table else replace(kind, default=None),))
     if row["kind"] is None:
@@ -114,7 +114,7 @@ def _invariant_row(section: Section, index: int, table: Row) -> Row:
 
 
 def _fault_row(catalogue: Catalogue, kinds: Sequence[str], section: Section, index: int, table: Row) -> Row:
-    """Replaces `kind`, `mode` and the parameters with the Fault, under `fault`."""
+    """Reads a `[[faults]]` entry. The Fault, under `fault`, replaces `kind`, `mode` and the parameters."""
     row, parameters = _split(section, index, table, FAULT_KEYS)
     if (kind := row.pop("kind")) not in catalogue.kinds:
         hint = f"{nearest(kind, kinds)}; is a --plugin missing?"

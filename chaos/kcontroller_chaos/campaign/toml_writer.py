@@ -16,7 +16,7 @@ from kcontroller_chaos.campaign.ordering import admin_id
 
 _BARE = re.compile(r"[A-Za-z0-9_-]+")
 ACTION_SECTIONS = ("faults", "workload", "generator")
-"""The sections that are replaced by the remaining actions."""
+"""The campaign sections that are replaced by the actions that remain after shrinking."""
 
 
 def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, about: str) -> str:

@@ -56,7 +56,7 @@ class Kind:
 
     @property
     def keys(self) -> tuple[Key, ...]:
-        """The parameters of all modes."""
+        """The parameters of all modes of this fault kind."""
         return merged({cls.mode or "": parameters(cls) for cls in self.classes}, "in mode", unless_alike=True)
 
     def of(self, mode: str | None) -> type[Fault]:

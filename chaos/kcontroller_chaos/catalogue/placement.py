@@ -21,7 +21,7 @@ POINTS = ("write", "written", "request", "rare-write", "rare-written")
 """Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
 STEPS = ("observed", "healed", "answered")
-"""Triggers that refer to a step of another fault."""
+"""Triggers that wait for another fault to reach a step, such as being observed or healed."""
 TRIGGERS = (*(f"{step}:FAULT" for step in STEPS), *EVENTS, *(f"{point}:N" for point in POINTS))
 AT_S_HELP = "start time, counted from when the cluster is ready; the seed adds a little jitter"
 

@@ -14,22 +14,22 @@ FAULTS = {
 
 
 def current_fault(name: str) -> str:
-    """The current spelling of KIND or KIND:MODE."""
+    """Returns the current spelling of a fault name, KIND or KIND:MODE."""
     return FAULTS.get(name, name)
 
 
 def current_faults(names: str) -> str:
-    """The current spelling of a comma-separated list, as `--noop-fault` takes it."""
+    """Returns the current spelling of a comma-separated list of faults, as `--noop-fault` takes it."""
     return ",".join(map(current_fault, names.split(",")))
 
 
 def former_modes(kind: str) -> dict[str, str]:
-    """Former mode of this kind -> current KIND or KIND:MODE."""
+    """Maps each former mode of this fault kind to its current KIND or KIND:MODE."""
     return {old.partition(":")[2]: new for old, new in FAULTS.items() if old.startswith(f"{kind}:")}
 
 
 def with_current_expected(table: dict[str, Any]) -> dict[str, Any]:
-    """In a campaign file that uses `kill:sigterm`, an `[[expected]]` entry for `kill` also covers `graceful_stop`."""
+    """Extends an `[[expected]]` entry for `kill` to `graceful_stop`, if the campaign file uses `kill:sigterm`."""
     try:
         more = [
             {**entry, "faults": ["graceful_stop" if kind == "kill" else kind for kind in entry["faults"]]}
@@ -42,7 +42,7 @@ def with_current_expected(table: dict[str, Any]) -> dict[str, Any]:
 
 
 def current_noop(names: str | None, campaign_text: str, faults: Collection[str]) -> str | None:
-    """In a campaign with these `faults` that uses `kill:sigterm`, `--noop-fault kill` also covers `graceful_stop`."""
+    """Extends `--noop-fault kill` to `graceful_stop`, if the campaign's `faults` use `kill:sigterm`."""
     if names is None or "kill" not in names.split(",") or not _uses_sigterm(tomllib.loads(campaign_text)):
         return names
     return ",".join([*(name for name in names.split(",") if name != "kill" or name in faults), "graceful_stop"])

@@ -17,7 +17,7 @@ from pytest_kcontroller.errors import UsageError
 
 
 def current_invariant(offer: Any, base: type) -> Any:
-    """A subclass of `base` (Invariant) for a module in the former form. Anything else is returned as it is."""
+    """Converts a module in the former form to a subclass of `base` (Invariant). Returns anything else as it is."""
     return _invariant(offer, base) if is_former_invariant(offer) else offer
 
 

@@ -195,7 +195,7 @@ def _fault_part(
     failures: tuple[str, ...],
     unrequested: Sequence[str] = (),
 ) -> Part:
-    """Evaluates one step, which the faults in `due` should have reached. `failures` are its failure statuses."""
+    """Evaluates one step, such as injection, for the faults in `due`. `failures` are the step's failure statuses."""
     missing = [*(fault.id for fault in due if step_us(fault) is None and fault.status != SKIPPED), *unrequested]
     kinds = {fault.id: f"{fault.kind}:{fault.mode}" if fault.mode else fault.kind for fault in faults}
     names = ", ".join(f"{name} ({kinds.get(name, 'never requested')})" for name in dict.fromkeys(missing))

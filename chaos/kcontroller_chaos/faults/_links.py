@@ -25,7 +25,7 @@ from pytest_kcontroller.wire.messages import ApiVersionsRequest
 CONTROL = "control"
 PROBE_US = 300_000
 WAKEUPS_PER_PROBE = 4
-"""How often other processes (the proxy and the server) must be scheduled for one response. Each may be starved as we are."""
+"""How often the proxy and the server must get a CPU for one probe response. Each may be starved like this process."""
 MAX_PROBE_US = 5 * PROBE_US
 RETRY_US = 50_000
 Pair = tuple[str, str]
@@ -38,7 +38,7 @@ STREAMS_OF: Final[Mapping[str, tuple[Stream, ...]]] = {
     FROM_NODE: streams_of("upstream"),
     TO_NODE: streams_of("downstream"),
 }
-"""Maps a `direction` to the streams of a link on which the node is the client."""
+"""Maps a fault's `direction` to upstream or downstream, on a link that the node opened."""
 
 
 def direction_parameter(

@@ -32,7 +32,7 @@ INVALID_FRAME = b"\xff\xff\xff\xff"
 FUTURE_ZXID_HEADER = b"\x00" * 4 + b"\x7f" * 8
 """The start of a connect request: the protocol version, and a last zxid that no server has reached."""
 SHORT_WORD, LONG_WORD = b"srvr", b"mntr"
-"""ZooKeeper responds with a few hundred bytes and with over MIN_LONG_RESPONSE bytes respectively, then disconnects."""
+"""Four-letter words that return a few hundred bytes, and over MIN_LONG_RESPONSE. ZooKeeper then disconnects."""
 MIN_LONG_RESPONSE = 10_000
 PIPELINE_DEPTH = 50
 """The number of requests sent before their responses are read, to save round trips."""

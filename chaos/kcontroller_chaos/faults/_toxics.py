@@ -49,7 +49,9 @@ class ToxicFault(Fault):
 
     @abstractmethod
     async def probe(self, link: LinkProbe) -> Evidence | None:
-        """Probes the link. Returns the evidence, None if the effect did not show, or {} if it cannot show on this link."""
+        """Probes the link. Returns evidence of the toxic, None if it did not show, or {} if it cannot show on this
+        link.
+        """
 
     @abstractmethod
     def link_streams(self, on: Injection) -> list[LinkStream]:
@@ -104,7 +106,7 @@ class ToxicFault(Fault):
 
 @dataclass(frozen=True, kw_only=True)  # slots here would conflict with those of the kind's class
 class OnControl(ToxicFault):
-    """The mode that affects the connections between the node and other nodes."""
+    """The fault mode that affects the connections between the node and other nodes."""
 
     mode = "control"
     min_cluster_nodes = 2
@@ -126,7 +128,7 @@ class OnControl(ToxicFault):
 
 @dataclass(frozen=True, kw_only=True)
 class OnZooKeeper(ToxicFault):
-    """The mode that affects the node's ZooKeeper connection."""
+    """The fault mode that affects the node's ZooKeeper connection."""
 
     mode = "zookeeper"
     ends_session = True

@@ -53,7 +53,7 @@ class ServerFault(Fault):
 
     @abstractmethod
     async def probe(self, on: Injection) -> Evidence | None:
-        """Returns the evidence, or None if the effect is not visible yet."""
+        """Probes the servers and returns evidence of the fault's effect, or None if it is not visible yet."""
 
     async def verify_active(self, on: Injection) -> None:
         for server in on.kept:

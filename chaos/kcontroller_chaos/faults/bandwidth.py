@@ -1,4 +1,4 @@
-"""The `bandwidth` fault."""
+"""The `bandwidth` fault, which limits the throughput of a node's connections."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `bounce` fault."""
+"""The `bounce` fault, which kills a node and restarts it before its old session expires."""
 
 from __future__ import annotations
 

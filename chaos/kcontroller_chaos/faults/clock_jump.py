@@ -1,4 +1,4 @@
-"""The `clock_jump` fault."""
+"""The `clock_jump` fault, which shifts a node's wall clock."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `depose` fault."""
+"""The `depose` fault, which deletes /controller to force an election."""
 
 from __future__ import annotations
 

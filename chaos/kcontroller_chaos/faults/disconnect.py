@@ -1,4 +1,4 @@
-"""The `disconnect` fault."""
+"""The `disconnect` fault, which detaches a node's container from its network."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `disk_full` fault."""
+"""The `disk_full` fault, which fills a node's disk."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `disk_wipe` fault."""
+"""The `disk_wipe` fault, which kills a node and erases its data."""
 
 from __future__ import annotations
 

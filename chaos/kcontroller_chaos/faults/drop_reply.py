@@ -1,4 +1,4 @@
-"""The `drop_reply` fault."""
+"""The `drop_reply` fault, which makes a node handle requests without responding."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `expiry_storm` fault."""
+"""The `expiry_storm` fault, which ends every ZooKeeper session that a node opens."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `flap` fault."""
+"""The `flap` fault, which cuts and restores a node's links repeatedly."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `graceful_stop` fault."""
+"""The `graceful_stop` fault, which stops a node with SIGTERM."""
 
 from __future__ import annotations
 

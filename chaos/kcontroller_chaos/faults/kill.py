@@ -1,4 +1,4 @@
-"""The `kill` fault."""
+"""The `kill` fault, which ends a node's process with SIGKILL."""
 
 from __future__ import annotations
 

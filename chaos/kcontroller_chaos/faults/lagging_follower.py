@@ -1,4 +1,4 @@
-"""The `lagging_follower` fault."""
+"""The `lagging_follower` fault, which gives a node stale ZooKeeper reads."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `late_ephemerals` fault."""
+"""The `late_ephemerals` fault, which keeps a session's ephemeral znodes after the session has ended."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `latency` fault."""
+"""The `latency` fault, which delays a node's traffic."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `limit_data` fault."""
+"""The `limit_data` fault, which closes a node's connections after a number of bytes."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ class LimitDataZooKeeper(LimitData, OnZooKeeper):
     """Affects the node's ZooKeeper connection: it must reconnect, in the same session, every few requests."""
 
     bytes: int = parameter(1000, "limit per connection and affected direction", unit="B", least=5, most=2000)
-    """Below 5 bytes, the connection would close before the probe has sent its four-letter word."""
+    """The limit per connection. Below 5 bytes, it would close before the probe has sent its four-letter word."""
 
     async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a long response is cut off at the limit, and that a long, incomplete request closes the connection."""

@@ -1,4 +1,4 @@
-"""The `log_dir_failure` fault."""
+"""The `log_dir_failure` fault, which fails one of a broker's log directories."""
 
 from __future__ import annotations
 

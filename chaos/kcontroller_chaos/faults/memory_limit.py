@@ -1,4 +1,4 @@
-"""The `memory_limit` fault."""
+"""The `memory_limit` fault, which limits the memory of a node's container."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `partition` fault."""
+"""The `partition` fault, which drops the traffic between nodes, or between a node and ZooKeeper."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `pause` fault."""
+"""The `pause` fault, which suspends a node's process with SIGSTOP."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `power_failure` fault."""
+"""The `power_failure` fault, which kills a node and damages its latest disk write."""
 
 from __future__ import annotations
 

@@ -126,7 +126,7 @@ def _reports_state(event: Event, node: int, state: str) -> bool:
 
 
 def _connection(on: Injection) -> int:
-    """Returns the increasing number of the connection that carries the node's session, or -1."""
+    """Returns the sequence number of the connection that carries the node's session, or -1."""
     session = on.cluster.session(on.node)
     return -1 if session is None else session.connection
 

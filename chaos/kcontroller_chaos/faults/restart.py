@@ -1,4 +1,4 @@
-"""The `restart` fault."""
+"""The `restart` fault, which stops a node gracefully and starts it again at once."""
 
 from __future__ import annotations
 

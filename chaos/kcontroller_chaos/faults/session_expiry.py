@@ -1,4 +1,4 @@
-"""The `session_expiry` fault."""
+"""The `session_expiry` fault, which ends a running node's ZooKeeper session."""
 
 from __future__ import annotations
 

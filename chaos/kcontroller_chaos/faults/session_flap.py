@@ -1,4 +1,4 @@
-"""The `session_flap` fault."""
+"""The `session_flap` fault, which repeatedly cuts a node off from ZooKeeper for part of its session timeout."""
 
 from __future__ import annotations
 

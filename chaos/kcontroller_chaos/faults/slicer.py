@@ -1,4 +1,4 @@
-"""The `slicer` fault."""
+"""The `slicer` fault, which delivers a node's traffic in small chunks."""
 
 from __future__ import annotations
 

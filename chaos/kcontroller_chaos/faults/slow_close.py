@@ -1,4 +1,4 @@
-"""The `slow_close` fault."""
+"""The `slow_close` fault, which delays the closing of a node's connections."""
 
 from __future__ import annotations
 

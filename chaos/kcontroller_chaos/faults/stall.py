@@ -1,4 +1,4 @@
-"""The `stall` fault."""
+"""The `stall` fault, which blocks one of the controller's threads."""
 
 from __future__ import annotations
 

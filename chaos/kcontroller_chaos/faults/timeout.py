@@ -1,4 +1,4 @@
-"""The `timeout` fault."""
+"""The `timeout` fault, which drops a node's traffic and closes its idle connections."""
 
 from __future__ import annotations
 

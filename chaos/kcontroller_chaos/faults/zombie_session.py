@@ -1,4 +1,4 @@
-"""The `zombie_session` fault."""
+"""The `zombie_session` fault, which keeps a node's session alive while the node receives nothing from ZooKeeper."""
 
 from __future__ import annotations
 

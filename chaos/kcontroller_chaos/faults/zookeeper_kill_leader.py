@@ -1,4 +1,4 @@
-"""The `zookeeper_kill_leader` fault."""
+"""The `zookeeper_kill_leader` fault, which kills the leader of the ZooKeeper ensemble."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `zookeeper_lose_quorum` fault."""
+"""The `zookeeper_lose_quorum` fault, which kills a majority of the ZooKeeper ensemble."""
 
 from __future__ import annotations
 

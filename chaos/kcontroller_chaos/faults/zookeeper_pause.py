@@ -1,4 +1,4 @@
-"""The `zookeeper_pause` fault."""
+"""The `zookeeper_pause` fault, which suspends ZooKeeper servers with SIGSTOP."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The `zookeeper_restart` fault."""
+"""The `zookeeper_restart` fault, which kills ZooKeeper servers and starts them again."""
 
 from __future__ import annotations
 

@@ -67,9 +67,7 @@ class NewerSchemaError(UsageError):
 
 
 def upgrade_document(document: Json, file: Path) -> Json:
-    """The parsed content of `file`, a run.json, verdicts.json or timeline.json, in the current format.
-
-    Raises NewerSchemaError."""
+    """Upgrades the parsed run.json, verdicts.json or timeline.json `file`. Raises NewerSchemaError."""
     schema = document.get("schema")
     if type(schema) is not int:
         return document
@@ -82,12 +80,12 @@ def upgrade_document(document: Json, file: Path) -> Json:
 
 
 def upgrade_action(entry: Json) -> Json:
-    """A line of schedule.jsonl, of any schema, in the current format."""
+    """Converts a line of schedule.jsonl from any schema to the current format."""
     return _renamed_fault(entry)
 
 
 def legacy_invariants(run: Path) -> tuple[str, ...] | None:
-    """The names of the invariants that every legacy run was checked with; None for a later run."""
+    """Returns the names of the invariants that every legacy run was checked with, or None for a later run."""
     return _LEGACY_INVARIANTS if _is_legacy_run(run) else None
 
 
@@ -101,7 +99,7 @@ def is_legacy_history(history: Path) -> bool:
 
 
 def upgrade_event(event: Json) -> Json:
-    """A legacy event in the current shape. `complete_events` fills in the values that depend on other events."""
+    """Converts a legacy event to the current shape. `complete_events` adds the values that depend on other events."""
     kind = str(event.get("kind"))
     if kind in _PER_PARTITION and isinstance(event.get("topic"), str):
         columns = {name: [event[name]] for name in _PER_PARTITION[kind] if name in event}
@@ -163,7 +161,7 @@ def _run(run: Json, directory: Path) -> Json:
 
 
 def _expected(known: Any, kills: Iterable[str]) -> list[Any]:
-    """An `[[expected]]` entry that names `kill`, once for each kind that `kill` stood for."""
+    """Repeats an `[[expected]]` entry that names `kill`, once for each kind that `kill` stood for."""
     faults = known.get("faults") if isinstance(known, dict) else None
     if not isinstance(faults, list) or "kill" not in faults:
         return [known]
@@ -189,7 +187,7 @@ def _verdicts(verdicts: Json, directory: Path) -> Json:
 
 
 def _counts(verdicts: Json, directory: Path) -> Json:
-    """The `operations`, and the `parts` with `count` and `of`, so that totals in a report include the run."""
+    """Derives a legacy run's `operations`, and `count` and `of` in its `parts`, so that report totals include it."""
     operations = {
         event["op"]: {"id": event["op"], "action": event["action"], "status": status, "why": event.get("error", "")}
         for event in _objects(directory / "history" / "engine.jsonl")
@@ -266,7 +264,7 @@ def _with(entry: Mapping[str, Any], **defaults: Any) -> Json:
 
 
 def _each(document: Json, key: str, upgrade: Callable[[Json], Json]) -> Json:
-    """The document with `upgrade` applied to each object in its list `key`."""
+    """Applies `upgrade` to each object in the document's list `key`, and returns the result."""
     entries = document.get(key)
     if not isinstance(entries, list):
         return document

@@ -50,7 +50,7 @@ class _Shape:
 
 
 def event_problem(value: Any) -> str | None:
-    """What is wrong with a parsed line of a history; None if it is a valid event."""
+    """Returns what is wrong with a parsed line of a history, or None if it is a valid event."""
     if type(value) is not dict:
         return "is not a history event"
     name = value.get("kind")

@@ -19,7 +19,7 @@ class DeletedByEveryReplica(Invariant):
 
     def check(self, history: History) -> Verdict:
         confirmed: dict[tuple[str, int, str, int], None] = {}
-        """(process, controller epoch, partition, broker), since the previous deletion of a topic with that name."""
+        """Confirmations as (process, controller epoch, partition, broker), since the topic was last deleted."""
         checks = 0
         for event in sorted(history.of(ReplicasDeleted, TopicDeletionComplete), key=lambda event: int(event["seq"])):
             term = str(event["writer"]), int(event["epoch"])

@@ -53,5 +53,5 @@ class Claims:
 
 
 def _scope(claim: str, member: Injection) -> int | None:
-    """Returns what a claim applies to. Successive sessions of a node are separate resources."""
+    """Returns the node or session that a claim applies to. Successive sessions of a node are separate resources."""
     return {NETWORK: None, EVERYTHING: None, SESSION: member.session}.get(claim, member.node)

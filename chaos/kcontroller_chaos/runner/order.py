@@ -23,7 +23,7 @@ WORK_DUE_S = 4.0
 stop waiting after 5 s.
 """
 MORE_WORK_S = 0.5
-"""If the fault is still not observed this long afterwards, it gets the next admin action too."""
+"""If a fault that needs workload is still not observed this long after an admin action, it gets the next one too."""
 POLL_US = 20_000
 
 

@@ -23,7 +23,7 @@ from pytest_kcontroller.errors import UsageError
 T = TypeVar("T")
 
 REAL_TRIES, REAL_MAX_SECONDS = 3, 1800.0
-"""Defaults for real nodes, where a run takes about ten seconds and is not deterministic."""
+"""Shrinking defaults for real nodes, where a run takes about ten seconds and is not deterministic."""
 EXPORT_SEEDS = 20
 
 

@@ -90,7 +90,7 @@ class RunSpec(Options):
 
     @classmethod
     def from_json(cls, text: str) -> Self:
-        """The inverse of `to_json`."""
+        """Parses a spec that `to_json` serialised."""
         values = json.loads(text)
         if values["schedule"] is not None:
             values["schedule"] = StoredSchedule(**values["schedule"])
@@ -181,7 +181,7 @@ class RunSummary:
 
     @classmethod
     def from_json(cls, text: str) -> Self:
-        """The inverse of `to_json`."""
+        """Parses a summary that `to_json` serialised."""
         values = json.loads(text)
         values["spec"], values["verdict"] = RunSpec.from_json(values["spec"]), Outcome(values["verdict"])
         return cls(**values | {"directory": values["directory"] and Path(values["directory"])})
@@ -213,7 +213,7 @@ class RunSummary:
 
     @property
     def invariants(self) -> Sequence[InvariantEntry]:
-        """The result of each invariant."""
+        """The verdict of each invariant that the run was checked with."""
         return self.details.get("invariants", ()) if self.details else ()
 
     @property

@@ -35,7 +35,7 @@ class ClientContext:
     assign: Assign
     draw: Callable[[int], int]
     store: Store | None = None
-    """The store of the current ZooKeeper session, if there is one."""
+    """The store (the ZooKeeper client) of the current session, if there is one."""
     cluster_id: str = ""
     _changed: asyncio.Event = field(default_factory=asyncio.Event)
 
@@ -59,7 +59,7 @@ class ClientContext:
         self.state.record(BrokerAnsweredClient(api=api, znode=znode, holds=holds))
 
     def session_store(self) -> Store:
-        """Returns the current session's store. Raises NoSessionError."""
+        """Returns the store (the ZooKeeper client) of the current session. Raises NoSessionError."""
         if self.store is None:
             raise NoSessionError
         return self.store

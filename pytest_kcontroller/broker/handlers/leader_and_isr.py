@@ -49,7 +49,7 @@ def _without_log(state: BrokerState, request: LeaderAndIsrRequest) -> dict[Topic
 def _apply(
     state: BrokerState, topic: LeaderAndIsrTopicState, changed: list[Replica]
 ) -> list[LeaderAndIsrPartitionError]:
-    """Applies one topic and returns its error codes. Appends the replicas whose role changed to `changed`."""
+    """Applies one topic of the request and returns its error codes. Appends replicas with a new role to `changed`."""
     topic_id, errors = topic_id_text(topic.topic_id), list[LeaderAndIsrPartitionError]()
     for entry in topic.partition_states:
         tp = TopicPartition(topic.topic_name, entry.partition_index)

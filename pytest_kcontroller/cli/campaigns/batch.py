@@ -35,7 +35,7 @@ class Batch:
     verbose: bool = False
     runs: list[RunSummary] = field(default_factory=list)
     stopped: str = ""
-    """Why the remaining runs were skipped, if any were."""
+    """Why the remaining runs of the batch were skipped, if any were."""
     _first_with_cause: dict[object, str] = field(default_factory=dict)
     _elapsed_s: Callable[[], float] = field(default_factory=stopwatch)
     _last_finished_s: float = 0
@@ -120,7 +120,7 @@ class Batch:
         return [(spec, sorted(seeds)) for spec, seeds in files.values()]
 
     def document(self) -> dict[str, Any]:
-        """Returns the `--json` fields that both commands have."""
+        """Returns the `--json` fields that `campaign run` and `replay` share."""
         return {
             "planned": len(self.specs),
             "stopped": self.stopped or None,

@@ -80,7 +80,7 @@ class Option:
     name: str
     default: str | None
     in_file: str
-    """The value to show in an example campaign. Empty if TOML cannot express it."""
+    """The option's value in an example campaign. Empty if TOML cannot express it."""
 
     def __str__(self) -> str:
         return f"{self.name} (required)" if self.default is None else f"{self.name} (default {self.default})"

@@ -38,13 +38,13 @@ LOCATION_VARIABLES = {
     **dict.fromkeys(("containers", "networks", "volumes"), ("DOCKER_HOST", "DOCKER_CONTEXT")),
     "proxies": (CHOICE_VARIABLE, URL_VARIABLE),
 }
-"""The environment variables that point each kind at another server."""
+"""The environment variables that select where to search for leftovers, by kind of resource."""
 KILL_TIMEOUT_S, KILL_POLLS = 5.0, 100
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Item:
-    """One resource. `kept` is the reason not to remove it, or empty. `remove` returns an error message, or empty."""
+    """A leftover resource. `kept` is why not to remove it, or empty. `remove` returns an error message, or empty."""
 
     kind: str
     name: str
@@ -56,7 +56,7 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Found:
-    """The resources of one kind. `problem` says why they could not be listed."""
+    """The leftover resources of one kind, such as containers. `problem` says why they could not be listed."""
 
     kind: str
     items: tuple[Item, ...]

@@ -26,7 +26,7 @@ T = TypeVar("T")
 NO_ZOOKEEPER = (
     "  # this cluster's ZooKeeper has stopped: use the address of another, such as the one `kcontroller up` prints"
 )
-"""A shell comment for the command that starts a user's program manually."""
+"""Reminds the user, as a shell comment, that a program started by hand needs a ZooKeeper."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -195,7 +195,7 @@ class Host(ABC):
 
 
 def started(part: T | None, name: str) -> T:
-    """Returns `part`, or raises EnvironmentFailure if it is None."""
+    """Returns `part` of the infrastructure. Raises EnvironmentFailure if it is None, as before the start."""
     if part is None:
         raise EnvironmentFailure(f"the cluster has no {name}: it was not started, or has been stopped")
     return part

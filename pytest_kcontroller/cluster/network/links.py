@@ -32,7 +32,7 @@ from pytest_kcontroller.runtime.nursery import shielded
 
 PLANES = {"zk": 1, "control": 2, "client": 4}
 OCTETS = {ZOOKEEPER: 250, CLIENT: 251, f"{ZOOKEEPER}-1": 252, f"{ZOOKEEPER}-2": 253, f"{ZOOKEEPER}-3": 254}
-"""The address octets of link ends that are not nodes."""
+"""The octets in proxy addresses for the link ends that are not nodes: ZooKeeper and clients."""
 
 Link = tuple[str, str, str]
 _shared = itertools.count()

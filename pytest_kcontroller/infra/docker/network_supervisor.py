@@ -19,7 +19,7 @@ from pytest_kcontroller.infra.supervision.supervisor import ready
 TRIES = 20
 """Attempts to get a subnet. All xdist workers may compete for one at the same time."""
 REMOVE_S, POLL_S = 60.0, 0.1
-"""The network's containers are being removed at the same time, and each has STOP_S to exit."""
+"""How long to retry removing the network, and how often. Its containers each have STOP_S to exit meanwhile."""
 
 
 def main() -> int:

@@ -54,7 +54,7 @@ class SupervisedContainer:
         return self.returncode or 0
 
     async def stop(self, grace_s: float = 0) -> int:
-        """Stops and removes the container. Idempotent. `grace_s` is ignored, because the engine has its own grace period."""
+        """Stops and removes the container. Idempotent. Ignores `grace_s`, because Docker has its own grace period."""
         await self.container.stop()
         return self.returncode or 0
 

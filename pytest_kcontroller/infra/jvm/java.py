@@ -102,7 +102,7 @@ def _candidates() -> Iterator[tuple[Path, str]]:
 
 @cache
 def _banner(java: Path) -> str:
-    """The output of `java -version`. Raises OSError, SubprocessError."""
+    """Returns the output of `java -version`. Raises OSError or SubprocessError."""
     result = subprocess.run([java, "-version"], capture_output=True, timeout=VERSION_TIMEOUT_S, check=True)
     return (result.stderr + result.stdout).decode(errors="replace")
 
@@ -169,13 +169,13 @@ def versions(image: str | None = None) -> dict[str, str]:
 
 
 def java_version(java: Path | None = None) -> str:
-    """The version of `java`, or "unknown". The default is `find_java()`, which may raise."""
+    """Returns the version of `java`, or "unknown". The default is `find_java()`, which may raise."""
     found = re.search(r'version "([^"]+)"', _banner(java or find_java()))
     return found.group(1) if found else "unknown"
 
 
 def zookeeper_version() -> str:
-    """The version of the server jars, or "unknown". Raises what `zookeeper_classpath` raises."""
+    """Returns the version of ZooKeeper's jars, or "unknown". Raises what `zookeeper_classpath` raises."""
     return _jar_version("zookeeper", zookeeper_classpath())
 
 
@@ -190,7 +190,7 @@ def check_zookeeper_version(version: str) -> None:
 
 
 def classpath_jars(classpath: str) -> Iterator[Path]:
-    """The entries of a class path, with each `directory/*` expanded."""
+    """Returns the entries of a class path, with each `directory/*` expanded."""
     for entry in classpath.split(":"):
         yield from sorted(Path(entry[:-2]).glob("*.jar")) if entry.endswith("/*") else [Path(entry)]
 

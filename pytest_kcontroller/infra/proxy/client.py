@@ -11,8 +11,7 @@ from pytest_kcontroller.infra.proxy.server_choice import without_credentials
 from pytest_kcontroller.infra.timing import scaled
 
 HTTP_TIMEOUT_S = 10.0
-"""The timeout of an API request. The real server responds once a toxic is in effect, and hangs if it cannot apply it.
-"""
+"""The API timeout. The real server responds only once a toxic is in effect, and hangs if it cannot apply it."""
 
 
 class ToxiproxyApiError(EnvironmentFailure):

@@ -22,11 +22,11 @@ from pytest_kcontroller.infra.supervision.fork_server import HEADER
 
 MODULE = "pytest_kcontroller.infra.supervision.fork_server"
 VARIABLE = "KCONTROLLER_FORKS"
-"""Set to `0` to start each program as a new process."""
+"""The environment variable that, set to `0`, starts each program as a new process instead of a fork."""
 OWN_PREFIXES = ("KC_", "KCONTROLLER_", "PYTEST_")
 """Prefixes of the variables that only this package and pytest read. Changing them needs no new fork server."""
 PADDING = " " * 4096
-"""Makes the server's command line long enough for forks to overwrite it with theirs."""
+"""An argument that makes the fork server's command line long enough for forks to overwrite it with theirs."""
 SEND_TIMEOUT_S = 5.0
 
 _lock = threading.Lock()

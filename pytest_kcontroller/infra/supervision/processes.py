@@ -23,7 +23,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
 VARIABLE = "KCONTROLLER_SESSION"
-"""Holds the owner's session id in the environment of every child."""
+"""The environment variable that holds the parent harness's session id in every child process."""
 
 SESSION = re.compile(r"[0-9]+-[0-9]+")
 

@@ -31,12 +31,12 @@ XID = 1
 
 @dataclass(frozen=True, slots=True)
 class ProbeResult:
-    """How far a probe got."""
+    """How far a probe request got through the proxy."""
 
     forwarded: bool
-    """The request passed the proxy."""
+    """The probe's request passed the proxy."""
     responded: bool
-    """ZooKeeper responded."""
+    """ZooKeeper responded to the probe's request."""
     round_trip_s: float | None
     """The time until the response came back through the proxy, or None if it did not."""
 

@@ -35,7 +35,7 @@ DIRECT_PROBES = 3
 FEW_SAMPLES, MANY_SAMPLES = 5, 20
 """Round trips needed to prove a delay. A busy machine delays some by milliseconds, and jitter shortens half of them."""
 SHORT_DELAY_S = 0.02
-"""A shorter delay needs MANY_SAMPLES."""
+"""A delay shorter than this needs MANY_SAMPLES round trips to be proved."""
 NOISE_S = 0.25
 """The most that a busy machine is assumed to add to a round trip. A longer delay needs only one sample."""
 TRANSFER_ROUND_TRIPS = 5

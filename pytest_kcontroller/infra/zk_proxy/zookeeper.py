@@ -43,7 +43,7 @@ class ProxiedZooKeeper:
     ) -> None:
         self.view, self.traffic, self._access = view, traffic, access
         self._tracked_access = replace(access, on_open=traffic.add_local_address)
-        """For connections that carry a program's session and must not count as a bypass."""
+        """The connection settings for the harness's uses of a program's session, which must not count as a bypass."""
         self._proxies, self._bypass = proxies, bypass
         self._scratch = f"{bypass.chroot or '/kc'}-rate"
         """The temporary znode of a bandwidth measurement, next to the chroot."""

@@ -21,8 +21,7 @@ from pytest_kcontroller.model.cluster import Address
 DEFAULT_IMAGE = "zookeeper:3.9"
 CLIENT_PORT = 2181
 FILES = "version-2"
-"""ZooKeeper writes its snapshots and logs into subdirectories of this name. Only these are mounted, because the image
-takes ownership of its mounts."""
+"""The subdirectory for ZooKeeper's snapshots and logs. Only it is mounted, as the image takes ownership of mounts."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -25,7 +25,7 @@ class Granted:
 
 @dataclass(frozen=True, slots=True)
 class Expired:
-    """The requested session has ended."""
+    """ZooKeeper's response that the requested session has ended."""
 
 
 SESSION_ID_OFFSET = int_struct.size + int_struct.size + long_struct.size + int_struct.size

@@ -41,7 +41,7 @@ class SharedServerHandle:
     def __init__(self, directory: Path, image: str | None) -> None:
         self._directory, self._image = directory, image
         self._users: IO[str] | None = None
-        """The lock file that keeps the server running."""
+        """The lock file that each worker holds to keep the shared server running."""
 
     def join(self) -> SharedServerInfo:
         """Returns the shared server, starting it if necessary. Blocks. Raises StartError or EnvironmentFailure."""

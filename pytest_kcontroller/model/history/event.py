@@ -19,7 +19,7 @@ from pytest_kcontroller.model.text import format_item, safe_repr
 TOPICS = "topics"
 """The field of a batch that maps each topic to its columns."""
 PARTITIONS_NAMED = 3
-"""The description of a batch names this many partitions and counts the rest."""
+"""The description of a multi-partition event names this many partitions and counts the rest."""
 
 
 class Writer(Enum):
@@ -181,9 +181,9 @@ class Batch(HistoryEvent):
     """The names of the per-partition fields."""
     topics: Columns
     one: ClassVar[str] = ""
-    """The template for a batch of one partition. `{tp}` is the partition."""
+    """The message template for an event that covers one partition. `{tp}` is the partition."""
     each: ClassVar[str] = "{tp}"
-    """The template for each partition that is named in a larger batch."""
+    """The message template for each partition that an event with several partitions names."""
 
     def concerns(self, partition: str) -> bool:
         return any(f"{row.get('topic')}-{row.get('partition')}" == partition for row in rows({TOPICS: self.topics}))

@@ -218,7 +218,7 @@ class ZkLink:
 
     def __init__(self, server: SimZooKeeper, name: str, delay_us: int, rng: NamedRng) -> None:
         self.server, self.name, self.delay_us = server, name, delay_us
-        """`delay_us` is the one-way delay without toxics."""
+        """`delay_us` is the link's one-way delay without toxics."""
         self.random = rng.stream(f"zookeeper/{name}")
         self.is_cut = False
         self._held: tuple[Stream, ...] = ()

@@ -33,7 +33,7 @@ from pytest_kcontroller.infra.zookeeper.container import NetworkAddress
 from pytest_kcontroller.model.cluster import Address
 
 PROXIES, RELAYS, PEER_RELAYS, ZOOKEEPERS, NODES = 2, 3, 4, 10, 20
-"""Host numbers in the network. ZooKeeper servers and nodes count up from theirs."""
+"""The host numbers in the network's subnet. ZooKeeper servers and nodes count up from theirs."""
 API_PORT, NODE_PORT, CLIENT_PORTS, RELAY_PORTS = 8474, 9092, 9100, 9100
 """CLIENT_PORTS and RELAY_PORTS are the ports for node 0. The other nodes follow."""
 ALL_INTERFACES = "0.0.0.0"

@@ -197,7 +197,7 @@ class _Stream:
         self._marks = deque([_Mark(0, now_us, now_us)])
         """The recorded file sizes, starting with the last one before the next unread line."""
         self.ended = self.size_final = self.closed = False
-        """In order: the process has exited; its final output size is known; all of its output was read."""
+        """Set in this order: the process has exited; its final output size is known; all of its output was read."""
 
     @property
     def size(self) -> int:
@@ -290,7 +290,7 @@ class _Stream:
         return text
 
     def _forget(self, end: int) -> None:
-        """Drops the marks before the last one that is smaller than `end`."""
+        """Drops the recorded file sizes before the last one that is smaller than `end`."""
         while len(self._marks) > 1 and self._marks[1].size < end:
             self._marks.popleft()
 
