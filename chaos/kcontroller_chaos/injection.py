@@ -20,7 +20,7 @@ Evidence = dict[str, Any]
 NO_NODE = -1
 """The value of `Injection.node` for a fault on ZooKeeper's servers."""
 PROGRAM_READY_TIMEOUT_S = 15.0
-"""How long healing waits for a restarted user's program to become ready, unscaled. This also delays `healed:` triggers."""
+"""How long healing, and so a `healed:` trigger, waits for a restarted program to be ready, before KC_TIMEOUT_SCALE."""
 KeyProblem = tuple[str, str, str]
 """A validation error: the fault's key, the message and a hint."""
 

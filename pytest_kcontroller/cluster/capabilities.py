@@ -112,7 +112,7 @@ class Clients(Protocol):
     """Lets Kafka clients outside the cluster connect to its nodes."""
 
     def client_address(self, node: int) -> Address:
-        """Returns the address where clients reach `node`, through the link on the `client` plane."""
+        """Returns the address where clients reach `node`, through the proxy for client traffic."""
         ...
 
 

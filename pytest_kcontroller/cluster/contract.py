@@ -29,7 +29,7 @@ CLIENT = "client"
 """The name of all clients outside the cluster as the source of a link."""
 
 REQUEST_S = 10.0
-"""Unscaled timeout for an admin request to the controller. After a timeout, the outcome is unknown."""
+"""Timeout for an admin request to the controller, before KC_TIMEOUT_SCALE. After it, the outcome is unknown."""
 
 T = TypeVar("T")
 R = TypeVar("R", bound=Response)
@@ -63,17 +63,17 @@ class Nodes(Protocol):
 
     @property
     def ready_s(self) -> float:
-        """The unscaled start-up timeout of a user's program. 0 for brokers."""
+        """The start-up timeout of a user's program, before KC_TIMEOUT_SCALE. 0 for brokers."""
         ...
 
     @property
     def stop_s(self) -> float:
-        """The unscaled maximum time from SIGTERM to a node's exit, even if the controller does not respond."""
+        """The longest time from SIGTERM to a node's exit, even without a controller response, before KC_TIMEOUT_SCALE."""
         ...
 
     @property
     def checkpoint_s(self) -> float:
-        """The configured interval, unscaled, at which a broker writes its checkpoint to disk."""
+        """The configured interval at which a broker writes its checkpoint to disk, before KC_TIMEOUT_SCALE."""
         ...
 
     @property
@@ -154,11 +154,11 @@ class LinkState:
 
 
 class Links(Protocol):
-    """Injects network faults. A link, named by source, target and plane, leads from a node to another node or to
-    ZooKeeper.
+    """Injects network faults on links. A link leads from a node to another node or to ZooKeeper.
 
-    With the `CLIENTS` capability there is also a link from clients to each node. Faults are Toxiproxy toxics. Without
-    the `ZOOKEEPER_BYTES` capability, a link to ZooKeeper only supports cuts, latency and resets.
+    It is named by source, target and plane (the kind of traffic). With the `CLIENTS` capability there is also a link
+    from clients to each node. Faults are Toxiproxy toxics. Without the `ZOOKEEPER_BYTES` capability, a link to
+    ZooKeeper only supports cuts, latency and resets.
     """
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
@@ -211,7 +211,7 @@ class NodeSession:
     connected: bool
     """True while the connection that created or resumed the session is open."""
     connection: int = field(compare=False)
-    """The sequence number of that connection. It is ignored when sessions are compared."""
+    """The sequence number of the session's connection. It is ignored when sessions are compared."""
 
 
 class Sessions(Protocol):

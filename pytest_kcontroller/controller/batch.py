@@ -51,7 +51,7 @@ class UnsentRequestsError(Exception):
 
 
 class Requests:
-    """Creates and sends the request batches of one term, one at a time."""
+    """Creates and sends the active controller's request batches, one at a time."""
 
     def __init__(self, controller: int, context: Context, send: Callable[[int, BrokerRequest], None]) -> None:
         self._controller, self._context, self._send = controller, context, send

@@ -39,7 +39,7 @@ class ChannelManager(Protocol):
         ...
 
     def close(self) -> None:
-        """Removes all brokers at the end of the term."""
+        """Removes all brokers when the controller resigns."""
         ...
 
     def send(self, broker: int, request: Any) -> None:
@@ -48,7 +48,7 @@ class ChannelManager(Protocol):
 
 
 ChannelFactory = Callable[[ResponseCallback], ChannelManager]
-"""Creates the channel manager for one term."""
+"""Creates the channel manager of a newly elected controller."""
 
 
 class _Queue:

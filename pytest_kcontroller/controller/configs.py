@@ -40,7 +40,7 @@ class Changes:
 
 
 class Configs:
-    """The dynamic configs for one term. `unclean` is the node's static unclean.leader.election.enable."""
+    """The active controller's dynamic configs. `unclean` is the node's static unclean.leader.election.enable."""
 
     def __init__(self, store: Store, node: int, skipped: Skipped, *, unclean: bool) -> None:
         self._store, self._skipped = store, skipped

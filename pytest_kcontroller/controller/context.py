@@ -34,7 +34,7 @@ class _Topic:
 
 
 class Context:
-    """The cluster state of one term. `epoch_version` is the version of /controller_epoch, which fences every write."""
+    """The active controller's cluster state. `epoch_version`, the version of /controller_epoch, fences every write."""
 
     def __init__(self, epoch: int, epoch_version: int) -> None:
         self.epoch, self.epoch_version = epoch, epoch_version

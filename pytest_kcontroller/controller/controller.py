@@ -93,7 +93,7 @@ class Controller:
 
     @property
     def epoch(self) -> int:
-        """The controller epoch of the current term, or 0 if not active."""
+        """The epoch with which this node was elected controller, or 0 if it is not active."""
         return 0 if self._term is None else self._term.context.epoch
 
     @property
@@ -220,7 +220,7 @@ class Controller:
         self._phase = "expired"
 
     async def elect(self) -> None:
-        """Runs for election if there is a session and no term. Starts a term if it wins."""
+        """Runs for election if this node has a session and is not the controller. Starts the failover if it wins."""
         if self._store is None or self.active:
             return
         if (elected := await register_controller(self._store, self._node, self._runtime.clock)) is None:

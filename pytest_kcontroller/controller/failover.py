@@ -1,4 +1,4 @@
-"""The start of a term, in Kafka's order (kafka.controller.KafkaController.onControllerFailover, 3.9)."""
+"""The failover of a newly elected controller, in Kafka's order (KafkaController.onControllerFailover, 3.9)."""
 
 from __future__ import annotations
 

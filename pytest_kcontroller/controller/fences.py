@@ -1,4 +1,4 @@
-"""The controller epoch check for each kind of write (KAFKA-6082). Each is a seam, so that a mutant can remove it."""
+"""The controller epoch check for each kind of write (KAFKA-6082). Each is replaceable, so that a mutant can remove it."""
 
 from __future__ import annotations
 

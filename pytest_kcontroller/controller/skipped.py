@@ -1,4 +1,4 @@
-"""Reports what the controller skips in ZooKeeper: once per term, however often the znode is read."""
+"""Reports what the controller skips in ZooKeeper: once per controller epoch, however often the znode is read."""
 
 from __future__ import annotations
 

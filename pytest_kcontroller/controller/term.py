@@ -59,7 +59,7 @@ class Term:
         self.runtime.record(event)
 
     def schedule(self, seconds: float, event: Event) -> None:
-        """Enqueues `event` after a delay, unless the term ends first. Only one event may be scheduled at a time."""
+        """Enqueues `event` after a delay, unless the controller resigns first. Only one may be scheduled at a time."""
         self._timer = asyncio.get_running_loop().call_later(seconds, self.put, event)
 
     def end(self, reason: str) -> None:

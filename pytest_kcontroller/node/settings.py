@@ -96,7 +96,7 @@ class NodeSettings:
             raise UsageError(wrong.what, where=f"setting `config`, {wrong.name}", hint=wrong.hint)
 
     def link(self, target: str, plane: str) -> Address | None:
-        """Returns the address of the proxy for `target` on `plane`, or None to connect directly."""
+        """Returns the proxy's address for `target` and one kind of traffic (`plane`), or None to connect directly."""
         text = self.links.get(f"{target}/{plane}")
         return None if text is None else Address.parse(text)
 

@@ -27,7 +27,7 @@ from pytest_kcontroller.runtime.starvation import cpu_time_s, starved_s
 T = TypeVar("T")
 
 LOAD_S = 30.0
-"""The unscaled timeout of each loading step. Large libraries take seconds to import."""
+"""The timeout of each loading step, before KC_TIMEOUT_SCALE. Large libraries take seconds to import."""
 BUILTIN_PREFIXES = ("kcontroller_plugins.", "kcontroller_chaos.")
 WAKE = signal.SIGURG
 """The signal that interrupts a blocking call. A process without a handler ignores it."""

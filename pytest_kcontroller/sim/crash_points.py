@@ -41,7 +41,7 @@ class _Armed:
 
 
 class CrashPoints:
-    """The crash points of one World. `freeze(machine, point, link)` is called synchronously, inside the node's code."""
+    """The crash points of a simulation. `freeze(machine, point, link)` is called synchronously, inside the node's code."""
 
     def __init__(
         self, world: World, freeze: Callable[[str, str, Link | None], None], thaw: Callable[[str], None]

@@ -25,7 +25,7 @@ FIRST_FREE_PORT = 32768
 
 
 class SimNetwork:
-    """The network of one World. Faults are injected on `link(source, target)`."""
+    """The network of one simulation. Faults are injected on `link(source, target)`."""
 
     def __init__(self, scheduler: Scheduler, rng: Rng) -> None:
         self.on_send: Callable[[Link, int], None] | None = None

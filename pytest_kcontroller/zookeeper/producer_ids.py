@@ -11,7 +11,7 @@ LAST_ID = 2**63 - 1
 
 
 def encode_block(broker: int, start: int) -> bytes:
-    """Encodes a block. Kafka stores its bounds as strings."""
+    """Encodes a block of producer ids. Kafka stores its bounds as strings."""
     return json_bytes({"version": 1, "broker": broker, "block_start": str(start), "block_end": str(start + BLOCK - 1)})
 
 

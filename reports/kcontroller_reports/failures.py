@@ -27,7 +27,7 @@ class Consequence:
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """The runs of one setup that failed for the same cause. The other fields describe the first of them."""
+    """Runs with the same settings that failed for the same cause. The other fields describe the first of them."""
 
     setup: str
     verdict: str

@@ -1,4 +1,4 @@
-"""Aggregates recoveries, faults and invariants over many runs. No row combines different setups."""
+"""Aggregates recoveries, faults and invariants over many runs. No row mixes setups (runs with different settings)."""
 
 from __future__ import annotations
 

@@ -147,7 +147,7 @@ def _groups(summary: Summary) -> list[tuple[str, list[Run]]]:
 
 
 def _facts(summary: Summary) -> list[tuple[str, list[tuple[str, int]]]]:
-    """Returns each environment fact with its values and their run counts."""
+    """Returns each property of the runs' environment, with its values and the number of runs that had each."""
     rows = []
     for title, name in _FACTS:
         values = Counter(str(value) for run in summary.runs if (value := getattr(run, name)) is not None)

@@ -222,7 +222,7 @@ DIFFERENCES = {
     "plugins": "third-party plugins",
     "commit": "commit",
 }
-"""The fields that distinguish setups, and their display names."""
+"""The settings by which runs are grouped, and their display names."""
 _LABEL_PREFIXES = {
     "backend": "",
     "zookeeper": "ZooKeeper ",
@@ -232,7 +232,7 @@ _LABEL_PREFIXES = {
 
 
 def setups(runs: Sequence[Run]) -> tuple[Setup, ...]:
-    """Groups runs into setups, unmodified code before mutants. The label is empty if there is only one setup."""
+    """Groups runs by their settings, unmodified code before mutants. The label is empty if there is only one group."""
     groups: dict[str, list[Run]] = {}
     for run in runs:
         groups.setdefault(run.setup, []).append(run)

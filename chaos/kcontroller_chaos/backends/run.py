@@ -125,7 +125,7 @@ class BackendModule(Protocol):
         ...
 
     def new_run(self, settings: ClusterSettings, directory: Path, pool: InfraPool | None = None) -> RealRun:
-        """Returns an unopened run for a fixture. Real backends only: a simulated run needs a world (`sim.SimRun`)."""
+        """Returns an unopened run for a fixture. Real backends only: a simulated fixture uses `sim.SimRun`."""
         ...
 
     async def execute(

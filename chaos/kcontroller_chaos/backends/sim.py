@@ -38,7 +38,7 @@ START = RunStart(WALL_START_MS * 1_000_000, 0)
 
 
 class EventCursor:
-    """Returns the world's new events on each poll, as `Tail` does for files."""
+    """Returns the simulation's new events on each poll, as `Tail` does for files."""
 
     def __init__(self, events: Sequence[Event]) -> None:
         self._events, self._offset = events, 0
@@ -62,7 +62,7 @@ class TxnCursor:
 
 
 class SimRun(Run):
-    """A run in a world that the caller creates, drives and closes.
+    """A run in a simulation (`World`) that the caller creates, drives and closes.
 
     `loop` is the simulated process of the harness. Pass `plugins` if those of the settings are already loaded.
     """
@@ -124,10 +124,9 @@ class RunStats:
 
 
 class Simulation:
-    """A run in its own world. `execute` executes it in any thread, and `history` is available afterwards, even after an
-    error.
+    """A simulated run with its own scheduler, network and ZooKeeper. `execute` runs it, in any thread.
 
-    Error messages refer the user to `directory`.
+    `history` is available afterwards, even after an error. Error messages refer the user to `directory`.
     """
 
     def __init__(

@@ -260,7 +260,7 @@ def expected_section(catalogue: Catalogue) -> Section:
 
 
 def sections(catalogue: Catalogue) -> tuple[Section, ...]:
-    """Returns all sections, in the order of the docs."""
+    """Returns all sections of a campaign file, in the order of the docs."""
     generator, expected = generator_section(catalogue), expected_section(catalogue)
     faults, znodes = faults_section(catalogue), invariants_section()
     return CAMPAIGN, CLUSTER, SYSTEM, TOPICS, workload_section(), faults, generator, znodes, THRESHOLDS, expected

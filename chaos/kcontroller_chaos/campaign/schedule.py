@@ -60,7 +60,7 @@ class Schedule:
     def load(cls, path: Path, campaign: Campaign, seed: int = 0, no_room: str = "") -> Schedule:
         """Reads a schedule.jsonl of this campaign. Raises UsageError with the file and line.
 
-        `seed` is used if the file has no actions. `no_room` comes from the stored run.
+        `seed` is used if the file has no actions. `no_room` is the stored run's reason why no fault was generated.
         """
         actions: list[Action] = []
         for where, value in read_actions(path):

@@ -173,7 +173,7 @@ class _Change(Generic[T]):
 
 
 def _effects(history: History, fault: FaultRecord, request: Event) -> Iterator[_Effect]:
-    """Yields the injection itself, the transaction that the evidence names, and the end of each targeted session."""
+    """Yields a fault's effects: its injection, the transaction in its evidence, and the end of each targeted session."""
     key, seq, evidence = (fault.id, fault.node), int(request["seq"]), fault.evidence or {}
     yield _Effect(int(request["zxid"]), seq, (fault.begun_us or 0) if "zxid" in evidence else _effect_us(fault), key)
     for txn in history.txns:
@@ -183,7 +183,7 @@ def _effects(history: History, fault: FaultRecord, request: Event) -> Iterator[_
 
 
 def _by_fault(changes: Iterable[tuple[int, T]], effects: Sequence[_Effect]) -> dict[FaultKey, list[_Change[T]]]:
-    """Attributes each (zxid, change) to the latest effect before it. Changes before the first effect are dropped."""
+    """Attributes each (zxid, leadership change) to the fault that last took effect. Drops changes before any fault."""
     result: dict[FaultKey, list[_Change[T]]] = {}
     zxids = [effect.zxid for effect in effects]
     for zxid, value in changes:

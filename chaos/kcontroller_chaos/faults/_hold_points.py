@@ -1,4 +1,4 @@
-"""Shared code of faults that arm a hold point (runtime/holds.py) inside a built-in node."""
+"""Shared code of faults that block a built-in node's tasks at a named place in its code (runtime/holds.py)."""
 
 from __future__ import annotations
 

@@ -98,7 +98,7 @@ def with_peer(on: Injection, pairs: list[Pair], peer: int) -> list[Pair]:
 
 
 def peer_streams(opened: Iterable[Pair], accepted: Iterable[Pair], direction: str) -> list[LinkStream]:
-    """Returns the streams that carry `direction`, on links that the node's side has opened or accepted."""
+    """Returns the link directions that carry `direction`, on links that the node's side has opened or accepted."""
     reverse = {BOTH: BOTH, FROM_NODE: TO_NODE, TO_NODE: FROM_NODE}[direction]
     return [LinkStream(*pair, CONTROL, stream) for pair in opened for stream in STREAMS_OF[direction]] + [
         LinkStream(*pair, CONTROL, stream) for pair in accepted for stream in STREAMS_OF[reverse]
@@ -125,7 +125,7 @@ async def restore(on: Injection, link_streams: Iterable[LinkStream], toxic: Call
 
 
 async def verify_toxic(on: Injection, link_streams: Iterable[LinkStream], toxic: Callable[[Stream], Toxic]) -> None:
-    """Raises EnvironmentFailure if one of the streams no longer has the toxic."""
+    """Raises EnvironmentFailure if the toxic is no longer on one of these link directions."""
     for each in link_streams:
         state = await on.cluster.link_state(each.source, each.target, each.plane)
         if not contains_toxic(state.toxics, wanted := toxic(each.stream)):

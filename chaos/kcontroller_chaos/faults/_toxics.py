@@ -49,9 +49,7 @@ class ToxicFault(Fault):
 
     @abstractmethod
     async def probe(self, link: LinkProbe) -> Evidence | None:
-        """Probes the link. Returns evidence of the toxic, None if it did not show, or {} if it cannot show on this
-        link.
-        """
+        """Probes the link. Returns evidence of the toxic, None if it did not show, or {} if it cannot show here."""
 
     @abstractmethod
     def link_streams(self, on: Injection) -> list[LinkStream]:

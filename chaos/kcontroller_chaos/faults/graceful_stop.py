@@ -33,7 +33,7 @@ duration_s = 1.5
     exit_statuses = (0, SIGKILLED)  # `heal` kills a node that has not stopped
 
     async def inject(self, on: Injection) -> None:
-        """Sends the signal without waiting: a node paused at a crash point cannot exit until it resumes."""
+        """Sends the stop signal without waiting: a node paused at a crash point cannot exit until it resumes."""
         await on.cluster.terminate(on.node)
 
     async def observe(self, on: Injection) -> Evidence:

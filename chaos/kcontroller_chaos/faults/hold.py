@@ -17,7 +17,7 @@ from pytest_kcontroller.runtime.holds import BEFORE_STATE_WRITE, POINTS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Hold(HoldPointFault):
-    """Blocks the node's next task that reaches a hold point. Pings, watches and the rest of the node keep running."""
+    """Blocks the node's next task at a hold point, a named place in its code. Pings, watches and other tasks go on."""
 
     kind = "hold"
     example = f"""\

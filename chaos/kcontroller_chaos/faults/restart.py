@@ -37,7 +37,7 @@ at_s = 2
     claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
-        """Sends the signal without waiting, as graceful_stop does. A background task restarts the node after its exit."""
+        """Sends the stop signal without waiting. A background task restarts the node after its exit."""
         await on.cluster.terminate(on.node)
         on.kept.append(asyncio.ensure_future(_relaunch_after_exit(on)))
 

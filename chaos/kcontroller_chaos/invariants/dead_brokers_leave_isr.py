@@ -55,7 +55,7 @@ class _Tree:
     elected: int | None = None
     """The epoch of the latest election, until its failover has been checked."""
     dead: set[int] = field(default_factory=set)
-    """The brokers that have not been registered at any time since that election."""
+    """The brokers that have not been registered at any time since the latest controller election."""
 
     def apply(self, txn: Event) -> None:
         self.zxid = int(txn["zxid"])

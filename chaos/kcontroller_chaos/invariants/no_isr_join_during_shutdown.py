@@ -59,7 +59,7 @@ class _Change:
     isr: list[int]
     brokers: list[int]
     registered: dict[int, int] = field(default_factory=dict)
-    """The broker epoch of each broker that was registered at the time."""
+    """The broker epoch of each broker that was registered at the time of the write."""
 
 
 def _changes(history: History) -> Iterator[_Change]:

@@ -9,7 +9,7 @@ SEAM = "controller.told-of-removal"
 
 
 def only_the_leader(replicas: tuple[int, ...], broker: int, state: LeaderAndIsr) -> list[int]:
-    """Returns only the leader, if any, so the other followers keep the old leader epoch."""
+    """Notifies only the leader, if any, of an ISR change, so the other followers keep the old leader epoch."""
     recipients = [r for r in replicas if r == state.leader]
     if recipients == original(SEAM)(replicas, broker, state):
         unchanged(SEAM)

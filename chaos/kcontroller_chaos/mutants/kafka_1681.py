@@ -9,7 +9,7 @@ SEAM = "controller.resume-deletions-at-start"
 
 
 async def do_not_resume(term: Term) -> None:
-    """Does nothing, so deletions wait for another deletion or a broker start."""
+    """Resumes no topic deletions, so they wait for another deletion or a broker start."""
     if not term.context.deletions.queued:
         unchanged(SEAM)
 

@@ -8,7 +8,7 @@ SEAM = "controller.isr-without"
 
 
 def without(isr: tuple[int, ...], broker: int, replicas: tuple[int, ...]) -> tuple[int, ...]:
-    """Removes even the last member, which loses track of the replica that could lead without data loss."""
+    """Removes even the last ISR member, which loses track of the replica that could lead without data loss."""
     new_isr = tuple(r for r in isr if r != broker)
     if new_isr == original(SEAM)(isr, broker, replicas):
         unchanged(SEAM)

@@ -10,7 +10,7 @@ SEAM = "controller.keep-bumped"
 
 
 def forget(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> None:
-    """Restores the old state in the context, from which UpdateMetadata is built."""
+    """Restores the old partition state in the controller's context, from which UpdateMetadata is built."""
     context.set_leadership({tp: before})
 
 

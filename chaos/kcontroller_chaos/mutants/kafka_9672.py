@@ -17,7 +17,7 @@ def keep_all_replicas(context: Context, tp: TopicPartition, done: Assignment) ->
 
 
 def always_assigned(context: Context, tp: TopicPartition, replica: int) -> bool:
-    """Skips the check, which Kafka's controller has never had."""
+    """Lets unassigned brokers join the ISR, as Kafka's controller always has."""
     unchanged(ASSIGNED)  # not counted: this alone is not the bug
     return True
 

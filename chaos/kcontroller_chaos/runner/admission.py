@@ -71,7 +71,7 @@ class Admission:
         return [] if self.order.must_wait_for(action.id, self._holders(fault, members)) else members
 
     def _down_by_plan(self, action: Action, nodes: Sequence[int]) -> bool:
-        """Returns whether the campaign itself has a target dead or paused now. Waiting would hide that mistake."""
+        """Whether another fault of the campaign has the target dead or paused. Waiting would hide that planning error."""
         down = [node for node in nodes if node not in self.cluster.running or self.cluster.process_state(node) == "T"]
         holders = self.claims.holders([(PROCESS, node) for node in down])
         return bool(down and holders) and all(self.order.is_during(action.id, holder) for holder in holders)

@@ -51,7 +51,7 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 
 CONVERGE_S = 10.0
-"""Time for the cluster to converge after the last fault is healed, unscaled. The invariants then evaluate its state."""
+"""Time to converge after the last healing, before KC_TIMEOUT_SCALE. The invariants then evaluate the cluster."""
 AFTERMATH_S = 1.0
 """How long a user's programs keep running once ready again. Clients now send queued writes, which fencing must reject."""
 UNTIL_S = 10.0
@@ -239,7 +239,7 @@ class Engine:
         return lambda: self._wait_for(action, until, since, UNTIL_S)
 
     async def _wait_for(self, action: Action, trigger: str, since: int, timeout_s: float) -> str | None:
-        """Waits for a trigger; `timeout_s` is unscaled. If it does not fire, records that and returns the reason."""
+        """Waits for a trigger for `timeout_s` times KC_TIMEOUT_SCALE. If it does not fire, records and returns why."""
         why, waited_s = f"{trigger} can no longer happen", 0.0
         if await self._order.wait_for_named(action.id, trigger.partition(":")[2]):
             began_us = self.clock.now_us()

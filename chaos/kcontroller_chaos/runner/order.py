@@ -19,8 +19,9 @@ from pytest_kcontroller.runtime.ports import Clock
 LATE_US = 2 * JITTER_US
 """The smallest delay of a fault that is reported. A smaller one is within the seed's jitter."""
 WORK_DUE_S = 4.0
-"""After this long, a fault that needs workload gets an admin action that is waiting for another fault. Built-in faults
-stop waiting after 5 s.
+"""How long a fault that only shows under workload waits before a delayed admin action is started for it.
+
+Built-in faults stop waiting after 5 s.
 """
 MORE_WORK_S = 0.5
 """If a fault that needs workload is still not observed this long after an admin action, it gets the next one too."""
@@ -91,10 +92,10 @@ class Order:
             await self._clock.sleep_us(POLL_US)
 
     def _serve_overdue(self) -> bool:
-        """Returns whether a fault needs workload now. True for one admin action at a time, which then stops waiting.
+        """Whether an admin action must start early, because an active fault only shows its effect under workload.
 
-        This breaks a deadlock: the action may be waiting for something that waits for the fault. An optional fault only
-        counts if it blocks another fault.
+        True for one action at a time. This breaks a deadlock: the action may be waiting for something that waits for
+        the fault. An optional fault only counts if it blocks another fault.
         """
         now_us = self._clock.now_us()
         overdue = [

@@ -37,7 +37,7 @@ from pytest_kcontroller.runtime.real import RealClock, RunStart
 from pytest_kcontroller.seams import MutantDoesNotApplyError, check_applies
 
 NODE_MODULE = "pytest_kcontroller.node.main"
-"""Importing this module registers every seam that a mutant can replace."""
+"""Importing this module registers every function (seam) that a mutant can replace."""
 EVALUATION_GRACE_S = 5.0
 """How long an interrupted run waits for its verdict, which a plugin's invariant can delay."""
 
@@ -134,7 +134,7 @@ def _check_program_options(options: Options, source: str) -> None:
 
 
 def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
-    """Raises UsageError unless the mutant's seams exist. The nodes may run in other processes, so this checks early."""
+    """Raises UsageError unless the functions that the mutant replaces exist. Checked early, as nodes may run elsewhere."""
     mutant = plugins.mutant(name, where=where)
     if mutant is None:
         return

@@ -36,7 +36,7 @@ class Hunt:
     failures: list[RunSummary] = field(default_factory=list)
     """The runs that did not hold, with the violation first. They have no run directory."""
     kept: list[RunSummary] = field(default_factory=list)
-    """The reruns of `failures`, with run directories."""
+    """The reruns of the hunt's `failures`, with run directories."""
     untested: dict[str, tuple[str, int]] = field(default_factory=dict)
     """For each kind of reason why a run tested nothing: the first such message, and the number of runs."""
     seconds: float = 0
@@ -44,7 +44,7 @@ class Hunt:
     simulated_us: int = 0
     """The simulated time of all runs."""
     mutant_calls: Counter[str] = field(default_factory=Counter)
-    """How often the mutant's code ran in all runs, by seam."""
+    """How often the mutant's code ran in all runs, for each function (seam) that it replaces."""
     mutant_reached: int = 0
     """The number of runs in which the mutant's code ran."""
     _seeds: set[int] = field(default_factory=set, init=False, repr=False)

@@ -32,11 +32,11 @@ class Attempt:
     """One candidate subset of the actions."""
 
     actions: int
-    """The size of the subset."""
+    """The number of actions in the subset."""
     verdicts: tuple[Outcome, ...]
-    """The verdict of each run of the subset."""
+    """The verdict of each run of this subset of actions."""
     violated: bool
-    """Whether the last of these runs violated the invariant."""
+    """Whether the last run of this subset of actions violated the invariant."""
 
 
 class Shrink:

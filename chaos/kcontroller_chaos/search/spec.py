@@ -177,7 +177,7 @@ class RunSummary:
     callbacks: int = 0
     """With `keep=False`: how many callbacks the simulator ran."""
     mutant_calls: Mapping[str, int] = field(default_factory=dict)
-    """With `keep=False`: how often the mutant's code ran, by seam."""
+    """With `keep=False`: how often the mutant's code ran, for each function (seam) that it replaces."""
 
     @classmethod
     def from_json(cls, text: str) -> Self:

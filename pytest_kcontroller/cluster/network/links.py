@@ -188,7 +188,7 @@ class Links:
         }
 
     def towards(self, source: int, target: int) -> dict[str, Address]:
-        """Returns the addresses of node `target` that node `source` needs, by plane."""
+        """Returns the addresses of node `target` that node `source` needs, by kind of traffic (plane)."""
         return {"control": self.address(str(source), str(target), "control"), "client": self.client_address(target)}
 
     def client_address(self, node: int) -> Address:

@@ -84,7 +84,7 @@ class LinkSessions:
 
 
 class SessionRelays:
-    """The session relays of one cluster. Create them with `start`, and release them with `stop`."""
+    """The relays that observe one cluster's ZooKeeper sessions. Create them with `start`; release them with `stop`."""
 
     _process: Child
 

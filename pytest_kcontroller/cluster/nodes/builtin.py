@@ -26,9 +26,9 @@ from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.timeouts import within
 
 START_S = 15.0
-"""Unscaled timeout for registration. The session timeout is added, since a killed process may still be registered."""
+"""Registration timeout, before KC_TIMEOUT_SCALE. The session timeout is added: a killed process may be registered."""
 CONTROL_S = 2.0
-"""Unscaled timeout for a request on the control socket."""
+"""Timeout for a request on the control socket, before KC_TIMEOUT_SCALE."""
 INTRODUCE_S = 10.0
 FIRST_LINE_S, FIRST_LINE_POLL_S = 0.5, 0.005
 

@@ -135,7 +135,7 @@ class SupervisedNode(ABC):
         return await self._exit_by(self.stop_signal, timeout_s)
 
     def request_exit(self, number: signal.Signals) -> None:
-        """Sends the signal without waiting. Raises UsageError if the node is not running."""
+        """Signals the node to exit, without waiting. Raises UsageError if the node is not running."""
         self._signal(number)
         self.exit_requested = True
 

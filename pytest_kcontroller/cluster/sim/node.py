@@ -45,7 +45,7 @@ class SimNode:
         self.write_held = False
         """True while the ZooKeeper link holds back the write at which the node was frozen."""
         self._in_flight = 0
-        """The number of ZooKeeper requests that were in flight before that write."""
+        """The number of ZooKeeper requests that were in flight before the write at which the node was frozen."""
         self._grants_before = 0
         """The number of session grants on the link that belong to earlier processes."""
 

@@ -86,9 +86,9 @@ class Elections:
         self._limit_s = limit_s
         self._trusted = tuple(type(selector) for selector in defaults.values())
         self._timed_out: dict[str, int] = {}
-        """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that term."""
+        """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that epoch."""
         self._disabled: dict[str, str] = {}
-        """Selector name -> the reason why it is disabled for all terms."""
+        """Selector name -> the reason why it is disabled for the life of the node."""
 
     def run_preflight(self, selectors: Selectors) -> None:
         """Calls separate instances of the configured selectors on a dummy partition.

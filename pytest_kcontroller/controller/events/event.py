@@ -50,7 +50,7 @@ class TermEvent(Event):
 
 @dataclass(frozen=True, slots=True)
 class ResponseEvent(TermEvent):
-    """A broker's response to a controller request. Responses to requests from an earlier term are ignored."""
+    """A broker's response to a controller request. It is ignored if the controller has resigned since the request."""
 
     broker: int
     request: Any

@@ -55,7 +55,7 @@ def missing_packages(choice: ServerChoice, *extra: str) -> list[str]:
 
 
 def check_packages(choice: ServerChoice, feature: str = "the network of a cluster", *extra: str) -> None:
-    """Raises MissingExtraError if a package is missing."""
+    """Raises MissingExtraError if a Python package that the toxiproxy server or its client needs is missing."""
     if missing_packages(choice, *extra):
         raise MissingExtraError(feature, "toxiproxy")
 

@@ -246,9 +246,9 @@ _aborts: set[asyncio.Task[None]] = set()
 
 
 def _abort_start(owner_pipe: int, reader: asyncio.StreamReader, reap: Callable[[], Awaitable[object]] | None) -> None:
-    """Kills a child whose start was cancelled. `reap` is as in Supervised, or None if the supervisor is a fork.
+    """Kills a child whose start was cancelled. `reap` waits for its supervisor, and is None if that is a fork.
 
-    Just closing the pipe would signal the owner's death and remove `cleanup` directories that are still in use.
+    Just closing the supervisor's pipe would mean that this process died, and remove `cleanup` directories in use.
     """
     with contextlib.suppress(BrokenPipeError):  # the supervisor has exited
         os.write(owner_pipe, b"k")

@@ -26,7 +26,7 @@ class RelayedSession:
     connections: int = 0
     """The number of open connections that carry the session."""
     child_watches: ChildWatches | None = field(default=None, repr=False)
-    """The child watches of its newest connection, while that is open."""
+    """The child watches of the session's newest connection, while that is open."""
 
     @property
     def connected(self) -> bool:

@@ -36,7 +36,7 @@ POLL_S = 0.02
 
 
 class SharedServerHandle:
-    """One worker's access to the shared server. `directory` is unique to the run. `image` is as in ClusterSettings."""
+    """One xdist worker's access to the shared ZooKeeper. `directory` is unique to the run; `image` None is embedded."""
 
     def __init__(self, directory: Path, image: str | None) -> None:
         self._directory, self._image = directory, image

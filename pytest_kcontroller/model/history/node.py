@@ -51,7 +51,7 @@ class NodeRefusedRequest(HistoryEvent):
 
 @event
 class HoldReached(HistoryEvent):
-    """A task waits at a hold point."""
+    """A task waits at a hold point: a named place in the node's code at which a fault can block it."""
 
     kind = "hold.reached"
     text = "a task waits at {point}"

@@ -31,7 +31,7 @@ CONNECT_S = 1.0
 RESPAWN_S = 0.5
 """The delay before a respawn, so that a program that always crashes does not use all the CPU."""
 DRAIN_S = 30.0
-"""Unscaled timeout for reading the output that programs have printed so far."""
+"""Timeout for reading the output that programs have printed so far, before KC_TIMEOUT_SCALE."""
 
 
 class ProbeTransport(SocketTransport):
