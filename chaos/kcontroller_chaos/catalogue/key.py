@@ -139,7 +139,7 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     if default is REQUIRED and types is PARAMETER_TYPES:
         raise TypeError(f"{field.name} has no default")
     if default is not REQUIRED and (problem := key.check(list(default) if key.type == "nodes" else default)):
-        raise TypeError(f"the default of {field.name}: {problem[0]}")
+        raise TypeError(f"invalid default for {field.name}: {problem[0]}")
     return key
 
 

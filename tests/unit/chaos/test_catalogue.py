@@ -207,7 +207,7 @@ def test_plugin_appears_in_schema_listings_and_noop_fault(
         ),
         ("depth_m: float", "depth_m: list", "the type of depth_m is <class 'list'>, not str, int, float or bool"),
         ("depth_m: float", "target: float", "has a parameter `target`, which is a reserved key"),
-        ("parameter(1.5,", "parameter(99.0,", "the default of depth_m: 99.0 is not a number up to 10 m"),
+        ("parameter(1.5,", "parameter(99.0,", "invalid default for depth_m: 99.0 is not a number up to 10 m"),
     ],
 )
 def test_invalid_fault_error_names_the_plugin(
