@@ -72,7 +72,11 @@ def format_value(value: Any) -> str:
 def format_item(value: Any) -> str:
     """Like `format_value`, but puts a list in brackets so that it can stand next to other values."""
     is_list = isinstance(value, (list, tuple))
-    return f"[{', '.join(map(format_item, value))}]" if is_list else format_value(value)
+    return f"[{', '.join(map(_format_element, value))}]" if is_list else format_value(value)
+
+
+def _format_element(value: Any) -> str:
+    return f"({format_value(value)})" if isinstance(value, Mapping) else format_item(value)
 
 
 def int_or_none(value: object) -> int | None:

@@ -117,7 +117,7 @@ def _fault_row(catalogue: Catalogue, kinds: Sequence[str], section: Section, ind
     """Reads a `[[faults]]` entry. The Fault, under `fault`, replaces `kind`, `mode` and the parameters."""
     row, parameters = _split(section, index, table, FAULT_KEYS)
     if (kind := row.pop("kind")) not in catalogue.kinds:
-        hint = f"{nearest(kind, kinds)}; is a --plugin missing?"
+        hint = f"{nearest(kind, kinds)} (or is a --plugin missing?)"
         raise InvalidEntryError("faults", index, "kind", f"{kind!r} is not known", hint)
     row["fault"] = catalogue.kinds[kind].fault(row.pop("mode"), parameters)
     if "target" not in table:

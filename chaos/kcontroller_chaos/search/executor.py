@@ -186,7 +186,9 @@ class _Worker:
             kind, message = KControllerError, f"the worker process exited with status {self.process.wait()}"
             if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
                 message += "\n    ".join(["; last lines of its output:", *lines])
-        hint = f"\n  -> to reproduce: {run_command(spec)}" if spec.schedule is None else ""
+        hint = (
+            f"\n  -> to reproduce: {run_command(spec)}" if spec.schedule is None and Path(spec.file).is_file() else ""
+        )
         return kind(f"{spec.name}: {message}{hint}")
 
     def request_exit(self) -> None:

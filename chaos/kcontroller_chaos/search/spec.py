@@ -46,7 +46,7 @@ class StoredSchedule:
 class RunSpec(Options):
     """Everything that defines one run. Derive variants with `dataclasses.replace`.
 
-    It also has a field for each option of `kcontroller campaign run`: `backend`, `out`, `plugins`, `mutant`,
+    These fields match the options of `kcontroller campaign run`: `backend`, `out`, `plugins`, `mutant`,
     `selectors`, `assignment`, `noop_fault` and `zookeeper_image`.
     """
 
@@ -70,8 +70,10 @@ class RunSpec(Options):
     """Environment variables that are set during the run."""
 
     def __post_init__(self) -> None:
-        if not 0 <= self.seed <= MAX_SEED:
-            raise UsageError(f"{self.seed} is not a valid seed", hint=f"use 0 to {MAX_SEED}")
+        if not isinstance(self.seed, int) or not 0 <= self.seed <= MAX_SEED:
+            raise UsageError(f"{self.seed!r} is not a valid seed", hint=f"use an integer from 0 to {MAX_SEED}")
+        if isinstance(self.plugins, str):
+            raise UsageError("`plugins` must be a sequence of module names", hint=f"write plugins=({self.plugins!r},)")
         if not self.keep and not self.simulated:
             raise UsageError(f"backend {self.backend!r} always writes a run directory", hint="remove keep=False")
         object.__setattr__(self, "out", Path(self.out))

@@ -126,10 +126,10 @@ class _Command:
         if attempt.violated:
             on_try = f", on try {tries} of {shrink.tries}" if shrink.tries > 1 else ""
             directory = "" if shrink.run is None else f"  {shrink.run.directory}"
-            print(f"{subset} violate it{on_try}, after {shrink.runs} runs{directory}", flush=True)
+            print(f"{subset} violate it{on_try}, after {_runs(shrink.runs)}{directory}", flush=True)
         elif not shrink.spec.simulated:
             verdicts = ", ".join(attempt.verdicts)
-            print(f"{subset} do not violate it in {_runs(tries)} ({verdicts}), after {shrink.runs} runs", flush=True)
+            print(f"{subset} do not violate it in {_runs(tries)} ({verdicts}), after {_runs(shrink.runs)}", flush=True)
 
     def _write(self, spec: RunSpec, minimal_run: Path | None) -> None:
         from kcontroller_chaos.search import describe

@@ -34,7 +34,7 @@ def test_kafka_comparison_reports_missing_maven(tmp_path: Path) -> None:
     without.pop("KCONTROLLER_KAFKA_JARS", None)
     done = subprocess.run(command, env=without, capture_output=True, text=True, timeout=scaled(60), check=False)
     assert (done.returncode, done.stdout) == (6, "")
-    assert re.fullmatch(r"Maven is not on the path, .*\n  -> install Maven, or .*\n", done.stderr)
+    assert re.fullmatch(r"cannot fetch Kafka .*: Maven is not on the path\n  -> install Maven, or .*\n", done.stderr)
 
 
 def test_make_bench_continues_after_a_failure(tmp_path: Path) -> None:

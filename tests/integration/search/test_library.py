@@ -77,7 +77,12 @@ def test_spec_survives_json_without_its_file(encoding: str) -> None:
 
 @pytest.mark.parametrize(
     ("changes", "message"),
-    [({"seed": -1}, "not a valid seed"), ({"backend": "process"}, "always writes a run directory")],
+    [
+        ({"seed": -1}, "not a valid seed"),
+        ({"seed": "1"}, "use an integer"),
+        ({"plugins": "mine"}, "sequence of module names"),
+        ({"backend": "process"}, "always writes a run directory"),
+    ],
 )
 def test_spec_rejects_invalid_fields(changes: dict[str, object], message: str) -> None:
     with pytest.raises(UsageError, match=message):

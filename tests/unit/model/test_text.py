@@ -55,3 +55,8 @@ def test_safe_repr_survives_a_broken_repr() -> None:
 )
 def test_format_value(value: object, expected: str) -> None:
     assert format_value(value) == expected
+
+
+def test_objects_in_a_list_are_kept_apart():
+    claims = {"claims": [{"node": 2, "epoch": 1}, {"node": 0, "epoch": None}]}
+    assert format_value(claims) == "claims [(node 2, epoch 1), (node 0, epoch nothing)]"
