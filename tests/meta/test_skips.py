@@ -17,9 +17,9 @@ CLIENTS = "tests/integration/infra/toxiproxy/test_toxiproxy_clients.py"
 TESTS_WITH_TOOLS = (
     "tests/integration/docker",
     "tests/integration/kafka",
-    f"{CLIENTS}::test_every_call_gives_what_it_gave_on_the_real_server[embedded-node]",
-    f"{CLIENTS}::test_gos_own_api_tests_pass[real]",
-    "tests/integration/system/test_leaders.py::test_two_believe_and_the_mend_holds[go]",
+    f"{CLIENTS}::test_client_output_matches_the_recorded_real_server[embedded-node]",
+    f"{CLIENTS}::test_upstream_go_api_tests_pass[real]",
+    "tests/integration/system/test_leaders.py::test_finds_split_brain_and_fencing_fixes_it[go]",
 )
 REASONS = {
     "Docker": r"cannot connect to the Docker engine: .*\n  -> start dockerd",

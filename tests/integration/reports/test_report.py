@@ -689,7 +689,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     assert done.returncode == 0  # regardless of the verdicts
     assert before.options == (), "not yet"
     now = ClassData.of("spark", java, spark_jars(), tmp_path, after=ARCHIVE_AFTER_REPORTS)
-    assert (now.kept is not None and now.kept.stat().st_size > 50_000_000) == keeps
+    assert (now.cached is not None and now.cached.stat().st_size > 50_000_000) == keeps
     stderr = done.stderr.replace(str(tmp_path), "TMP").splitlines()
     assert [line for line in stderr if line.startswith("...")] == [
         "... looking for runs", "... 5 runs found; starting Spark, which takes a while", "... reading 5 runs",

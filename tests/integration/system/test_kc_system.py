@@ -396,7 +396,7 @@ def test_error_messages_for_missing_output_and_invalid_calls(kc_system: KSystems
     with pytest.raises(WaitTimeoutError, match=rf"node 0 prints .*: it has printed no JSON object; {others}"):
         system.wait_for_message(0, leads="/x", timeout_s=0.1)
     with pytest.raises(
-        UsageError, match=r'latency: this backend does not support .*\n  -> use {peers} .*; or use mode="zookeeper"'
+        UsageError, match=r'latency: this backend has no links .*\n  -> use {peers} .*; or use mode="zookeeper"'
     ):
         system.chaos.inject("latency", target="node:0", delay_ms=1)
     with pytest.raises(UsageError, match=r"unknown endpoint 'zk'\n  -> use a node id, 'zookeeper' or 'client'"):
