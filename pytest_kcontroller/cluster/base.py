@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from abc import abstractmethod
+from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -33,6 +34,7 @@ from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequ
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import StrategyBadAnswer
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
+from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
@@ -72,6 +74,7 @@ class ClusterSettings:
     """The configuration of a cluster. Most fields are described in `NodeSettings`."""
 
     nodes: int = 3
+    """The number of initial nodes."""
     log_dirs: int = 1
     session_timeout_ms: int = 3000
     selectors: Mapping[str, Any] = field(default_factory=dict)
@@ -89,6 +92,35 @@ class ClusterSettings:
     """The user's program that the nodes run. None: the nodes are brokers."""
     zookeeper_image: str | None = None
     """The ZooKeeper container image. None: run ZooKeeper in a local JVM."""
+    ids: tuple[int, ...] = ()
+    """The ids of the initial nodes, in ascending order. The default is 0 to `nodes` - 1."""
+    racks: Mapping[int, str] = field(default_factory=dict)
+    """The rack of each initial node that has one."""
+
+    def __post_init__(self) -> None:
+        if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()
+            object.__setattr__(self, "ids", tuple(range(self.nodes)))
+        if len(self.ids) != self.nodes:
+            raise ValueError(f"nodes={self.nodes}, but there are {len(self.ids)} ids")
+
+    @property
+    def possible_ids(self) -> tuple[int, ...]:
+        """The ids of the initial nodes, followed by those that added nodes get."""
+        first_added = max(self.ids, default=-1) + 1
+        return (*self.ids, *range(first_added, first_added + MAX_ADDED_NODES))
+
+    def position(self, node: int) -> int:
+        """Returns the node's index in `possible_ids`. Addresses and ports derive from it, since an id can be large."""
+        return self.possible_ids.index(node)
+
+    def rack_of(self, node: int) -> str | None:
+        """Returns the node's rack. An added node joins the rack with the fewest nodes, the first by name on a tie."""
+        if node in self.ids or not self.racks:
+            return self.racks.get(node)
+        sizes = Counter(sorted(self.racks.values()))
+        for _ in range(self.position(node) - self.nodes):
+            sizes[min(sizes, key=sizes.__getitem__)] += 1
+        return min(sizes, key=sizes.__getitem__)
 
     def for_node(self, node: int, *, zookeeper: str, listen: str) -> NodeSettings:
         """Returns the settings of one built-in node."""
@@ -96,6 +128,7 @@ class ClusterSettings:
             node_id=node,
             zookeeper=zookeeper,
             listen=listen,
+            rack=self.rack_of(node),
             session_timeout_ms=self.session_timeout_ms,
             log_dirs=self.log_dirs,
             selectors=self.selectors,
@@ -173,6 +206,10 @@ class BaseCluster(Cluster):
         return tuple(sorted(self._nodes))
 
     @property
+    def racks(self) -> Mapping[int, str]:
+        return {node: rack for node in self.nodes if (rack := self.settings.rack_of(node)) is not None}
+
+    @property
     def running(self) -> tuple[int, ...]:
         return tuple(node for node in self.nodes if self._nodes[node].alive)
 
@@ -222,6 +259,8 @@ class BaseCluster(Cluster):
             )
         if len(self.nodes) >= self.settings.nodes + MAX_ADDED_NODES:
             raise UsageError(f"at most {MAX_ADDED_NODES} nodes can be added", hint="start the cluster with more nodes")
+        if max(self.nodes) == MAX_NODE_ID:
+            raise UsageError(f"no id follows {MAX_NODE_ID}", hint="start the cluster with smaller ids")
         return max(self.nodes) + 1
 
     # --- links

@@ -45,6 +45,11 @@ class Nodes(Protocol):
         ...
 
     @property
+    def racks(self) -> Mapping[int, str]:
+        """The rack of each node that has one, running or not."""
+        ...
+
+    @property
     def running(self) -> tuple[int, ...]:
         """The ids of the nodes that have a process, including paused ones."""
         ...

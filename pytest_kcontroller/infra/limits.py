@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-MAX_NODES = 200
-"""The largest cluster. Each link needs its own loopback address, 127.plane.source.target."""
+from pytest_kcontroller.model import topology
+
+MAX_NODES = topology.MAX_NODES
 MAX_SESSION_MS = 60_000
 """The longest session timeout that the harness's ZooKeeper servers grant. They would silently shorten a longer one."""

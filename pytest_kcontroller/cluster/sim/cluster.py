@@ -73,7 +73,7 @@ class SimCluster(BaseCluster):
         """`loop` is the calling simulated process. Raises StartError if a node exits or does not register in time."""
         cluster = cls(world, settings, directory, on_exit, loop, plugins)
         await cluster.renew_admin()
-        for node in range(settings.nodes):
+        for node in settings.ids:
             cluster._start_node(node)
         for node in cluster.nodes:
             await cluster.wait_ready(node)
