@@ -13,6 +13,7 @@ from typing import Any
 
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import checks, keys
+from kcontroller_chaos.campaign.builtin import campaign_path
 from kcontroller_chaos.campaign.seeds import parse_seeds
 from kcontroller_chaos.campaign.specs import (
     AdminSpec,
@@ -135,11 +136,11 @@ class Campaign:
 
 
 def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: str = "") -> Campaign:
-    """Reads and validates a campaign file. Raises UsageError with the file, line and key of the first error.
+    """Reads and validates a campaign file or `builtin:NAME`. Raises UsageError with the first error's line and key.
 
     `catalogue` defaults to the built-in and installed plugins. `directory` overrides the working directory in `[system]`.
     """
-    return parse_campaign(read_bytes(path), path, catalogue, directory=directory)
+    return parse_campaign(read_bytes(campaign_path(path)), path, catalogue, directory=directory)
 
 
 def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "") -> Campaign:

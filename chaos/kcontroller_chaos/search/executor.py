@@ -15,6 +15,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Protocol, Self
 
+from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.search.describe import run_command
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -187,7 +188,9 @@ class _Worker:
             if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
                 message += "\n    ".join(["; last lines of its output:", *lines])
         hint = (
-            f"\n  -> to reproduce: {run_command(spec)}" if spec.schedule is None and Path(spec.file).is_file() else ""
+            f"\n  -> to reproduce: {run_command(spec)}"
+            if spec.schedule is None and (spec.file in builtin_campaigns() or Path(spec.file).is_file())
+            else ""
         )
         return kind(f"{spec.name}: {message}{hint}")
 

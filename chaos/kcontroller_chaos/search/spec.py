@@ -13,6 +13,7 @@ from typing import Any, Self
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.builtin import campaign_path
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign
 from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
@@ -81,12 +82,12 @@ class RunSpec(Options):
 
     @classmethod
     def from_file(cls, path: str | Path, *, seed: int | None = None, **options: Any) -> Self:
-        """Reads a campaign file. `seed` defaults to the file's first seed, and `options` are other fields.
+        """Reads a campaign file or `builtin:NAME`. `seed` defaults to its first seed, and `options` are other fields.
 
         Raises UsageError if the file is unreadable or invalid.
         """
         # surrogateescape preserves the exact bytes, whose hash run.json records.
-        spec = cls(campaign=read_bytes(Path(path)).decode(errors="surrogateescape"), file=str(path), **options)
+        spec = cls(campaign=read_bytes(campaign_path(path)).decode(errors="surrogateescape"), file=str(path), **options)
         seeds = spec.load_campaign().seeds
         return replace(spec, seed=seeds[0] if seed is None else seed)
 
