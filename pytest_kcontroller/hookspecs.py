@@ -38,7 +38,11 @@ hookimpl = pluggy.HookimplMarker(PROJECT)
 
 
 class LeaderSelector(Protocol):
-    """Chooses the leader of a partition. It must be a pure function: no I/O, no state and no clock."""
+    """Chooses the leader of a partition. It must be a pure function: no I/O, no state and no clock.
+
+    An optional class attribute, such as `reasons = ("offline", "controlled_shutdown")`, lists the election reasons that
+    the selector serves. Choosing it for another reason is then a usage error.
+    """
 
     name: str
 

@@ -15,7 +15,7 @@ from types import MappingProxyType
 
 from pytest_kcontroller.controller.deletions import Deletions
 from pytest_kcontroller.controller.transitions import PartitionState, ReplicaState
-from pytest_kcontroller.model.cluster import Assignment, Broker, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, Broker, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import BrokerTable, BrokerView
 
 Replicas = Mapping[int, Sequence[TopicPartition]]
@@ -39,6 +39,8 @@ class Context:
     def __init__(self, epoch: int, epoch_version: int) -> None:
         self.epoch, self.epoch_version = epoch, epoch_version
         self._brokers: dict[int, Broker] = {}
+        self.racks: dict[int, str | None] = {}
+        """Broker -> its last known rack. Entries stay when a broker unregisters."""
         self._shutting_down: dict[int, None] = {}
         self._offline: dict[tuple[int, ...], tuple[int, ...]] = {}
         """Cache: replica list -> its members that are not live. Many partitions share a replica list."""
@@ -49,6 +51,8 @@ class Context:
         self._names_by_id: dict[str, str] = {}
         self._assignments: dict[TopicPartition, Assignment] = {}
         self._leadership: dict[TopicPartition, LeaderAndIsr] = {}
+        self.previous_leaders: dict[TopicPartition, int] = {}
+        """The leader that each leaderless partition had last, if it lost that leader during this term."""
         self._partition_states: dict[TopicPartition, PartitionState] = {}
         self._replica_states: dict[int, dict[TopicPartition, ReplicaState]] = {}
         self._hosted: dict[int, _Set] = {}
@@ -72,7 +76,7 @@ class Context:
 
     def register(self, broker: Broker) -> None:
         """Adds or replaces a broker's registration."""
-        self._brokers[broker.id] = broker
+        self._brokers[broker.id], self.racks[broker.id] = broker, broker.rack
         self._offline.clear()
 
     def unregister(self, broker: int) -> None:
@@ -136,14 +140,14 @@ class Context:
             broker.id: BrokerView(id=broker.id, shutting_down=broker.id in self._shutting_down, rack=broker.rack)
             for broker in self._brokers.values()
         }
-        return BrokerTable(MappingProxyType(views), MappingProxyType(counts))
+        return BrokerTable(MappingProxyType(views), MappingProxyType(counts), MappingProxyType(self.racks))
 
     def table_of(self, tp: TopicPartition, table: BrokerTable) -> BrokerTable:
         """Returns `table` without the brokers whose replica of `tp` is in a failed log directory."""
         if not (failed := self._brokers_with_failed(tp)):
             return table
         views = {broker: view for broker, view in table.brokers.items() if broker not in failed}
-        return BrokerTable(MappingProxyType(views), table.leader_counts)
+        return BrokerTable(MappingProxyType(views), table.leader_counts, table.racks)
 
     # --- topics and their assignments
 
@@ -264,6 +268,7 @@ class Context:
                 self.set_on_failed_disk(broker, [tp], failed=False)
             self.end_reassignment(tp)
             self.strays.pop(tp, None)
+            self.previous_leaders.pop(tp, None)
             for broker in self._assignments.pop(tp).replicas:
                 self._hosted[broker].pop(tp, None)
             for states in self._replica_states.values():
@@ -289,6 +294,10 @@ class Context:
                 if before.leader == state.leader:
                     continue
                 del self._led[before.leader][tp]
+                if state.leader == NO_LEADER:
+                    self.previous_leaders[tp] = before.leader
+                elif before.leader == NO_LEADER:
+                    self.previous_leaders.pop(tp, None)
             self._led.setdefault(state.leader, {})[tp] = None
 
     def has_leadership(self, topic: str) -> bool:

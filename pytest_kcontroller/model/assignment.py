@@ -22,6 +22,10 @@ class AssignableBroker:
 
     id: int
     rack: str | None = None
+    replicas: int = 0
+    """The number of replicas of all topics that are already assigned to the broker."""
+    leaders: int = 0
+    """The number of partitions that the broker currently leads."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -35,6 +39,8 @@ class AssignmentRequest:
     start_index: int | None = None
     """Index of the broker that gets the first replica, and also the initial replica shift. None: both are random."""
     first_partition: int = 0
+    topic: str = ""
+    """The name of the topic that is created or extended."""
 
 
 def rejection_reason(answer: object, request: AssignmentRequest) -> str | None:

@@ -11,7 +11,7 @@ from enum import IntEnum, StrEnum
 from types import MappingProxyType
 
 from pytest_kcontroller.compat.imports import add_former_names
-from pytest_kcontroller.model.cluster import Assignment, are_broker_ids
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, are_broker_ids
 
 add_former_names(__name__)
 
@@ -59,10 +59,13 @@ class BrokerTable:
 
     `leader_counts` maps each broker to the number of partitions that it leads. It is a read-only view of the
     controller's counts, so it includes the choices made earlier in the batch, in partition order.
+
+    `racks` holds the last known racks of brokers that are not in `brokers` any more. Read it through `rack`.
     """
 
     brokers: Mapping[int, BrokerView]
     leader_counts: Mapping[int, int] = field(default_factory=lambda: MappingProxyType({}))
+    racks: Mapping[int, str | None] = field(default_factory=lambda: MappingProxyType({}))
 
     def __iter__(self) -> Iterator[BrokerView]:
         """Iterates over the brokers in ascending id order."""
@@ -83,14 +86,14 @@ class BrokerTable:
         return view is not None and view.shutting_down
 
     def rack(self, broker: int) -> str | None:
-        """Returns the broker's rack, or None if it has none or is not registered."""
+        """Returns the broker's last known rack, even if the broker is dead. None if it has none or it is unknown."""
         view = self.brokers.get(broker)
-        return None if view is None else view.rack
+        return self.racks.get(broker) if view is None else view.rack
 
     def copy(self) -> BrokerTable:
-        """Returns a table with copies of the broker views and the same `leader_counts`."""
+        """Returns a table with copies of the broker views and the same `leader_counts` and `racks`."""
         views = {broker: replace(view) for broker, view in self.brokers.items()}
-        return BrokerTable(MappingProxyType(views), self.leader_counts)
+        return BrokerTable(MappingProxyType(views), self.leader_counts, self.racks)
 
     def leaders(self, broker: int) -> int:
         """Returns the number of partitions that `broker` currently leads."""
@@ -116,6 +119,8 @@ class PartitionView:
     """Whether the leader may come from outside the ISR when no ISR member is live."""
     brokers: BrokerTable
     """The registered brokers, except those on which this partition's log directory has failed."""
+    previous_leader: int = NO_LEADER
+    """The last broker that led: `leader`, or the leader before that became -1. -1 if the controller does not know."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"

@@ -16,7 +16,14 @@ from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
 from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
 from pytest_kcontroller.hookspecs import LeaderSelector
-from pytest_kcontroller.model.cluster import INITIAL_LEADER_EPOCH, LeaderAndIsr, TopicPartition, make_state, next_epoch
+from pytest_kcontroller.model.cluster import (
+    INITIAL_LEADER_EPOCH,
+    NO_LEADER,
+    LeaderAndIsr,
+    TopicPartition,
+    make_state,
+    next_epoch,
+)
 from pytest_kcontroller.model.election import (
     BrokerTable,
     ElectionReason,
@@ -25,9 +32,12 @@ from pytest_kcontroller.model.election import (
     default_recipients,
 )
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer
+from pytest_kcontroller.model.selection import partition_view, rejection_reason
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTimeoutError, call_with_timeout
+
+__all__ = ["Elected", "Elections", "Selectors", "first_leader", "rejection_reason"]
 
 Selectors = Mapping[ElectionReason, LeaderSelector]
 
@@ -152,7 +162,7 @@ class Elections:
         table = batch.context.table(counts)
         for index, (tp, state) in enumerate(batch.states.items()):
             if index == len(selections):
-                view = _view(batch.context, tp, state, table, tp in batch.unclean)
+                view = _view(batch, tp, state, table)
                 selections.append(self._select(view, batch.reason, selector))
             _count(counts, state, selections[index])
 
@@ -175,20 +185,17 @@ def _count(counts: dict[int, int], state: LeaderAndIsr, selection: _Selection) -
         counts[choice.leader] = counts.get(choice.leader, 0) + 1
 
 
-def _view(
-    context: Context, tp: TopicPartition, state: LeaderAndIsr, table: BrokerTable, unclean: bool
-) -> PartitionView:
-    return PartitionView(
-        topic=tp.topic,
-        partition=tp.partition,
-        assignment=context.assignments[tp],
-        leader=state.leader,
-        isr=state.isr,
-        leader_epoch=state.leader_epoch,
-        partition_epoch=state.partition_epoch,
+def _view(batch: _ElectionBatch, tp: TopicPartition, state: LeaderAndIsr, table: BrokerTable) -> PartitionView:
+    context = batch.context
+    return partition_view(
+        tp,
+        context.assignments[tp],
+        state,
+        context.table_of(tp, table),
+        batch.reason,
         controller_epoch=context.epoch,
-        unclean_allowed=unclean,
-        brokers=context.table_of(tp, table),
+        unclean_allowed=tp in batch.unclean,
+        previous_leader=context.previous_leaders.get(tp, NO_LEADER),
     )
 
 
@@ -204,33 +211,3 @@ def _elected(
         recovering=state.recovering or choice.leader not in state.isr,
     )
     return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], context.table({}), reason))
-
-
-def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
-    """Returns why a selector's choice is unsafe, or None if it is safe."""
-    if not isinstance(choice, LeaderChoice):
-        return f"{safe_repr(choice)} is not a LeaderChoice"
-    if not choice.names_brokers:
-        return f"{safe_repr(choice)} must identify brokers by integer ids, in lists or tuples"
-    replicas, isr = view.assignment.replicas, choice.isr
-    if not view.brokers.live(choice.leader):
-        return f"leader {choice.leader} is not live"
-    if choice.leader not in replicas:
-        return f"leader {choice.leader} is not in the assignment {list(replicas)}"
-    if choice.leader not in isr:
-        return f"leader {choice.leader} is not in the ISR {list(isr)}"
-    if len(dict.fromkeys(isr)) != len(isr):
-        return f"the ISR {list(isr)} names a replica twice"
-    if choice.leader not in view.isr:
-        if not view.unclean_allowed:
-            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, and unclean election is not allowed"
-        if any(view.brokers.live(replica) and replica in replicas for replica in view.isr):
-            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, which has a live member"
-        return (
-            None
-            if len(isr) == 1
-            else f"after an unclean election the ISR must contain only the leader, not {list(isr)}"
-        )
-    if added := [replica for replica in isr if replica not in view.isr]:
-        return f"the choice adds {added} to the ISR, which only the leader may expand"
-    return None

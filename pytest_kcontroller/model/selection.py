@@ -1,0 +1,105 @@
+"""The rules for calling a leader selector: which reasons it serves, which view it gets, and which choices are safe.
+
+The controller, `kcontroller run-selector` and the selector contract all use these functions.
+"""
+
+from __future__ import annotations
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.text import safe_repr
+
+
+def declared_reasons(selector: object) -> tuple[ElectionReason, ...] | None:
+    """Returns the `reasons` of a selector or selector class, or None if it declares none. Raises UsageError."""
+    declared = getattr(selector, "reasons", None)
+    if declared is None:
+        return None
+    subject = f"the leader selector {safe_repr(getattr(selector, 'name', selector))}"
+    if not isinstance(declared, tuple | list | set | frozenset) or not declared:
+        raise UsageError(
+            f"{subject} has invalid reasons: {safe_repr(declared)}",
+            hint='use a non-empty tuple, as in reasons = ("offline",)',
+        )
+    known = [reason.value for reason in ElectionReason]
+    if unknown := sorted(safe_repr(reason, str) for reason in declared if reason not in known):
+        raise UsageError(f"{subject} declares the unknown reason {unknown[0]!r}", hint=nearest(unknown[0], known))
+    return tuple(map(ElectionReason, sorted(declared) if isinstance(declared, set | frozenset) else declared))
+
+
+def check_reason(selector: object, reason: ElectionReason, *, where: str = "") -> None:
+    """Raises UsageError if the selector declares its reasons and `reason` is not one of them."""
+    declared = declared_reasons(selector)
+    if declared is not None and reason not in declared:
+        raise UsageError(
+            f"the leader selector {safe_repr(getattr(selector, 'name', selector))} does not serve the reason {reason}",
+            where=where,
+            hint=f"choose it for {' or '.join(declared)}, or add {reason.value!r} to its `reasons`",
+        )
+
+
+def partition_view(
+    tp: TopicPartition,
+    assignment: Assignment,
+    state: LeaderAndIsr,
+    brokers: BrokerTable,
+    reason: ElectionReason,
+    *,
+    controller_epoch: int,
+    unclean_allowed: bool = False,
+    previous_leader: int = NO_LEADER,
+) -> PartitionView:
+    """Returns the view that a selector gets for `reason`.
+
+    For `reassigned`, the assignment consists of the target replicas only. Only an `offline` election can be unclean,
+    and only if no ISR member is live. `previous_leader` is used if the state has no leader.
+    """
+    if assignment.reassigning and reason is ElectionReason.REASSIGNED:
+        assignment = Assignment(assignment.target)
+    if unclean_allowed:
+        unclean_allowed = reason is ElectionReason.OFFLINE and not any(map(brokers.live, state.isr))
+    return PartitionView(
+        topic=tp.topic,
+        partition=tp.partition,
+        assignment=assignment,
+        leader=state.leader,
+        isr=state.isr,
+        leader_epoch=state.leader_epoch,
+        partition_epoch=state.partition_epoch,
+        controller_epoch=controller_epoch,
+        unclean_allowed=unclean_allowed,
+        brokers=brokers,
+        previous_leader=previous_leader if state.leader == NO_LEADER else state.leader,
+    )
+
+
+def rejection_reason(choice: object, view: PartitionView, reason: ElectionReason) -> str | None:
+    """Returns why a selector's choice is unsafe, or None if it is safe."""
+    if not isinstance(choice, LeaderChoice):
+        return f"{safe_repr(choice)} is not a LeaderChoice"
+    if not choice.names_brokers:
+        return f"{safe_repr(choice)} must identify brokers by integer ids, in lists or tuples"
+    replicas, isr = view.assignment.replicas, choice.isr
+    if not view.brokers.live(choice.leader):
+        return f"leader {choice.leader} is not live"
+    if choice.leader not in replicas:
+        return f"leader {choice.leader} is not in the assignment {list(replicas)}"
+    if choice.leader not in isr:
+        return f"leader {choice.leader} is not in the ISR {list(isr)}"
+    if len(dict.fromkeys(isr)) != len(isr):
+        return f"the ISR {list(isr)} names a replica twice"
+    if choice.leader not in view.isr:
+        if not view.unclean_allowed:
+            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, and unclean election is not allowed"
+        if any(view.brokers.live(replica) and replica in replicas for replica in view.isr):
+            return f"leader {choice.leader} was not in the ISR {list(view.isr)}, which has a live member"
+        return (
+            None
+            if len(isr) == 1
+            else f"after an unclean election the ISR must contain only the leader, not {list(isr)}"
+        )
+    if added := [replica for replica in isr if replica not in view.isr]:
+        return f"the choice adds {added} to the ISR, which only the leader may expand"
+    return None
