@@ -51,6 +51,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cli.catalogues.view_file import load_view
     from pytest_kcontroller.model.election import ElectionReason
+    from pytest_kcontroller.model.selection import check_reason
     from pytest_kcontroller.model.suggestions import nearest
     from pytest_kcontroller.plugin.manager import load_plugins
 
@@ -64,7 +65,8 @@ def run(args: argparse.Namespace) -> int:
     plugin = None if args.name not in plugins.selectors.names else plugins.selectors.plugin_of(args.name)
     options = dict(arguments.key_value(pair, "--option", "for example weight=0.3") for pair in args.option)
     selector = plugins.selectors.make({**options, "name": args.name})
-    view = load_view(args.view)
+    check_reason(selector, reason, where="--reason")
+    view = load_view(args.view, reason)
     choice, rejection = _call(selector, view, reason, args.limit_s)
     builtin = plugins.selectors_for({})[reason]
     fallback = None if rejection is None else builtin.select(view, reason)
@@ -89,7 +91,7 @@ def _call(
 ) -> tuple[object, str | None]:
     """Calls the selector as the controller does. Returns its result, and the reason for rejecting it or None."""
     from pytest_kcontroller.controller.decide.isolated import IsolatedSelector
-    from pytest_kcontroller.controller.decide.leader import rejection_reason
+    from pytest_kcontroller.model.selection import rejection_reason
     from pytest_kcontroller.model.text import safe_repr
     from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallTimeoutError, ContainedError, call_with_timeout
     from pytest_kcontroller.runtime.scale import scale_timeout

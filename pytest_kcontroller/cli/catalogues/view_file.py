@@ -9,53 +9,61 @@ from types import MappingProxyType
 from typing import Any, NoReturn
 
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.cluster import NO_LEADER, Assignment
-from pytest_kcontroller.model.election import BrokerTable, BrokerView, PartitionView
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
+from pytest_kcontroller.model.selection import partition_view
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text_files import parse_json, read_text
 
 _ABSENT: Any = object()
 
 
-def load_view(path: Path) -> PartitionView:
-    """Reads a view file (docs/cli.md). Raises UsageError naming the invalid key."""
+def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> PartitionView:
+    """Returns the view that a selector gets for a view file (docs/cli.md). Raises UsageError naming the invalid key."""
     top = _Table(str(path), "", parse_json(read_text(path), path))
     assignment = top.table("assignment")
-    brokers = [_broker(broker) for broker in top.tables("brokers")]
-    view = PartitionView(
-        topic=top.take("topic", str, "topic"),
-        partition=top.take("partition", int, 0, minimum=0),
-        assignment=Assignment(assignment.ids("replicas"), assignment.ids("adding", ()), assignment.ids("removing", ())),
-        leader=top.take("leader", int, NO_LEADER, minimum=NO_LEADER),
-        isr=top.ids("isr"),
-        leader_epoch=top.take("leader_epoch", int, 0, minimum=0),
-        partition_epoch=top.take("partition_epoch", int, 0, minimum=0),
-        controller_epoch=top.take("controller_epoch", int, 1, minimum=0),
-        unclean_allowed=top.take("unclean_allowed", bool, False),
-        brokers=BrokerTable(
-            MappingProxyType({broker.id: broker for broker, _ in brokers}),
-            MappingProxyType({broker.id: leaders for broker, leaders in brokers}),
+    brokers = _brokers(top)
+    controller_epoch = top.take("controller_epoch", int, 1, minimum=0)
+    view = partition_view(
+        TopicPartition(top.take("topic", str, "topic"), top.take("partition", int, 0, minimum=0)),
+        Assignment(assignment.ids("replicas"), assignment.ids("adding", ()), assignment.ids("removing", ())),
+        LeaderAndIsr(
+            leader=top.take("leader", int, NO_LEADER, minimum=NO_LEADER),
+            isr=top.ids("isr"),
+            leader_epoch=top.take("leader_epoch", int, 0, minimum=0),
+            partition_epoch=top.take("partition_epoch", int, 0, minimum=0),
+            controller_epoch=controller_epoch,
         ),
+        brokers,
+        reason,
+        controller_epoch=controller_epoch,
+        unclean_allowed=top.take("unclean_allowed", bool, False),
+        previous_leader=(previous := top.take("previous_leader", int, NO_LEADER, minimum=NO_LEADER)),
     )
     assignment.reject_unknown_keys()
     top.reject_unknown_keys()
-    ids: set[int] = set()
-    for number, (broker, _) in enumerate(brokers):
-        if broker.id in ids:
-            top.fail(f"brokers[{number}].id", f"duplicate broker id {broker.id}", "list each broker once")
-        ids.add(broker.id)
+    if previous not in (NO_LEADER, view.previous_leader):
+        top.fail("previous_leader", f"{previous} is not the leader, {view.leader}", "omit it unless `leader` is -1")
     return view
 
 
-def _broker(table: _Table) -> tuple[BrokerView, int]:
-    view = BrokerView(
-        id=table.take("id", int, minimum=0),
-        shutting_down=table.take("shutting_down", bool, False),
-        rack=table.take("rack", str, None),
-    )
-    leaders = table.take("leaders", int, 0, minimum=0)
-    table.reject_unknown_keys()
-    return view, leaders
+def _brokers(top: _Table) -> BrokerTable:
+    registered, leaders, racks = dict[int, BrokerView](), dict[int, int](), dict[int, str | None]()
+    for table in top.tables("brokers"):
+        broker = BrokerView(
+            id=table.take("id", int, minimum=0),
+            shutting_down=table.take("shutting_down", bool, False),
+            rack=table.take("rack", str, None),
+        )
+        if broker.id in racks:
+            table.fail("id", f"duplicate broker id {broker.id}", "list each broker once")
+        leaders[broker.id], racks[broker.id] = table.take("leaders", int, 0, minimum=0), broker.rack
+        if not table.take("dead", bool, False):
+            registered[broker.id] = broker
+        elif broker.shutting_down:
+            table.fail("dead", "a dead broker cannot be shutting down", "set only one of the two")
+        table.reject_unknown_keys()
+    return BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(racks))
 
 
 class _Table:

@@ -29,6 +29,7 @@ MODULES = (
     "pytest_kcontroller.hookspecs",
     "pytest_kcontroller.model",
     "pytest_kcontroller.seams",
+    "pytest_kcontroller.testing",
     "pytest_kcontroller.wire.messages",
     "pytest_kcontroller.zookeeper.session",
     "pytest_kcontroller.zookeeper.znodes",

@@ -1,0 +1,19 @@
+"""Tests leader selectors and assignment strategies without a cluster.
+
+Subclass a contract to check all rules, and use the builders and the controller's validation in your own unit tests.
+The contracts need the extra `testing`.
+"""
+
+from pytest_kcontroller.testing.builders import assignment_request, partition_view, seeded_draw
+from pytest_kcontroller.testing.contracts import AssignmentStrategyContract, LeaderSelectorContract
+from pytest_kcontroller.testing.validation import assignment_rejection, choice_rejection
+
+__all__ = [
+    "AssignmentStrategyContract",
+    "LeaderSelectorContract",
+    "assignment_rejection",
+    "assignment_request",
+    "choice_rejection",
+    "partition_view",
+    "seeded_draw",
+]

@@ -1,0 +1,140 @@
+"""Builds the inputs of selectors and strategies, as the controller does."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from types import MappingProxyType
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import selection
+from pytest_kcontroller.model.assignment import (
+    AssignableBroker,
+    AssignmentRequest,
+    RackMode,
+    assignable_brokers,
+    check_request,
+)
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
+from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.runtime.rng import NamedRng
+
+_REASONS = {reason.value: reason for reason in ElectionReason}
+
+
+def partition_view(
+    replicas: Sequence[int],
+    *,
+    isr: Sequence[int] | None = None,
+    leader: int | None = None,
+    dead: Collection[int] = (),
+    shutting_down: Collection[int] = (),
+    reason: str = "offline",
+    adding: Sequence[int] = (),
+    removing: Sequence[int] = (),
+    previous_leader: int = NO_LEADER,
+    other_brokers: Collection[int] = (),
+    racks: Mapping[int, str] | None = None,
+    leaders: Mapping[int, int] | None = None,
+    unclean_allowed: bool = False,
+    topic: str = "orders",
+    partition: int = 0,
+    leader_epoch: int = 0,
+    partition_epoch: int = 0,
+    controller_epoch: int = 1,
+) -> PartitionView:
+    """Returns the view that a selector gets for `reason`. Raises UsageError for an unknown reason or broker.
+
+    The cluster consists of `replicas` and `other_brokers`, which are live unless they are `dead` or `shutting_down`.
+    `isr` defaults to all replicas, and `leader` to the first ISR member. `previous_leader` applies if `leader` is -1.
+    `racks` and `leaders` map a broker to its rack and to the number of partitions that it leads.
+    """
+    isr, racks, leaders = tuple(replicas if isr is None else isr), dict(racks or {}), dict(leaders or {})
+    leader = next(iter(isr), NO_LEADER) if leader is None else leader
+    brokers = sorted({*replicas, *other_brokers})
+    _check_known(replicas, "`replicas`", adding=adding, removing=removing)
+    _check_known(
+        brokers,
+        "`replicas` or `other_brokers`",
+        isr=isr,
+        leader=() if leader == NO_LEADER else (leader,),
+        dead=dead,
+        shutting_down=shutting_down,
+        racks=racks,
+        leaders=leaders,
+    )
+    registered = {
+        broker: BrokerView(id=broker, shutting_down=broker in shutting_down, rack=racks.get(broker))
+        for broker in brokers
+        if broker not in dead
+    }
+    state = LeaderAndIsr(
+        leader=leader,
+        leader_epoch=leader_epoch,
+        isr=isr,
+        controller_epoch=controller_epoch,
+        partition_epoch=partition_epoch,
+    )
+    return selection.partition_view(
+        TopicPartition(topic, partition),
+        Assignment(tuple(replicas), tuple(adding), tuple(removing)),
+        state,
+        BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(racks)),
+        election_reason(reason, where="reason"),
+        controller_epoch=controller_epoch,
+        unclean_allowed=unclean_allowed,
+        previous_leader=previous_leader,
+    )
+
+
+def assignment_request(
+    brokers: Collection[int],
+    *,
+    partitions: int = 1,
+    replication_factor: int = 1,
+    racks: Mapping[int, str] | None = None,
+    replicas: Mapping[int, int] | None = None,
+    leaders: Mapping[int, int] | None = None,
+    first_partition: int = 0,
+    start_index: int | None = None,
+    topic: str = "orders",
+) -> AssignmentRequest:
+    """Returns the request that a strategy gets. Raises AssignmentError if Kafka's own checks reject it first.
+
+    `racks`, `replicas` and `leaders` map a broker to its rack and its current load. As in topic creation, racks are
+    ignored unless every broker has one.
+    """
+    racks, replicas, leaders = racks or {}, replicas or {}, leaders or {}
+    _check_known(brokers, "`brokers`", racks=racks, replicas=replicas, leaders=leaders)
+    request = AssignmentRequest(
+        brokers=tuple(
+            AssignableBroker(broker.id, broker.rack, replicas.get(broker.id, 0), leaders.get(broker.id, 0))
+            for broker in assignable_brokers({broker: racks.get(broker) for broker in brokers}, RackMode.SAFE)
+        ),
+        partitions=partitions,
+        replication_factor=replication_factor,
+        start_index=start_index,
+        first_partition=first_partition,
+        topic=topic,
+    )
+    check_request(request)
+    return request
+
+
+def seeded_draw(seed: int = 0) -> Callable[[int], int]:
+    """Returns a `draw` function for a strategy. Its results depend only on `seed`."""
+    return NamedRng(seed).stream("assignment").randrange
+
+
+def election_reason(name: str, *, where: str) -> ElectionReason:
+    """Returns the reason of this name. Raises UsageError with a spelling suggestion."""
+    if name not in _REASONS:
+        raise UsageError(f"unknown election reason {name!r}", where=where, hint=nearest(str(name), list(_REASONS)))
+    return _REASONS[name]
+
+
+def _check_known(known: Collection[int], source: str, **arguments: Iterable[int]) -> None:
+    for name, brokers in arguments.items():
+        for broker in brokers:
+            if broker not in known:
+                raise UsageError(f"unknown broker {broker!r}", where=name, hint=f"add it to {source}")

@@ -1,0 +1,104 @@
+"""The test classes that plugin authors subclass."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import cache
+from types import MappingProxyType
+from typing import Any, ClassVar
+
+import pytest
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
+from pytest_kcontroller.testing.checking import Report, check
+from pytest_kcontroller.testing.recipe import Recipe
+from pytest_kcontroller.testing.rules import Rules
+from pytest_kcontroller.testing.selector_rules import SelectorRules
+from pytest_kcontroller.testing.strategy_rules import StrategyRules
+
+
+class _Contract:
+    options: ClassVar[Mapping[str, Any]] = MappingProxyType({})
+    """Keyword arguments for the plugin's class."""
+    limit_s: ClassVar[float] = LIMIT_S
+    """The time limit of a batch of calls, like `plugin_limit_s`."""
+
+    def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
+        if "contract_rule" in metafunc.fixturenames:
+            metafunc.parametrize("contract_rule", list(self._rules().descriptions))
+
+    def test_rule(self, contract_rule: str) -> None:
+        """Fails if the plugin breaks the rule. The first test of a class checks all rules."""
+        report = _report(type(self))
+        if isinstance(report, UsageError):
+            pytest.fail(str(report), pytrace=False)
+        if contract_rule in report.violations:
+            pytest.fail(report.explain(contract_rule), pytrace=False)
+        if contract_rule in report.unchecked:
+            pytest.skip(f"not checked, because the plugin breaks {', '.join(report.violations)}")
+
+    @classmethod
+    def _rules(cls) -> Rules:
+        raise NotImplementedError
+
+    @classmethod
+    def _plugin(cls) -> object:
+        raise NotImplementedError
+
+    @classmethod
+    def _attribute(cls, name: str, method: str) -> object:
+        plugin = getattr(cls, name, None)
+        if not callable(getattr(plugin, method, None)):
+            raise UsageError(
+                f"`{name}` is {plugin!r}, which has no method {method}()",
+                where=cls.__name__,
+                hint=f"write `{name} = YourClass` in the test class",
+            )
+        return plugin
+
+
+@cache
+def _report(contract: type[_Contract]) -> Report | UsageError:
+    try:
+        return check(Recipe.of(contract._plugin(), contract.options), contract._rules(), contract.limit_s)
+    except UsageError as error:
+        return error
+
+
+class LeaderSelectorContract(_Contract):
+    """Checks a leader selector, with one test per rule. Subclass it as `Test...` and set `selector`."""
+
+    selector: ClassVar[Any] = None
+    """The selector's class, or an instance."""
+    reasons: ClassVar[Sequence[str] | None] = None
+    """The election reasons to check. The default is the selector's `reasons`, or all four if it declares none."""
+
+    @classmethod
+    def _rules(cls) -> Rules:
+        return SelectorRules.of(cls.selector, cls.reasons, where=f"{cls.__name__}.reasons")
+
+    @classmethod
+    def _plugin(cls) -> object:
+        return cls._attribute("selector", "select")
+
+
+class AssignmentStrategyContract(_Contract):
+    """Checks an assignment strategy, with one test per rule. Subclass it as `Test...` and set `strategy`."""
+
+    strategy: ClassVar[Any] = None
+    """The strategy's class, or an instance."""
+    rack_aware: ClassVar[bool | None] = None
+    """Whether replicas must be spread over racks. By default they must wherever the racks change the result."""
+    balanced: ClassVar[bool] = False
+    """True adds the rules `leader-balance` and `replica-balance`."""
+    may_reject: ClassVar[bool] = False
+    """True allows the strategy to reject valid requests with AssignmentError. Rejected requests are not checked."""
+
+    @classmethod
+    def _rules(cls) -> Rules:
+        return StrategyRules(cls.rack_aware, cls.balanced, cls.may_reject)
+
+    @classmethod
+    def _plugin(cls) -> object:
+        return cls._attribute("strategy", "assign")

@@ -1,0 +1,92 @@
+"""What a contract consists of: inputs, a way to call the plugin, and rules for its results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, Protocol
+
+if TYPE_CHECKING:
+    from hypothesis.strategies import SearchStrategy
+
+Case = dict[str, Any]
+"""One input, as keyword arguments of a builder."""
+
+EXCEPTIONS, TIME = "exceptions", "time"
+UNCHANGED_INPUT = "unchanged-input"
+SAME_CALLS, SAME_INSTANCES, SAME_PROCESSES = "same-across-calls", "same-across-instances", "same-across-processes"
+
+COMMON_RULES = {
+    UNCHANGED_INPUT: "the plugin does not modify its input",
+    SAME_CALLS: "a second call with the same input gives the same result",
+    SAME_INSTANCES: "another instance gives the same result",
+    SAME_PROCESSES: "another process gives the same result",
+    TIME: "a batch of calls finishes within the time limit",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Outcome:
+    """What one call returned or raised. Two outcomes are the same if their `text` is."""
+
+    text: str
+    value: Any = None
+    error: BaseException | None = None
+
+
+class Rules(Protocol):
+    """The part of a contract that depends on the kind of plugin."""
+
+    @property
+    def batch(self) -> int:
+        """The number of consecutive calls that share one time limit."""
+        ...
+
+    @property
+    def descriptions(self) -> Mapping[str, str]:
+        """Rule name -> what the rule requires."""
+        ...
+
+    def small_cases(self) -> Iterator[Case]:
+        """Yields all small inputs, the smallest first."""
+        ...
+
+    def large_cases(self) -> SearchStrategy[Case]: ...
+
+    def build(self, case: Case) -> Any:
+        """Returns a new view or request."""
+        ...
+
+    def call(self, plugin: Any, case: Case, argument: Any) -> Outcome:
+        """Calls the plugin with the view or request `argument`. Its exceptions propagate."""
+        ...
+
+    def violations(
+        self, case: Case, argument: Any, outcome: Outcome, call: Callable[[Case], Outcome]
+    ) -> Iterator[tuple[str, str]]:
+        """Yields (rule, problem) for one outcome. `call` calls the plugin with another input."""
+        ...
+
+    def source(self, case: Case) -> str:
+        """Returns Python code that repeats the call."""
+        ...
+
+
+@dataclass(frozen=True, slots=True)
+class Violation:
+    """A broken rule, with the smallest input found and the plugin's result for it."""
+
+    rule: str
+    problem: str
+    call: str
+    result: str = ""
+
+
+def keywords(case: Case) -> str:
+    """Formats a case as keyword arguments."""
+    return ", ".join(f"{key}={value!r}" for key, value in case.items())
+
+
+def compact(**arguments: Any) -> Case:
+    """Returns a case without the arguments that are None, False or empty, which are the builders' defaults."""
+    return {key: value for key, value in arguments.items() if value is not False and value not in (None, [], {})}

@@ -1,0 +1,94 @@
+"""The inputs of the selector contract: states in which a controller calls a selector."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import permutations, product
+from typing import TYPE_CHECKING
+
+from pytest_kcontroller.model.cluster import NO_LEADER
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.testing.rules import Case, compact
+
+if TYPE_CHECKING:
+    from hypothesis.strategies import DrawFn, SearchStrategy
+
+_STATES = _LIVE, _DEAD, _STOPPING = "live", "dead", "shutting down"
+_SMALL_RACKS = ((), ("a", "b", "a"), ("c", "d", "e"))
+
+
+def small_cases(reasons: Sequence[ElectionReason]) -> Iterator[Case]:
+    """Yields every state of a partition with 1 to 3 replicas, for each of a few rack layouts."""
+    for size, racks, reason in product((1, 2, 3), _SMALL_RACKS, reasons):
+        replicas = list(range(size))
+        isrs = [list(isr) for count in replicas for isr in permutations(replicas, count + 1)]
+        splits = range(1, size + 1) if reason is ElectionReason.REASSIGNED else (size,)
+        uncleans = (False, True) if reason is ElectionReason.OFFLINE else (False,)
+        for states, isr, kept, unclean in product(product(_STATES, repeat=size), isrs, splits, uncleans):
+            state_of = dict(enumerate(states))
+            for leader in _leaders(reason, replicas[:kept], isr, state_of):
+                extra = compact(
+                    removing=replicas[kept:], racks=dict(zip(replicas, racks, strict=False)), unclean_allowed=unclean
+                )
+                yield {**_case(reason, replicas, isr, leader, state_of), **extra}
+
+
+def large_cases(reasons: Sequence[ElectionReason]) -> SearchStrategy[Case]:
+    """Generates clusters of up to 12 brokers, with sparse ids, racks, load and reassignments."""
+    from hypothesis import assume
+    from hypothesis import strategies as st
+
+    @st.composite
+    def cases(draw: DrawFn) -> Case:
+        reason = draw(st.sampled_from(reasons))
+        ids = st.integers(0, 12) | st.integers(0, 2**31 - 1)
+        broker = st.tuples(ids, st.sampled_from(_STATES), st.sampled_from((None, *"abcdef")), st.integers(0, 500))
+        size = draw(st.integers(1, 7))
+        brokers = draw(st.lists(broker, min_size=size, max_size=12, unique_by=lambda row: row[0]))
+        replicas = [row[0] for row in brokers[:size]]
+        state_of = {row[0]: row[1] for row in brokers}
+        isr = draw(st.permutations(replicas))[draw(st.integers(0, size - 1)) :]
+        moving = reason is ElectionReason.REASSIGNED or draw(st.booleans())
+        kept = size - draw(st.integers(0, size - 1)) if moving else size
+        leaders = _leaders(reason, replicas[:kept], isr, state_of)
+        assume(leaders)
+        leader = draw(st.sampled_from(leaders))
+        extra = compact(
+            adding=replicas[: draw(st.integers(0, min(kept, size - 1)))] if moving else [],
+            removing=replicas[kept:],
+            previous_leader=draw(st.none() | st.sampled_from(isr)) if leader == NO_LEADER else None,
+            other_brokers=[row[0] for row in brokers[size:]],
+            racks={row[0]: row[2] for row in brokers if row[2]},
+            leaders={row[0]: row[3] for row in brokers if row[3]},
+            unclean_allowed=reason is ElectionReason.OFFLINE and draw(st.booleans()),
+            topic=draw(st.sampled_from((None, "payments", "__consumer_offsets", "a.b-c"))),
+            partition=draw(st.integers(0, 5000)) or None,
+            leader_epoch=draw(st.integers(0, 5000)) or None,
+        )
+        return {**_case(reason, replicas, isr, leader, state_of), **extra}
+
+    return cases()
+
+
+def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: dict[int, str]) -> list[int]:
+    """Returns the current leaders with which the controller runs an election for `reason`."""
+    match reason:
+        case ElectionReason.OFFLINE:
+            return [*(broker for broker in isr if states[broker] == _DEAD), NO_LEADER]
+        case ElectionReason.REASSIGNED:
+            return [*(broker for broker in isr if broker not in target or states[broker] != _LIVE), NO_LEADER]
+        case ElectionReason.PREFERRED:
+            return [*(broker for broker in isr if broker != target[0]), NO_LEADER]
+        case ElectionReason.CONTROLLED_SHUTDOWN:
+            return [broker for broker in isr if states[broker] == _STOPPING]
+
+
+def _case(reason: ElectionReason, replicas: list[int], isr: list[int], leader: int, states: dict[int, str]) -> Case:
+    return compact(
+        replicas=replicas,
+        isr=isr,
+        leader=leader,
+        dead=[broker for broker in states if states[broker] == _DEAD],
+        shutting_down=[broker for broker in states if states[broker] == _STOPPING],
+        reason=reason.value,
+    )

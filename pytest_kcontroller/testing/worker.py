@@ -1,0 +1,153 @@
+"""The process that calls the plugin. It reads a job from a directory and writes its findings there."""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import pickle
+import random  # noqa: TID251 - seeded below
+import signal
+import sys
+import traceback
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.failures import format_exception
+from pytest_kcontroller.testing.progress import Progress
+from pytest_kcontroller.testing.recipe import Recipe
+from pytest_kcontroller.testing.rules import (
+    SAME_CALLS,
+    SAME_INSTANCES,
+    SAME_PROCESSES,
+    UNCHANGED_INPUT,
+    Case,
+    Outcome,
+    Rules,
+    Violation,
+)
+
+JOB, FINDINGS, PROGRESS = "job", "findings", "progress"
+EXAMPLES = 200
+"""The number of inputs that Hypothesis generates."""
+_PR_SET_PDEATHSIG = 1
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """Checks `rules`; or, if `results` come from an earlier job, only repeats those calls."""
+
+    recipe: Recipe
+    rules: Rules
+    seed: int
+    """Seeds `hash()` and the module `random`: the two jobs of a check differ, but the check is reproducible."""
+    results: list[tuple[Case, str]] | None = None
+
+
+@dataclass(slots=True)
+class Findings:
+    """The result of a job. `error` says why the plugin could not be created."""
+
+    violations: dict[str, Violation] = field(default_factory=dict)
+    results: list[tuple[Case, str]] = field(default_factory=list)
+    error: str = ""
+
+
+class _Checker:
+    def __init__(self, rules: Rules, plugins: tuple[Any, Any], progress: Progress) -> None:
+        self._rules, self._progress = rules, progress
+        self._plugin, self._other = plugins
+        self._verdicts: dict[str, list[Violation]] = {}
+        self.findings = Findings()
+
+    def check(self) -> None:
+        """Checks all small inputs, then searches larger ones for each rule that still holds."""
+        from hypothesis import HealthCheck, Phase, find, settings
+        from hypothesis.errors import NoSuchExample
+
+        for case in self._rules.small_cases():
+            self._record(self._new_violations(case))
+        search = settings(
+            max_examples=EXAMPLES,
+            database=None,
+            deadline=None,
+            phases=(Phase.generate, Phase.shrink),
+            suppress_health_check=list(HealthCheck),
+        )
+        cases = self._rules.large_cases()
+        with contextlib.suppress(NoSuchExample):
+            while True:
+                case = find(cases, lambda c: bool(self._new_violations(c)), settings=search, random=random.Random(0))
+                self._record(self._new_violations(case))
+
+    def repeat(self, results: list[tuple[Case, str]]) -> None:
+        """Repeats the calls of another process in reverse order, which also reveals a memory of earlier calls."""
+        found: list[Violation] = []
+        for case, expected in reversed(results):
+            if (text := self._call(case).text) != expected:
+                problem = f"a process with another hash seed and order of calls gave: {text}"
+                found.append(Violation(SAME_PROCESSES, problem, self._rules.source(case), expected))
+        self._record(sorted(reversed(found), key=lambda violation: len(violation.call)))
+
+    def _record(self, violations: list[Violation]) -> None:
+        for violation in violations:
+            self.findings.violations.setdefault(violation.rule, violation)
+
+    def _new_violations(self, case: Case) -> list[Violation]:
+        """Evaluates each input once, so that Hypothesis can also shrink the input of a nondeterministic plugin."""
+        if (key := repr(case)) not in self._verdicts:
+            given = self._rules.build(case)
+            outcome = self._call(case, given)
+            self.findings.results.append((case, outcome.text))
+            self._verdicts[key] = [
+                Violation(rule, problem, self._rules.source(case), outcome.text)
+                for rule, problem in self._problems(case, given, outcome)
+            ]
+        return [violation for violation in self._verdicts[key] if violation.rule not in self.findings.violations]
+
+    def _problems(self, case: Case, given: Any, outcome: Outcome) -> Iterator[tuple[str, str]]:
+        original = self._rules.build(case)
+        if given != original:
+            changed = next(name for name in original.__slots__ if getattr(given, name, ...) != getattr(original, name))
+            yield UNCHANGED_INPUT, f"the call changed `{changed}` to {safe_repr(getattr(given, changed, None))}"
+            given = None
+        yield from self._rules.violations(case, original, outcome, self._call)
+        if (text := self._call(case, given).text) != outcome.text:
+            yield SAME_CALLS, f"the second call gave: {text}"
+        elif (text := self._call(case, given, self._other).text) != outcome.text:
+            yield SAME_INSTANCES, f"another instance gave: {text}"
+
+    def _call(self, case: Case, given: Any = None, plugin: Any = None) -> Outcome:
+        rules, plugin = self._rules, self._plugin if plugin is None else plugin
+        given = rules.build(case) if given is None else given
+        try:
+            return self._progress.timed(case, rules.batch, lambda: rules.call(plugin, case, given))
+        except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
+            *_, (frame, line) = traceback.walk_tb(error.__traceback__)
+            return Outcome(f"raised {format_exception(error)} at {frame.f_code.co_filename}:{line}", error=error)
+
+
+def _run(job: Job, progress: Progress) -> Findings:
+    random.seed(job.seed)
+    try:
+        create: Callable[[], Any] = job.recipe.load()
+        plugins = create(), create()
+    except BaseException as error:  # noqa: BLE001 - a plugin may raise anything
+        return Findings(error=str(error) if isinstance(error, UsageError) else format_exception(error))
+    checker = _Checker(job.rules, plugins, progress)
+    if job.results is None:
+        checker.check()
+    else:
+        checker.repeat(job.results)
+    return checker.findings
+
+
+def main() -> None:
+    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    directory = Path(sys.argv[1])
+    findings = _run(pickle.loads((directory / JOB).read_bytes()), Progress(directory / PROGRESS))
+    (directory / "partial").write_bytes(pickle.dumps(findings))
+    (directory / "partial").rename(directory / FINDINGS)
