@@ -90,7 +90,7 @@ class _Checker:
             if (text := self._call(case).text) != expected:
                 problem = f"a process with another hash seed and order of calls gave: {text}"
                 found.append(Violation(SAME_PROCESSES, problem, self._rules.source(case), expected))
-        self._record(sorted(reversed(found), key=lambda violation: len(violation.call)))
+        self._record(sorted(found[::-1], key=lambda violation: len(violation.call)))
 
     def _record(self, violations: list[Violation]) -> None:
         for violation in violations:
