@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from functools import cache
 from types import MappingProxyType
 from typing import Any, ClassVar
 
@@ -16,6 +15,8 @@ from pytest_kcontroller.testing.recipe import Recipe
 from pytest_kcontroller.testing.rules import Rules
 from pytest_kcontroller.testing.selector_rules import SelectorRules
 from pytest_kcontroller.testing.strategy_rules import StrategyRules
+
+_reports: dict[type, Report | UsageError] = {}
 
 
 class _Contract:
@@ -30,13 +31,22 @@ class _Contract:
 
     def test_rule(self, contract_rule: str) -> None:
         """Fails if the plugin breaks the rule. The first test of a class checks all rules."""
-        report = _report(type(self))
+        report = self._report()
         if isinstance(report, UsageError):
             pytest.fail(str(report), pytrace=False)
         if contract_rule in report.violations:
             pytest.fail(report.explain(contract_rule), pytrace=False)
         if contract_rule in report.unchecked:
             pytest.skip(f"not checked, because the plugin breaks {', '.join(report.violations)}")
+
+    @classmethod
+    def _report(cls) -> Report | UsageError:
+        if cls not in _reports:
+            try:
+                _reports[cls] = check(Recipe.of(cls._plugin(), cls.options), cls._rules(), cls.limit_s)
+            except UsageError as error:
+                _reports[cls] = error
+        return _reports[cls]
 
     @classmethod
     def _rules(cls) -> Rules:
@@ -56,14 +66,6 @@ class _Contract:
                 hint=f"write `{name} = YourClass` in the test class",
             )
         return plugin
-
-
-@cache
-def _report(contract: type[_Contract]) -> Report | UsageError:
-    try:
-        return check(Recipe.of(contract._plugin(), contract.options), contract._rules(), contract.limit_s)
-    except UsageError as error:
-        return error
 
 
 class LeaderSelectorContract(_Contract):

@@ -90,7 +90,7 @@ class _Checker:
             if (text := self._call(case).text) != expected:
                 problem = f"a process with another hash seed and order of calls gave: {text}"
                 found.append(Violation(SAME_PROCESSES, problem, self._rules.source(case), expected))
-        self._record(sorted(found[::-1], key=lambda violation: len(violation.call)))
+        self._record(sorted(found, key=lambda violation: (len(violation.call), violation.call)))
 
     def _record(self, violations: list[Violation]) -> None:
         for violation in violations:
@@ -146,7 +146,8 @@ def _run(job: Job, progress: Progress) -> Findings:
 
 
 def main() -> None:
-    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    if sys.platform == "linux":
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
     directory = Path(sys.argv[1])
     findings = _run(pickle.loads((directory / JOB).read_bytes()), Progress(directory / PROGRESS))
     (directory / "partial").write_bytes(pickle.dumps(findings))
