@@ -35,6 +35,18 @@ class Placement:
     log_dirs: int = 1
     target: str = ""
     """The target as written in the campaign or test."""
+    ids: tuple[int, ...] = ()
+    """The ids of the nodes. The default is 0 to `nodes` - 1."""
+    racks: Mapping[int, str] = field(default_factory=dict, hash=False)
+    """The rack of each node that has one."""
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "ids", self.ids or tuple(range(self.nodes)))
+
+
+def format_ids(ids: Sequence[int]) -> str:
+    """Formats sorted node ids for a hint: `0 to 2` if they are consecutive, otherwise `one of 1, 5, 9`."""
+    return f"{ids[0]} to {ids[-1]}" if ids[-1] - ids[0] == len(ids) - 1 else f"one of {', '.join(map(str, ids))}"
 
 
 @dataclass(slots=True, kw_only=True)

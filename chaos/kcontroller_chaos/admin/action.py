@@ -32,6 +32,8 @@ class Situation:
     """Partition counts of the campaign file's topics, which the generator never deletes."""
     before: Sequence[AdminAction] = ()
     """The admin actions generated so far, in order."""
+    ids: tuple[int, ...] = ()
+    """The ids of the initial nodes. The default is 0 to `nodes` - 1."""
 
     @cached_property
     def all_topics(self) -> Mapping[str, int]:
@@ -69,6 +71,10 @@ class AdminAction(ABC):
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
         """Returns (key, message, hint) if the action can never succeed on this many nodes, otherwise None."""
+        return None
+
+    def check_node_ids(self, ids: Sequence[int]) -> tuple[str, str, str] | None:
+        """Returns (key, message, hint) if the action can never succeed on nodes with these ids, otherwise None."""
         return None
 
     def topics_after(self, topics: Mapping[str, int]) -> dict[str, int]:

@@ -10,6 +10,7 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.injection import format_ids
 from pytest_kcontroller.cluster.admin.reassignments import (
     check_reassignment_response,
     original_replicas,
@@ -29,6 +30,10 @@ WHOLE_TOPIC, REPEAT, BY_REQUEST = 0.4, 0.4, 0.4
 """The shares of generated reassignments that cover a whole topic, repeat the previous partition, and use a request."""
 SAME_NODES = 0.5
 """The share of repeats that only reorder or shrink the previous replicas, which completes immediately."""
+
+
+def replicas_hint(ids: Sequence[int]) -> str:
+    return f"list distinct node ids from {format_ids(ids).removeprefix('one of ')}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -68,10 +73,10 @@ class Reassign(_PartitionAction):
         tps = partitions_of(tree, self.topic, self._number)
         return next((why for tp in tps if (why := tree.not_reassigned(tp, self.replicas)) is not None), None)
 
-    def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
-        if (why := replica_list_error(self.replicas, range(nodes))) is None:
+    def check_node_ids(self, ids: Sequence[int]) -> tuple[str, str, str] | None:
+        if (why := replica_list_error(self.replicas, ids)) is None:
             return None
-        return "replicas", why, f"list distinct node ids from 0 to {nodes - 1}"
+        return "replicas", why, replicas_hint(ids)
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
@@ -80,7 +85,7 @@ class Reassign(_PartitionAction):
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Returns a random reassignment. It may name dead nodes, and then waits for them."""
-        nodes: Sequence[int] = range(at.nodes)
+        nodes: Sequence[int] = at.ids or range(at.nodes)
         before = [action for action in at.before if isinstance(action, cls) and action.topic in at.all_topics]
         if before and draw.random() < REPEAT:
             last = before[-1]

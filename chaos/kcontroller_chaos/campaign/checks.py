@@ -9,10 +9,12 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 
+from kcontroller_chaos.admin.reassign import replicas_hint
 from kcontroller_chaos.campaign import keys
+from kcontroller_chaos.campaign.layout import SAME_COUNT
 from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
-from kcontroller_chaos.campaign.targets import check_target_syntax
+from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, is_group
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import (
@@ -25,7 +27,8 @@ from kcontroller_chaos.catalogue.placement import (
     check_target_kind,
     is_crash_point,
 )
-from kcontroller_chaos.injection import KeyProblem, Placement
+from kcontroller_chaos.injection import KeyProblem, Placement, format_ids
+from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.suggestions import nearest
@@ -74,14 +77,22 @@ def _plugin_choice(key: str, inner: str = "") -> Iterator[None]:
         raise InvalidEntryError("cluster", 0, key, error.what, hint, inner=inner) from None
 
 
-def check_replicas(rows: Mapping[str, list[Row]], initial_nodes: int, nodes: int) -> None:
-    """Checks the topics against the initial cluster size, and the admin actions against the final one."""
+def check_replicas(rows: Mapping[str, list[Row]], initial: Sequence[int], final: Placement) -> None:
+    """Checks the topics against the initial nodes, and the admin actions against the final ones."""
     for index, row in enumerate(rows["topics"]):
-        if row["replication_factor"] > initial_nodes:
-            what = f"{row['replication_factor']} replicas do not fit on {initial_nodes} nodes"
+        for partition, replicas in enumerate(row["replicas"]):
+            if (why := replica_list_error(replicas, initial)) is not None:
+                what = f"partition {partition}: {why}"
+                raise InvalidEntryError("topics", index, "replicas", what, replicas_hint(initial))
+            if len(replicas) != row["replication_factor"]:
+                what = f"partitions 0 and {partition} have different numbers of replicas"
+                raise InvalidEntryError("topics", index, "replicas", what, SAME_COUNT)
+        if row["replication_factor"] > len(initial):
+            what = f"{row['replication_factor']} replicas do not fit on {len(initial)} nodes"
             raise InvalidEntryError("topics", index, "replication_factor", what)
     for index, row in enumerate(rows["workload"]):
-        if row["does"] is not None and (problem := row["does"].check_cluster_size(nodes)) is not None:
+        does = row["does"]
+        if does is not None and (problem := does.check_cluster_size(final.nodes) or does.check_node_ids(final.ids)):
             raise InvalidEntryError("workload", index, *problem)
 
 
@@ -150,8 +161,10 @@ def check_fault(
     if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
         raise invalid("target", *mismatch)
     name, _, node = spec.target.partition(":")
-    if name == "node" and int(node) >= at.nodes:
-        raise invalid("target", f"there is no node {node}", f"use 0 to {at.nodes - 1}")
+    if name == "node" and int(node) not in at.ids:
+        raise invalid("target", f"there is no node {node}", f"use {format_ids(at.ids)}")
+    if mismatch := check_rack(spec.target, at.racks):
+        raise invalid("target", *mismatch)
     if spec.still_ms and not at_point:
         raise invalid("still_ms", "`still_ms` needs a crash point", 'add one (when = "write:1"), or remove `still_ms`')
     if spec.target == "any" and not at_point:
@@ -166,8 +179,8 @@ def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str
     if event in POINTS and key == "when" and (int_or_none(argument) or 0) > 0:
         if spec.after_ms:
             return "after_ms", "`after_ms` cannot be used with a crash point", "remove it"
-        if spec.target == "others":
-            return "target", "a crash point applies to one node, so it cannot target `others`", "use `any`"
+        if is_group(spec.target):
+            return "target", f"a crash point applies to one node, so it cannot target `{spec.target}`", "use `any`"
         return None
     if event not in STEPS:
         return key, f"unknown trigger {trigger!r}", nearest(trigger, TRIGGERS)
@@ -203,16 +216,18 @@ def check_no_deadlock(faults: Sequence[FaultSpec]) -> None:
             raise InvalidEntryError("faults", index, "when", what, "start one of them with `at_s` or another trigger")
 
 
-def check_generator(spec: GeneratorSpec, duration_s: float, *, has_topics: bool, programs: bool) -> None:
+def check_generator(spec: GeneratorSpec, duration_s: float, at: Placement, *, has_topics: bool, programs: bool) -> None:
     invalid = partial(InvalidEntryError, "generator", 0)
     for key, names in (("faults", spec.faults), ("targets", spec.targets)):
         if not names:
             raise invalid(key, f"`{key}` is empty", "name at least one, or remove [generator]")
     for target in spec.targets:
-        if target not in keys.GENERATOR_TARGETS and not target.startswith("owner-of:"):
+        if target not in keys.GENERATOR_TARGETS and not target.startswith(("owner-of:", "rack:")):
             known = (*(("random",) if programs else keys.GENERATOR_TARGETS), "owner-of:/a/znode")
             raise invalid("targets", f"{target!r} is not known", nearest(target, known, before=":"))
         if target.startswith("owner-of:") and (problem := check_target_syntax(target, programs=programs)):
+            raise invalid("targets", *problem)
+        if problem := check_rack(target, at.racks):
             raise invalid("targets", *problem)
     if "leader" in spec.targets and not has_topics:
         raise invalid("targets", "the target `leader` needs a partition, but the file has no topics", "add [[topics]]")

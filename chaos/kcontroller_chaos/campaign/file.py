@@ -11,6 +11,8 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.campaign.expansion import expand_layout
+
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import checks, keys
 from kcontroller_chaos.campaign.builtin import campaign_path
@@ -26,7 +28,6 @@ from kcontroller_chaos.campaign.specs import (
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
-from kcontroller_chaos.campaign.toml_lines import Lines
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.compat.names import with_current_expected
@@ -36,14 +37,14 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
-from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
+from pytest_kcontroller.model.topology import TopologyError, topology_of
 
 
 @dataclass(frozen=True, kw_only=True)
 class Campaign:
-    """A validated campaign file. `sha256` is the hash of its bytes."""
+    """A validated campaign file. `sha256` is the hash of its bytes, with its layout expanded."""
 
     name: str
     file: str
@@ -140,11 +141,16 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
 
     `catalogue` defaults to the built-in and installed plugins. `directory` overrides the working directory in `[system]`.
     """
-    return parse_campaign(read_bytes(campaign_path(path)), path, catalogue, directory=directory)
+    return parse_campaign(read_campaign(campaign_path(path)), path, catalogue, directory=directory)
+
+
+def read_campaign(path: Path) -> bytes:
+    """Returns a campaign file's contents with its layout expanded, so that they need no other file."""
+    return expand_layout(read_bytes(path), path)
 
 
 def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "") -> Campaign:
-    """Like `load_campaign`, but takes the file's contents. `path` is only a label and is not read."""
+    """Like `load_campaign`, but takes the result of `read_campaign`. `path` is only a label and is not read."""
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
     catalogue = catalogue or load_catalogue()
@@ -155,13 +161,11 @@ def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, 
         checks.check_ensemble_size(campaign.cluster.zookeeper, campaign.faults, campaign.generator, catalogue)
         return _with_program(campaign, rows["system"][0], document, directory) if rows["system"] else campaign
     except InvalidEntryError as error:
-        line = Lines.of(text).find(error.section, error.index, error.key, error.inner)
-        place = f"{error.section}.{error.key}" if error.key else error.section
-        raise UsageError(error.what, where=f"{path}:{line}: `{place}`", hint=error.hint) from error.__cause__
+        raise error.located(text, path) from error.__cause__
 
 
 def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str, sha256: str, text: str) -> Campaign:
-    head, cluster, programs = rows["campaign"][0], ClusterSpec(**rows["cluster"][0]), bool(rows["system"])
+    head, cluster, programs = rows["campaign"][0], _cluster(rows["cluster"][0]), bool(rows["system"])
     duration_s = head["duration_s"]
     checks.check_name("campaign", 0, "name", head["name"])
     try:
@@ -170,8 +174,8 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         raise InvalidEntryError("campaign", 0, "seeds", str(error)) from None
     checks.check_cluster(cluster, catalogue)
     workload = tuple(AdminSpec(**row) for row in rows["workload"] if row["does"] is not None)
-    nodes = cluster.nodes + sum(spec.does.nodes_added for spec in workload)
-    checks.check_replicas(rows, cluster.nodes, nodes)
+    at = cluster.placement(added=sum(spec.does.nodes_added for spec in workload))
+    checks.check_replicas(rows, cluster.ids, at)
     checks.check_topic_names(rows["topics"], rows["workload"])
     checks.check_thresholds(rows)
     checks.check_reserved_ids(rows)
@@ -188,14 +192,27 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         cluster=cluster,
         topics=tuple(TopicSpec(**row) for row in rows["topics"]),
         workload=workload,
-        faults=_faults(rows["faults"], duration_s, cluster.placement(nodes), programs=programs),
-        generator=_generator(rows, duration_s, programs=programs),
+        faults=_faults(rows["faults"], duration_s, at, programs=programs),
+        generator=_generator(rows, duration_s, at, programs=programs),
         thresholds=Thresholds(**rows["thresholds"][0]),
         own_invariants=own,
         expected=_expected(rows["expected"], [invariant.name for invariant in (*catalogue.invariants, *own)]),
         text=text,
         catalogue=catalogue,
     )
+
+
+def _cluster(row: Row) -> ClusterSpec:
+    if row.pop("layout") is not None:
+        hint = "load the campaign with RunSpec.from_file(), or list the replicas in [[topics]]"
+        raise InvalidEntryError("cluster", 0, "layout", "a campaign that is given as text cannot read a layout", hint)
+    try:
+        topology = topology_of(row["nodes"], row["racks"])
+    except TopologyError as error:
+        raise InvalidEntryError(
+            "cluster", 0, error.key, error.what.removeprefix(f"{error.key}: "), error.hint
+        ) from None
+    return ClusterSpec(**row | {"nodes": len(topology.ids), "ids": topology.ids, "racks": topology.racks})
 
 
 def _own_invariants(rows: list[Row]) -> tuple[ZnodeInvariant, ...]:
@@ -223,14 +240,16 @@ def _faults(rows: list[Row], duration_s: float, at: Placement, *, programs: bool
     return specs
 
 
-def _generator(rows: Mapping[str, list[Row]], duration_s: float, *, programs: bool) -> GeneratorSpec | None:
+def _generator(
+    rows: Mapping[str, list[Row]], duration_s: float, at: Placement, *, programs: bool
+) -> GeneratorSpec | None:
     if not rows["generator"]:
         return None
     row: Row = {key: tuple(value) if isinstance(value, list) else value for key, value in rows["generator"][0].items()}
     if not rows["topics"] and row["targets"] == keys.DEFAULT_GENERATOR_TARGETS:
         row["targets"] = tuple(target for target in row["targets"] if target != "leader")
     spec = GeneratorSpec(**row)
-    checks.check_generator(spec, duration_s, has_topics=bool(rows["topics"]), programs=programs)
+    checks.check_generator(spec, duration_s, at, has_topics=bool(rows["topics"]), programs=programs)
     return spec
 
 

@@ -15,6 +15,7 @@ from kcontroller_chaos.admin import ACTIONS, AdminAction, CreateTopic, Situation
 from kcontroller_chaos.campaign.actions import FAULT, Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.specs import GeneratorSpec
+from kcontroller_chaos.campaign.targets import is_group
 from kcontroller_chaos.catalogue.placement import POINTS, default_target
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
@@ -54,9 +55,9 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
     if spec.swarm:
         actions += _permanent_kills(campaign, spec, end_us, times)
         spec = _swarm(spec, times)
-    nodes = campaign.cluster.nodes
+    ids = campaign.cluster.ids
     standing = {topic.name: topic.partitions for topic in campaign.topics}
-    admin = _AdminGenerator(spec, nodes=nodes, up=nodes - len(actions), standing=standing)
+    admin = _AdminGenerator(spec, ids=ids, up=len(ids) - len(actions), standing=standing)
     ends: list[int] = []
     """The end times of the active faults."""
     at_us, provoke = 0, False
@@ -133,7 +134,7 @@ def _permanent_kills(campaign: Campaign, spec: GeneratorSpec, end_us: int, draw:
     if DOWN not in spec.faults or nodes == 1 or draw.random() < 0.5:
         return []
     up = math.floor(math.exp(draw.uniform(0, math.log(nodes))))  # log-uniform from 1 to nodes - 1
-    down = draw.sample(range(nodes), nodes - min(up, nodes - 1))
+    down = draw.sample(campaign.cluster.ids, nodes - min(up, nodes - 1))
     return [
         Action(
             id=f"drawn-{number}",
@@ -151,8 +152,8 @@ def _permanent_kills(campaign: Campaign, spec: GeneratorSpec, end_us: int, draw:
 class _AdminGenerator:
     """Generates admin actions, tracking the topics that earlier ones created and deleted."""
 
-    def __init__(self, spec: GeneratorSpec, *, nodes: int, up: int, standing: Mapping[str, int]) -> None:
-        self._kinds, self._nodes, self._up, self._standing = spec.admin, nodes, up, standing
+    def __init__(self, spec: GeneratorSpec, *, ids: tuple[int, ...], up: int, standing: Mapping[str, int]) -> None:
+        self._kinds, self._ids, self._up, self._standing = spec.admin, ids, up, standing
         self._generated: list[AdminAction] = []
         self._created: dict[str, None] = {}
         self._topics: dict[str, int] = {}
@@ -162,7 +163,8 @@ class _AdminGenerator:
         deleted = tuple(name for name in self._created if name not in self._topics)
         at = Situation(
             number=number,
-            nodes=self._nodes,
+            nodes=len(self._ids),
+            ids=self._ids,
             up=self._up,
             topics=self._topics,
             deleted=deleted,
@@ -194,12 +196,14 @@ def _fault(
     if target == "leader":
         topic = draw.choice(campaign.topics)
         target = f"leader-of:{topic.name}-{draw.randrange(topic.partitions)}"
+    elif target == "rack":
+        target = f"rack:{draw.choice(sorted(set(campaign.cluster.racks.values())))}"
     duration_us = min(_between(draw, spec.lasting_s), end_us - at_us)
     when, within_us, still_us = None, None, 0
     if at_point:
         point = draw.choice(RARE if draw.random() < RARE_SHARE else COUNTED)
         seldom = point != REQUEST and target != "controller"  # only the controller writes often
-        target = "any" if target == "others" or seldom else draw.choice(("any", target))
+        target = "any" if is_group(target) or seldom else draw.choice(("any", target))
         when = f"{point}:{_geometric(draw, MEAN_REQUESTS if point == REQUEST else MEAN_WRITES)}"
         still_us = _between(draw, STILL_S)
         within_us = min(max(0, end_us - at_us - duration_us - still_us), MAX_WAIT_US)

@@ -19,8 +19,11 @@ from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 OVERTIME_S = 600.0
 """Extra time for a run to start, heal, converge and stop its cluster: seconds, or minutes on a busy host."""
 
+MAX_PARTITIONS = 10_000
+"""The limit for each of `[[topics]]`."""
+
 DEFAULT_GENERATOR_TARGETS = ("controller", "leader", "random")
-GENERATOR_TARGETS = (*DEFAULT_GENERATOR_TARGETS, "others")
+GENERATOR_TARGETS = (*DEFAULT_GENERATOR_TARGETS, "others", "rack")
 REASONS = ("offline", "reassigned", "preferred", "controlled_shutdown")
 
 
@@ -68,7 +71,21 @@ CLUSTER = Section(
     "cluster",
     "the cluster under test",
     (
-        Key("nodes", "integer", "number of nodes; ids start at 0", 3, minimum=1, maximum=MAX_NODES),
+        Key(
+            "nodes",
+            "count or ids",
+            "number of nodes, with ids from 0, or a list of ids; with `layout`, the default is its brokers",
+            3,
+            minimum=1,
+            maximum=MAX_NODES,
+        ),
+        Key("racks", "object", 'rack name by node id, such as `{ 0 = "a", 1 = "b" }`', {}),
+        Key(
+            "layout",
+            "string",
+            "file with topics and replicas, relative to the campaign file: "
+            "output of `kafka-topics.sh --describe`, or reassignment JSON",
+        ),
         Key("log_dirs", "integer", "log directories per node (JBOD)", 1, minimum=1, maximum=MAX_LOG_DIRS),
         Key(
             "zookeeper",
@@ -146,8 +163,15 @@ TOPICS = Section(
     "topics to create before the schedule starts",
     (
         Key("name", "string", "topic name", REQUIRED),
-        Key("partitions", "integer", "number of partitions", 1, minimum=1, maximum=10_000),
+        Key("partitions", "integer", "number of partitions", 1, minimum=1, maximum=MAX_PARTITIONS),
         Key("replication_factor", "integer", "replicas per partition, at most the number of nodes", 1, minimum=1),
+        Key(
+            "replicas",
+            "replicas",
+            "node ids for each partition, preferred leader first, such as `[[1, 2], [2, 3]]`; "
+            "default: placed by the assignment strategy",
+            maximum=MAX_PARTITIONS,
+        ),
     ),
     many=True,
 )
@@ -211,7 +235,8 @@ def generator_section(catalogue: Catalogue) -> Section:
             Key(
                 "targets",
                 "names",
-                f"targets to choose from: {', '.join(GENERATOR_TARGETS)}, owner-of:PATH; leader picks a random partition",
+                f"targets to choose from: {', '.join(GENERATOR_TARGETS)}, rack:NAME, owner-of:PATH; "
+                "leader picks a random partition, and rack a random rack",
                 list(DEFAULT_GENERATOR_TARGETS),
             ),
             Key(

@@ -16,6 +16,7 @@ from kcontroller_chaos.znode_invariants import KINDS
 
 _SEEDS = r"^\s*\d+(\.\.\d+)?\s*(,\s*\d+(\.\.\d+)?\s*)*$"
 """The pattern of a seed list, as seeds.py parses it."""
+_IDS: dict[str, Any] = {"type": "array", "items": {"type": "integer", "minimum": 0}}
 
 
 def json_schema(catalogue: Catalogue) -> dict[str, Any]:
@@ -52,8 +53,13 @@ def _key_schema(key: Key) -> dict[str, Any]:
     elif key.type == "names":
         schema |= {"type": "array", "items": {"enum": list(key.choices)} if key.choices else {"type": "string"}}
         return schema if key.default is REQUIRED else schema | {"default": key.default}
+    elif key.type == "count or ids":
+        schema |= _IDS | {"type": ["integer", "array"], "minItems": 1, "maxItems": key.maximum, "uniqueItems": True}
+    elif key.type == "replicas":
+        replicas = _IDS | {"minItems": 1, "uniqueItems": True}
+        return schema | {"type": "array", "items": replicas, "minItems": 1, "maxItems": key.maximum}
     elif key.type == "nodes":
-        schema |= {"type": "array", "items": {"type": "integer", "minimum": 0}}
+        schema |= _IDS
         return schema if key.default is None else schema | {"default": key.default}
     elif key.type == "range":
         numbers = {"type": "number", "minimum": key.minimum or 0, "maximum": key.maximum}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
@@ -14,6 +14,7 @@ from kcontroller_chaos.injection import Placement
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ClusterSpec:
     nodes: int
+    """The number of initial nodes."""
     log_dirs: int
     zookeeper: int
     session_timeout_ms: int
@@ -23,10 +24,21 @@ class ClusterSpec:
     """The timeout for a plugin call. It is real time, even on the simulator."""
     config: Mapping[str, Any]
     kafka_compat: Sequence[str]
+    ids: tuple[int, ...] = ()
+    """The ids of the initial nodes, sorted."""
+    racks: Mapping[int, str] = field(default_factory=dict)
+    """The rack of each node that has one."""
 
-    def placement(self, nodes: int) -> Placement:
-        """Returns the Placement for validating faults. `nodes` includes nodes that are added later."""
-        return Placement(nodes=nodes, session_timeout_ms=self.session_timeout_ms, log_dirs=self.log_dirs)
+    def placement(self, *, added: int) -> Placement:
+        """Returns the Placement for validating faults, with `added` more nodes. They get the ids after the highest."""
+        ids = (*self.ids, *range(max(self.ids) + 1, max(self.ids) + 1 + added))
+        return Placement(
+            nodes=len(ids),
+            session_timeout_ms=self.session_timeout_ms,
+            log_dirs=self.log_dirs,
+            ids=ids,
+            racks=self.racks,
+        )
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,6 +46,8 @@ class TopicSpec:
     name: str
     partitions: int
     replication_factor: int
+    replicas: tuple[tuple[int, ...], ...] = ()
+    """The replicas of each partition. If empty, the assignment strategy places them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

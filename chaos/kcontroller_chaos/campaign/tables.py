@@ -5,15 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.keys import Section
+from kcontroller_chaos.campaign.toml_lines import Lines
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
 from kcontroller_chaos.catalogue.invariants import invariants_of
 from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key
 from kcontroller_chaos.catalogue.placement import FAULT_KEYS, default_target
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 
 MAX_ENTRIES = 10_000
@@ -32,6 +35,12 @@ class InvalidEntryError(Exception):
         super().__init__(what)
         self.section, self.index, self.key, self.what, self.hint, self.inner = section, index, key, what, hint, inner
 
+    def located(self, text: str, path: Path) -> UsageError:
+        """Returns the error with its line in `text`, the contents of the file `path`."""
+        line = Lines.of(text).find(self.section, self.index, self.key, self.inner)
+        place = f"{self.section}.{self.key}" if self.key else self.section
+        return UsageError(self.what, where=f"{path}:{line}: `{place}`", hint=self.hint)
+
 
 def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequence[str]) -> dict[str, list[Row]]:
     """Returns the rows of every section. `kinds` are the faults to suggest for an unknown one."""
@@ -42,6 +51,7 @@ def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequen
             raise InvalidEntryError(name, 0, "", f"unknown section `{name}`{missing}", nearest(name, sections))
     readers: dict[str, Callable[[Section, int, Row], Row]] = {
         "faults": partial(_fault_row, catalogue, kinds),
+        "topics": _topic_row,
         "workload": _workload_row,
         "invariants": _invariant_row,
     }
@@ -90,6 +100,19 @@ def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) ->
     section = replace(section, keys=common)
     row = _row(section, index, {name: value for name, value in table.items() if name in section.names})
     return row, {name: value for name, value in table.items() if name not in row}
+
+
+def _topic_row(section: Section, index: int, table: Row) -> Row:
+    """Reads a `[[topics]]` entry. With `replicas`, the two counts are derived from it."""
+    row = _row(section, index, table)
+    if not (replicas := tuple(map(tuple, row["replicas"] or ()))):
+        return row | {"replicas": ()}
+    counts = {"partitions": len(replicas), "replication_factor": len(replicas[0])}
+    for key, count in counts.items():
+        if table.get(key, count) != count:
+            what = f"{table[key]} contradicts `replicas`, which has {count}"
+            raise InvalidEntryError(section.name, index, key, what, f"remove `{key}`")
+    return row | counts | {"replicas": replicas}
 
 
 def _workload_row(section: Section, index: int, table: Row) -> Row:

@@ -2,17 +2,35 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from kcontroller_chaos.catalogue.placement import TARGETS, ZOOKEEPER
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 
 PROGRAM_TARGETS = ("owner-of:/a/znode", "random", "node:N")
-"""The targets that work with a user's program. `zookeeper` also does, but it is implicit."""
+"""The targets that work with a user's program. `zookeeper`, which is implicit, and `rack:NAME` also do."""
 
 
 def is_program_target(target: str) -> bool:
     """Returns whether the target works with a user's program."""
-    return target in ("random", ZOOKEEPER) or target.partition(":")[0] in ("owner-of", "node")
+    return target in ("random", ZOOKEEPER) or target.partition(":")[0] in ("owner-of", "node", "rack")
+
+
+def is_group(target: str) -> bool:
+    """Returns whether a fault with this target affects several nodes at once."""
+    return target == "others" or target.startswith("rack:")
+
+
+def check_rack(target: str, racks: Mapping[int, str]) -> tuple[str, str] | None:
+    """Returns a message and a hint if the target is `rack` or `rack:NAME` and there is no such rack, or None."""
+    name, colon, rack = target.partition(":")
+    if name != "rack":
+        return None
+    if not racks:
+        return f"the target {target!r} needs racks, but the cluster has none", "set `racks` for the cluster"
+    known = sorted(set(racks.values()))
+    return (f"there is no rack {rack!r}", nearest(rack, known)) if colon and rack not in known else None
 
 
 def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | None:
@@ -24,7 +42,7 @@ def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | Non
     plain = target in [one for one in TARGETS if ":" not in one]
     topic, _, partition = argument.rpartition("-")
     numbered = argument if name == "node" else partition if name == "leader-of" and topic else None
-    if plain or int_or_none(numbered) is not None:
+    if plain or (name == "rack" and argument) or int_or_none(numbered) is not None:
         return None
     return f"unknown target {target!r}", nearest(target, PROGRAM_TARGETS if programs else TARGETS, before=":")
 

@@ -36,12 +36,15 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "seeds": (str, list),
     "names": (list,),
     "nodes": (list,),
+    "count or ids": (int, list),
+    "replicas": (list,),
     "range": (list,),
     "date": (datetime.date,),
 }
 _TYPE_NAMES = {"string": "a string", "integer": "an integer", "number": "a number", "boolean": "true or false"}
 _TYPE_NAMES |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of integers'}
 _TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "range": "[min, max]"}
+_TYPE_NAMES |= {"count or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
 _TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
 """The types allowed for a fault's parameters."""
@@ -51,7 +54,7 @@ ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes"}
 
 @dataclass(frozen=True, slots=True)
 class Key:
-    """One key. `type` is a JSON schema type, or seeds, plugin, names, nodes, range or date.
+    """One key. `type` is a JSON schema type, or another name in `_TYPES`.
 
     `choices` lists the allowed values or, for a table, the allowed keys.
     """
@@ -75,8 +78,10 @@ class Key:
             return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
-        if self.type == "nodes" and isinstance(value, list):
+        if self.type in ("nodes", "count or ids") and isinstance(value, list):
             return self._check_nodes(value)
+        if self.type == "replicas" and isinstance(value, list):
+            return self._check_replicas(value)
         if self.type == "range" and isinstance(value, list):
             return self._check_range(value)
         if isinstance(value, int | float) and (problem := self._check_number(value)):
@@ -99,6 +104,13 @@ class Key:
         return (
             None if invalid is None else (f"{short_repr(invalid)} in {short_repr(value)} is not a node id", self.help)
         )
+
+    def _check_replicas(self, value: list[Any]) -> tuple[str, str] | None:
+        if not value or not all(isinstance(item, list) for item in value):
+            return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
+        if self.maximum is not None and len(value) > self.maximum:
+            return f"has {len(value):,} partitions; the limit is {self.maximum:,}", "split the topic"
+        return next(filter(None, map(self._check_nodes, value)), None)
 
     def _check_range(self, value: list[Any]) -> tuple[str, str] | None:
         numbers = [item for item in value if isinstance(item, int | float) and not isinstance(item, bool)]

@@ -15,7 +15,17 @@ from pytest_kcontroller.runtime.loading import load_with_timeout
 DAY_S = 86_400
 ZOOKEEPER = "zookeeper"
 """The target of faults on ZooKeeper's servers."""
-_NODES = ("controller", "new-controller", "others", "random", "any", "node:N", "leader-of:TOPIC-N", "owner-of:PATH")
+_NODES = (
+    "controller",
+    "new-controller",
+    "others",
+    "random",
+    "any",
+    "node:N",
+    "leader-of:TOPIC-N",
+    "owner-of:PATH",
+    "rack:NAME",
+)
 TARGETS = (*_NODES, ZOOKEEPER)
 POINTS = ("write", "written", "request", "rare-write", "rare-written")
 """Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from kcontroller_chaos.faults import parameter
-from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
+from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.base import gather_all
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
@@ -55,8 +55,8 @@ def peer_parameter() -> Any:
 
 def check_peer(peer: int, at: Placement) -> KeyProblem | None:
     """Returns the problem with a `peer` parameter, or None if it names another node or all of them."""
-    if peer >= at.nodes:
-        return "peer", f"there is no node {peer}", f"use 0 to {at.nodes - 1}, or {ALL_PEERS} for all others"
+    if peer not in (ALL_PEERS, *at.ids):
+        return "peer", f"there is no node {peer}", f"use {format_ids(at.ids)}, or {ALL_PEERS} for all others"
     if at.target == f"node:{peer}":
         return "peer", f"node {peer} has no link to itself", f"use another node, or {ALL_PEERS} for all others"
     return None

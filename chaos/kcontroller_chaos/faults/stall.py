@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._hold_points import WORKLOAD, HoldPointFault
-from kcontroller_chaos.injection import KeyProblem, Placement
+from kcontroller_chaos.injection import KeyProblem, Placement, format_ids
 from pytest_kcontroller.runtime.holds import CONTROLLER_EVENTS, SENDER, sender
 
 ALL_BROKERS = -1
@@ -47,8 +47,8 @@ class Sender(Stall):
     broker: int = parameter(ALL_BROKERS, "the broker whose requests are blocked; -1 means all", least=ALL_BROKERS)
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
-        if self.broker >= at.nodes:
-            return "broker", f"there is no node {self.broker}", f"use 0 to {at.nodes - 1}, or {ALL_BROKERS} for all"
+        if self.broker not in (ALL_BROKERS, *at.ids):
+            return "broker", f"there is no node {self.broker}", f"use {format_ids(at.ids)}, or {ALL_BROKERS} for all"
         return HoldPointFault.check_placement(self, at)
 
     @property

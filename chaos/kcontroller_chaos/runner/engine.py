@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from kcontroller_chaos.admin import AdminAction, CreateTopic
+from kcontroller_chaos.admin import AdminAction
 from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
@@ -109,8 +109,11 @@ class Engine:
     async def _create_topic(self, topic: TopicSpec) -> None:
         """Creates an initial topic. Raises EnvironmentFailure if it is rejected, because the seed cannot run without it."""
         try:
-            await self._execute(
-                CreateTopic(topic=topic.name, partitions=topic.partitions, replication_factor=topic.replication_factor)
+            invalid_result = await self.cluster.create_topic(
+                topic.name,
+                partitions=topic.partitions,
+                replication_factor=topic.replication_factor,
+                assignment=dict(enumerate(topic.replicas)) or None,
             )
         except UsageError as error:
             strategy = error.by if isinstance(error, AssignmentError) else ""
@@ -118,6 +121,8 @@ class Engine:
             what = f"the campaign's topic {topic.name!r} was rejected{by}: {error}"
             hint = "choose another strategy in the file or with --assignment; if this one is random, try another seed"
             raise EnvironmentFailure(what, hint=hint if strategy else "") from None
+        if invalid_result is not None:
+            self.record(invalid_result)
 
     async def _wait_for_programs(self) -> None:
         """Waits for the campaign's full duration, because there is no way to tell when a user's program has finished."""
@@ -142,17 +147,14 @@ class Engine:
         fields: dict[str, Any] = {"op": action.id, "action": admin.kind, "arguments": admin.parameters}
         self.record(AdminInvoke(**fields))
         try:
-            await self._execute(admin)
+            for event in await admin.execute(self.cluster):
+                self.record(event)
         except UsageError as error:  # rejected: nothing was written
             self.record(AdminFail(**fields, error=str(error)))
         except KControllerError as error:
             self.record(AdminInfo(**fields, error=str(error)))
         else:
             self.record(AdminOk(**fields))
-
-    async def _execute(self, admin: AdminAction) -> None:
-        for event in await admin.execute(self.cluster):
-            self.record(event)
 
     async def _run_fault(self, action: Action, fault: Fault, since: int) -> str | None:
         """Waits for the fault's trigger and target, then runs it. Returns the reason if it could not start."""

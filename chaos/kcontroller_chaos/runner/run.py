@@ -109,6 +109,8 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
         raise NotOnThisBackend(error.what, where=f"{source}: `zookeeper_image`") from None
     return ClusterSettings(
         nodes=campaign.cluster.nodes,
+        ids=campaign.cluster.ids,
+        racks=campaign.cluster.racks,
         log_dirs=campaign.cluster.log_dirs,
         session_timeout_ms=campaign.cluster.session_timeout_ms,
         selectors={**campaign.cluster.selectors, **options.selectors},

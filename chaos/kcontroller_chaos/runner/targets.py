@@ -5,6 +5,7 @@ new-controller         the same; reads better for a fault that waits for an elec
 owner-of:PATH          the node whose session owns that ephemeral znode or, in a lock recipe, its first child
 leader-of:TOPIC-N      the leader in that partition's state znode
 others                 all running nodes except the controller
+rack:NAME              all running nodes in that rack
 any                    with a crash point: the first running node to reach it
 random                 a running node, chosen from the seed
 node:N                 that node
@@ -32,6 +33,9 @@ async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> 
     if name == "others":
         controller = await cluster.controller()
         return () if controller is None else tuple(node for node in running if node != controller)
+    if name == "rack":
+        racks = cluster.racks
+        return tuple(node for node in running if racks.get(node) == argument)
     if name == "node":
         match = number if (number := int_or_none(argument)) in cluster.nodes else None
     elif name in ("controller", "new-controller"):

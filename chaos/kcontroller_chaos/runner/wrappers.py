@@ -14,7 +14,7 @@ from pytest_kcontroller.runtime.plugin_guard import CANCEL_GRACE_S, CallAborted,
 
 
 class Group:
-    """Injects and heals a fault on several nodes (`target = "others"`), ignoring `on`. One node's evidence is enough."""
+    """Injects and heals a fault on several nodes (`others`, `rack:NAME`), ignoring `on`. One node's evidence is enough."""
 
     def __init__(self, fault: Injectable, members: Sequence[Injection]) -> None:
         self._fault, self._members = fault, members

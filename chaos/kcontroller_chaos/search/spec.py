@@ -14,7 +14,7 @@ from typing import Any, Self
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.builtin import campaign_path
-from kcontroller_chaos.campaign.file import Campaign, parse_campaign
+from kcontroller_chaos.campaign.file import Campaign, parse_campaign, read_campaign
 from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.campaign.specs import Thresholds
@@ -24,7 +24,7 @@ from kcontroller_chaos.evaluation.documents import Part, Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.errors import ExitCode, UsageError
-from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
+from pytest_kcontroller.model.text_files import decode, parse_toml
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 
@@ -52,7 +52,7 @@ class RunSpec(Options):
     """
 
     campaign: str = field(repr=False)
-    """The text of the campaign file."""
+    """The text of the campaign file. `from_file` expands a `layout` in it, so that the spec needs no other file."""
     file: str = "campaign.toml"
     """The file name for messages and run.json. The file is never read."""
     seed: int = 1
@@ -87,7 +87,7 @@ class RunSpec(Options):
         Raises UsageError if the file is unreadable or invalid.
         """
         # surrogateescape preserves the exact bytes, whose hash run.json records.
-        spec = cls(campaign=read_bytes(campaign_path(path)).decode(errors="surrogateescape"), file=str(path), **options)
+        spec = cls(campaign=read_campaign(campaign_path(path)).decode(errors="surrogateescape"), file=str(path), **options)
         seeds = spec.load_campaign().seeds
         return replace(spec, seed=seeds[0] if seed is None else seed)
 
