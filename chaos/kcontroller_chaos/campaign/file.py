@@ -141,11 +141,12 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
 
     `catalogue` defaults to the built-in and installed plugins. `directory` overrides the working directory in `[system]`.
     """
-    return parse_campaign(read_campaign(campaign_path(path)), path, catalogue, directory=directory)
+    return parse_campaign(read_campaign(path), path, catalogue, directory=directory)
 
 
-def read_campaign(path: Path) -> bytes:
-    """Returns a campaign file's contents with its layout expanded, so that they need no other file."""
+def read_campaign(source: str | Path) -> bytes:
+    """Reads a campaign file or `builtin:NAME`, and expands its layout, so that the result needs no other file."""
+    path = campaign_path(source)
     return expand_layout(read_bytes(path), path)
 
 
@@ -276,7 +277,7 @@ def _check_partition_targets(campaign: Campaign) -> None:
 def _with_program(campaign: Campaign, row: Row, document: Mapping[str, Any], directory: str) -> Campaign:
     row = {**row, "directory": directory or row["directory"]}
     try:
-        program = parse_program(**row, nodes=campaign.cluster.nodes)
+        program = parse_program(**row, nodes=campaign.cluster.ids)
     except InvalidProgramError as error:
         raise InvalidEntryError("system", 0, error.key, error.what, error.hint) from None
     check_program_support(document, program, campaign.faults, campaign.generator, campaign.catalogue)

@@ -13,7 +13,6 @@ from typing import Any, Self
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.campaign.actions import Action
-from kcontroller_chaos.campaign.builtin import campaign_path
 from kcontroller_chaos.campaign.file import Campaign, parse_campaign, read_campaign
 from kcontroller_chaos.campaign.ordering import during, follows
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
@@ -87,7 +86,7 @@ class RunSpec(Options):
         Raises UsageError if the file is unreadable or invalid.
         """
         # surrogateescape preserves the exact bytes, whose hash run.json records.
-        spec = cls(campaign=read_campaign(campaign_path(path)).decode(errors="surrogateescape"), file=str(path), **options)
+        spec = cls(campaign=read_campaign(path).decode(errors="surrogateescape"), file=str(path), **options)
         seeds = spec.load_campaign().seeds
         return replace(spec, seed=seeds[0] if seed is None else seed)
 

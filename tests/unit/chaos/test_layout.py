@@ -1,0 +1,142 @@
+"""Parsing layout files, and expanding them into a campaign."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.campaign import load_campaign
+from kcontroller_chaos.campaign.layout import Layout, read_layout
+from kcontroller_chaos.campaign.specs import TopicSpec
+from kcontroller_chaos.search import RunSpec
+from pytest_kcontroller.errors import UsageError
+
+HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
+CAMPAIGN = HEAD + '[cluster]\nlayout = "layout.txt"\n'
+ORDERS = Layout((7, 1001, 1002), {"orders": ((1002, 7), (7, 1001))})
+ROWS = (
+    "\tTopic: orders\tPartition: 0\tLeader: 7\tReplicas: 1002,7\tIsr: 7{end}\n"
+    "\tTopic: orders\tPartition: 1\tLeader: {none}\tReplicas: 7,1001\tIsr: {end}\n"
+)
+ID = "TopicId: q1Sh-9_ISia_zwGINzRvyQ"
+CONFIGS = "Configs: segment.bytes=1073741824,leader.replication.throttled.replicas=0:1002,0:7"
+
+
+def reassignment(*partitions: tuple[object, object, object]) -> str:
+    entries = [{"topic": topic, "partition": n, "replicas": ids, "log_dirs": ["any"]} for topic, n, ids in partitions]
+    return json.dumps({"version": 1, "partitions": entries})
+
+
+def row(topic: str = "t", partition: int = 0, replicas: str = "1") -> str:
+    return f"Topic: {topic} Partition: {partition} Leader: 1 Replicas: {replicas} Isr: 1\n"
+
+
+FORMATS = {
+    "0.8.0": ROWS.format(none=-1, end="").lower().replace("\ttopic", "topic"),
+    "0.8.1": "Topic:orders\tPartitionCount:2\tReplicationFactor:2\tConfigs:\n" + ROWS.format(none=-1, end=""),
+    "2.4": f"Topic: orders\tPartitionCount: 2\tReplicationFactor: 2\t{CONFIGS}\n"
+    + ROWS.format(none="none", end="\tMarkedForDeletion: true"),
+    "3.9": f"Topic: orders\t{ID}\tPartitionCount: 2\tReplicationFactor: 2\t{CONFIGS}\n"
+    + ROWS.format(none="none", end="\tAdding Replicas: \tRemoving Replicas: \tElr: 1001\tLastKnownElr: N/A"),
+    "json": reassignment(("orders", 1, [7, 1001]), ("orders", 0, [1002, 7])),
+}
+PASTED = (
+    "me@kafka-1:~$ bin/kafka-topics.sh --bootstrap-server :9092 --describe | grep Topic:\n"
+    "[2024-05-01 10:00:00,000] WARN Connection to node -1 could not be established.\n\n"
+    + FORMATS["3.9"].expandtabs()
+    + "me@kafka-1:~$ "
+)
+
+
+def written(folder: Path, layout: str, campaign: str = CAMPAIGN) -> Path:
+    (folder / "layout.txt").write_text(layout)
+    (folder / "c.toml").write_text(campaign)
+    return folder / "c.toml"
+
+
+@pytest.mark.parametrize("text", [*FORMATS.values(), PASTED, PASTED * 2], ids=[*FORMATS, "pasted", "twice"])
+@pytest.mark.parametrize(("encoding", "newline"), [("utf-8", "\n"), ("utf-8-sig", "\r\n"), ("utf-16", "\r\n")])
+def test_every_format_gives_the_same_layout(tmp_path: Path, text: str, encoding: str, newline: str) -> None:
+    (tmp_path / "layout").write_text(text, encoding=encoding, newline=newline)
+    assert read_layout(tmp_path / "layout") == ORDERS
+
+
+def test_a_reassignment_in_progress_counts_as_completed(tmp_path: Path) -> None:
+    (tmp_path / "layout").write_text(row(replicas="4,2,1").strip() + "\tAdding Replicas: 4\tRemoving Replicas: 1\n")
+    assert read_layout(tmp_path / "layout") == Layout((1, 2, 4), {"t": ((4, 2),)})
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("", "layout.txt: lists no partitions"),
+        (f"Current partition replica assignment\n{FORMATS['json']}\n", "one JSON document"),
+        (row() + "Topic: t Partition: 1 Leader: 1 Replicas: 1,\n2 Isr: 1\n", "layout.txt:2: cannot parse"),
+        (row() + row(partition=2), "partition 1 of the topic 't' is missing"),
+        ("Topic: t PartitionCount: 2\n" + row(), "partition 1 of the topic 't' is missing"),
+        (row() + "Topic: u PartitionCount: 1\n", "partition 0 of the topic 'u' is missing"),
+        (row() + row(replicas="2"), "layout.txt:2: t-0 is listed twice"),
+        (row() + row(partition=1, replicas="1,2"), "different numbers of replicas"),
+        (row(replicas="1,1"), "layout.txt:1: replicas of t-0: [1, 1] names a node twice"),
+        (row(replicas="2147483648"), "2147483648 is not"),
+        (row('a"b'), "layout.txt:1: 'a\"b' is not a valid topic name"),
+        (row("a.b") + row("a_b"), "'a_b' collides with 'a.b'"),
+        ('{"partitions": [\n,]}', "layout.txt:2: is not valid JSON"),
+        ('{"topics": [{"topic": "t"}]}', 'has no list "partitions"'),
+        (reassignment(("t", 0, [1]), ("t", 1, [True])), "`partitions[1]`"),
+        (reassignment(("t", -1, [1])), "is not a partition"),
+        (reassignment(("t", 0, [])), "needs at least one replica"),
+        pytest.param(reassignment(("t", 0, list(range(201)))), "201 brokers; the limit is 200", id="brokers"),
+        pytest.param("".join(row(f"t{n}") for n in range(10_001)), "10,001 topics", id="topics"),
+        pytest.param("".join(row(partition=n) for n in range(10_001)), "10,001 partitions", id="partitions"),
+        pytest.param("".join(row(f"{n:0240}") for n in range(8000)), "the limit of 2 MiB", id="bytes"),
+    ],
+)
+def test_an_invalid_layout_is_reported_at_its_key(tmp_path: Path, text: str, message: str) -> None:
+    with pytest.raises(UsageError) as raised:
+        load_campaign(written(tmp_path, text))
+    assert "c.toml:5: `cluster." in str(raised.value)
+    assert message in str(raised.value)
+
+
+@pytest.mark.parametrize(
+    ("campaign", "message"),
+    [
+        (CAMPAIGN.replace("layout.txt", "gone.txt"), "gone.txt: cannot be read"),
+        (CAMPAIGN.replace('"layout.txt"', "3"), ":5: `cluster.layout`: 3 is not a file name"),
+        (CAMPAIGN + "nodes = 3\n", ":6: `cluster.nodes`: the layout's broker 7 is not a node"),
+        (CAMPAIGN + "nodes = [7, 1001]\n", ":6: `cluster.nodes`: the layout's broker 1002 is not a node"),
+        (CAMPAIGN + "nodes = ['7']\n", ":6: `cluster.nodes`"),
+        (CAMPAIGN + 'racks = { 8 = "a" }\n', ":6: `cluster.racks`: '8' is not a node"),
+        (CAMPAIGN + '[[topics]]\nname = "orders"\n', ":7: `topics.name`: the layout already has the topic 'orders'"),
+        (CAMPAIGN + '[[topics]]\nname = "t"\n[[topics]]\nname = "t"\n', ":9: `topics.name`: duplicate"),
+        (CAMPAIGN + '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "node:0"', ":9: `faults.target`: there is no node 0"),
+        (CAMPAIGN + '[system]\ncommand = "true {zk}"\n', ":5: `cluster.layout`: this key needs built-in nodes"),
+        ('cluster = { layout = "layout.txt" }\n' + HEAD, ":1: `cluster.layout`: a layout cannot be combined"),
+        ('topics = [{ name = "t" }]\n' + CAMPAIGN, ":6: `cluster.layout`: a layout cannot be combined"),
+    ],
+)
+def test_errors_name_the_lines_of_the_original_file(tmp_path: Path, campaign: str, message: str) -> None:
+    with pytest.raises(UsageError) as raised:
+        load_campaign(written(tmp_path, PASTED, campaign))
+    assert message in str(raised.value)
+
+
+@pytest.mark.parametrize(("nodes", "ids"), [("", ORDERS.brokers), ("nodes = [1002, 9, 7, 1001]\n", (7, 9, 1001, 1002))])
+def test_a_spec_needs_no_layout_file(tmp_path: Path, nodes: str, ids: tuple[int, ...]) -> None:
+    file = written(tmp_path, PASTED, CAMPAIGN + nodes + '[[topics]]\nname = "own"')
+    serialised, loaded = RunSpec.from_file(file).to_json(), load_campaign(file)
+    (tmp_path / "layout.txt").unlink()
+    assert RunSpec.from_json(serialised).load_campaign() == loaded
+    assert (loaded.cluster.nodes, loaded.cluster.ids) == (len(ids), ids)
+    assert loaded.topics == (
+        TopicSpec(name="own", partitions=1, replication_factor=1),
+        TopicSpec(name="orders", partitions=2, replication_factor=2, replicas=ORDERS.topics["orders"]),
+    )
+
+
+def test_a_campaign_given_as_text_reads_no_layout(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match=r"RunSpec\.from_file"):
+        RunSpec(campaign=CAMPAIGN, file=str(written(tmp_path, PASTED))).load_campaign()
