@@ -10,14 +10,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from pytest_kcontroller.model.topology import MAX_NODES
-
 from kcontroller_chaos.campaign.keys import MAX_PARTITIONS
 from kcontroller_chaos.campaign.layout import Layout, read_layout
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError
 from kcontroller_chaos.campaign.toml_lines import Lines
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text_files import MAX_BYTES, MIB, decode, parse_toml
+from pytest_kcontroller.model.topology import MAX_NODES
 
 SMALLER = "remove some topics from the layout"
 

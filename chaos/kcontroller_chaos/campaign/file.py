@@ -11,11 +11,10 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.campaign.expansion import expand_layout
-
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign import checks, keys
 from kcontroller_chaos.campaign.builtin import campaign_path
+from kcontroller_chaos.campaign.expansion import expand_layout
 from kcontroller_chaos.campaign.seeds import parse_seeds
 from kcontroller_chaos.campaign.specs import (
     AdminSpec,

@@ -13,8 +13,8 @@ from kcontroller_chaos import search
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun
-from pytest_kcontroller.model.history import FaultAsked
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.history import FaultAsked
 
 CAMPAIGN = """
 [campaign]
@@ -56,7 +56,10 @@ def file(tmp_path: Path) -> Path:
 def test_faults_target_the_brokers_and_racks_of_the_layout(file: Path, backend: str) -> None:
     (run,) = InProcessExecutor().run([RunSpec.from_file(file, backend=backend, out=file.parent)])
     assert run.verdict == Outcome.HELD and run.directory is not None
-    assert [event["nodes"] for event in read_history(run.directory / "history").of(FaultAsked)] == [[1003], [1001, 1003]]
+    assert [event["nodes"] for event in read_history(run.directory / "history").of(FaultAsked)] == [
+        [1003],
+        [1001, 1003],
+    ]
 
 
 def test_a_stored_run_replays_and_shrinks_without_the_layout_file(file: Path) -> None:

@@ -112,7 +112,10 @@ def test_an_invalid_layout_is_reported_at_its_key(tmp_path: Path, text: str, mes
         (CAMPAIGN + 'racks = { 8 = "a" }\n', ":6: `cluster.racks`: '8' is not a node"),
         (CAMPAIGN + '[[topics]]\nname = "orders"\n', ":7: `topics.name`: the layout already has the topic 'orders'"),
         (CAMPAIGN + '[[topics]]\nname = "t"\n[[topics]]\nname = "t"\n', ":9: `topics.name`: duplicate"),
-        (CAMPAIGN + '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "node:0"', ":9: `faults.target`: there is no node 0"),
+        (
+            CAMPAIGN + '[[faults]]\nkind = "kill"\nat_s = 1\ntarget = "node:0"',
+            ":9: `faults.target`: there is no node 0",
+        ),
         (CAMPAIGN + '[system]\ncommand = "true {zk}"\n', ":5: `cluster.layout`: this key needs built-in nodes"),
         ('cluster = { layout = "layout.txt" }\n' + HEAD, ":1: `cluster.layout`: a layout cannot be combined"),
         ('topics = [{ name = "t" }]\n' + CAMPAIGN, ":6: `cluster.layout`: a layout cannot be combined"),
