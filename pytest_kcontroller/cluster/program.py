@@ -18,7 +18,8 @@ from pytest_kcontroller.model.suggestions import nearest
 
 PLACEHOLDERS: Mapping[str, str] = {
     "zk": "ZooKeeper's HOST:PORT over the node's own link; comma-separated for an ensemble",
-    "id": "the node's id, from 0",
+    "id": "the node's id; from 0, unless `nodes` lists the ids",
+    "rack": "the node's rack, or an empty string if it has none",
     "port": "a dedicated port on 127.0.0.1 to listen on; in containers, the same port on each container's address",
     "peers": "0=HOST:PORT,1=HOST:PORT,... for all nodes, over this node's links; its own entry is its listen address",
     "peer:N": "the HOST:PORT of node N in `{peers}`",
@@ -161,16 +162,16 @@ def parse_program(
     stop_signal: str = "SIGTERM",
     stop_s: float = STOP_S,
     respawn: bool = False,
-    nodes: int | None = None,
+    nodes: int | Sequence[int] | None = None,
 ) -> Program:
-    """Builds a Program for a cluster of `nodes` nodes. `command` is a shell-style string or a list of words.
+    """Builds a Program for `nodes`, a count or the ids. `command` is a shell-style string or a list of words.
 
     Raises InvalidProgramError, also if the executable is missing, so that nothing is started in vain. The contents of
     an `image` are not checked.
     """
-    variables = _environment(env or {})
+    variables, ids = _environment(env or {}), range(nodes) if isinstance(nodes, int) else nodes
     for key, text in (("command", command), *(("env", value) for value in variables.values()), ("ready", ready)):
-        _check_placeholders(key, text if isinstance(text, str) else " ".join(map(str, text)), nodes)
+        _check_placeholders(key, text if isinstance(text, str) else " ".join(map(str, text)), ids)
     words = () if image and not command else _words(command)
     for key, texts in (("command", words), ("image", (image,)), ("directory", (directory,))):
         _check_no_nul(key, texts)
@@ -249,16 +250,17 @@ def _placeholder(found: re.Match[str]) -> str | None:
     return "peer:N" if name is not None and name.startswith("peer:") else name
 
 
-def _check_placeholders(key: str, text: str, nodes: int | None) -> None:
+def _check_placeholders(key: str, text: str, ids: Sequence[int] | None) -> None:
     for found in _PLACEHOLDER.finditer(text):
         if (placeholder := _placeholder(found)) is None:
             continue
         if placeholder not in PLACEHOLDERS:
             hint = f"{nearest(placeholder, PLACEHOLDERS)}; for literal braces write {{{{{placeholder}}}}}"
             raise InvalidProgramError(key, f"unknown placeholder {{{placeholder}}}", hint)
-        if placeholder == "peer:N" and nodes is not None and found[2] not in [f"peer:{node}" for node in range(nodes)]:
-            hint = f"node ids are 0 to {nodes - 1}; {{peers}} also includes nodes that join later"
-            raise InvalidProgramError(key, f"{{{found[2]}}} names an unknown node: the cluster has {nodes}", hint)
+        if placeholder == "peer:N" and ids is not None and found[2] not in [f"peer:{node}" for node in ids]:
+            known = f"0 to {len(ids) - 1}" if list(ids) == list(range(len(ids))) else ", ".join(map(str, ids))
+            hint = f"node ids are {known}; {{peers}} also includes nodes that join later"
+            raise InvalidProgramError(key, f"{{{found[2]}}} names an unknown node: the cluster has {len(ids)}", hint)
     if unclosed := _UNCLOSED.search(_PLACEHOLDER.sub("", text)):
         name = unclosed[1]
         raise InvalidProgramError(key, f"{{{name} has no closing brace", f"write {{{name}}}")

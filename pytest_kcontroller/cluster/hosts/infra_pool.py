@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any, cast
 
 from pytest_kcontroller.cluster.admin.session import AdminSession
-from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, ClusterSettings
+from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.network.links import Links
 from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -100,10 +100,13 @@ class Infra:
     """Where the current cluster begins in ZooKeeper's transaction log."""
 
     def fits(self, settings: ClusterSettings) -> bool:
-        """Returns True if a cluster with these settings can use this infrastructure. The seed is set later."""
-        is_enough = len(self.relays.nodes) >= settings.nodes + MAX_ADDED_NODES
+        """Returns True if a cluster with these settings can use this infrastructure. The seed is set later.
+
+        Relays and proxies belong to a node id, so each of the cluster's ids must be at the same position here.
+        """
+        has_ids = self.relays.nodes[: len(settings.possible_ids)] == settings.possible_ids
         same = (self.image, self.environment) == (settings.zookeeper_image, infra_environment())
-        return same and is_enough and settings.zookeeper == 1
+        return same and has_ids and settings.zookeeper == 1
 
     def keep_logs(self, directory: Path) -> None:
         """Opens the first cluster's logs and leaves copies in `directory`, which later output does not change."""

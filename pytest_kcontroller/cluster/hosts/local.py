@@ -12,7 +12,6 @@ from pathlib import Path
 
 import psutil
 
-from pytest_kcontroller.cluster.base import MAX_ADDED_NODES
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Host, HostConfig, Machine, ProcessSpec
 from pytest_kcontroller.cluster.hosts.infra_pool import Infra, InfraPool, infra_environment
 from pytest_kcontroller.cluster.network.child import Child
@@ -23,6 +22,7 @@ from pytest_kcontroller.infra.supervision.directories import new_directory, temp
 from pytest_kcontroller.infra.supervision.processes import Supervised, prestart_fork_server
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.node.control import MAX_SOCKET_PATH_BYTES
 from pytest_kcontroller.plugin.manager import child_environment
 
@@ -33,7 +33,7 @@ MIN_RELAYED_NODES = 5
 def short_temp_dir() -> Path:
     """Returns the temporary directory, or /tmp if a node's control socket path would be too long there."""
     default = Path(tempfile.gettempdir())
-    longest = default / temporary_name() / "node-249" / "control"
+    longest = default / temporary_name() / f"node-{MAX_NODE_ID}" / "control"
     return default if len(os.fsencode(longest)) <= MAX_SOCKET_PATH_BYTES or not Path("/tmp").is_dir() else Path("/tmp")
 
 
@@ -97,7 +97,7 @@ class LocalHost(Host):
         self._infra, self._work = infra, infra.work
         self._zookeeper, self._relays, self._links = infra.zookeeper, infra.relays, infra.links
         await infra.links.reseed(settings.seed)
-        await infra.links.use({node: infra.relays.addresses[node] for node in range(settings.nodes)})
+        await infra.links.use({node: infra.relays.addresses[node] for node in settings.ids})
 
     async def _start_new(self, config: HostConfig) -> None:
         settings, logs, environment = config.settings, config.logs, infra_environment()
@@ -105,9 +105,10 @@ class LocalHost(Host):
         self._zookeeper = zookeeper = await Ensemble.start(
             settings.zookeeper, settings.zookeeper_image, work / "zookeeper", logs=logs, txn_log=config.zookeeper_log
         )
-        nodes = range(max(settings.nodes, MIN_RELAYED_NODES) + MAX_ADDED_NODES)
+        nodes = settings.possible_ids
+        nodes += tuple(nodes[-1] + 1 + spare for spare in range(MIN_RELAYED_NODES - settings.nodes))
         self._relays = relays = await SessionRelays.start(nodes, zookeeper.connect_string, directory=work, logs=logs)
-        ends = {node: relays.addresses[node] for node in range(settings.nodes)}
+        ends = {node: relays.addresses[node] for node in settings.ids}
         self._links = links = await Links.start(
             ends, log=logs / "toxiproxy.log", seed=settings.seed, by_name=config.by_name, relayed=config.relayed
         )

@@ -1,7 +1,8 @@
 """One proxy per link (source, target, plane), all in one Toxiproxy server in another process.
 
-A proxy listens on `127.<plane>.<source>.<target>`, so a connection list shows the link of each connection. Nodes only
-know proxy addresses and cannot bypass a fault. All clients share one link to each node, with the source `client`.
+A proxy listens on `127.<plane>.<source>.<target>`, so a connection list shows the link of each connection. A node's
+octet is its position in the cluster, from 1. Nodes only know proxy addresses and cannot bypass a fault. All clients share
+one link to each node, with the source `client`.
 
 With a user's program, links between nodes end at a relay that responds to probes (nodes/program/peer_relay.py).
 
@@ -53,6 +54,8 @@ class Links:
         self._zookeeper, self._client, self._process = dict(zookeeper), client, process
         self._by_name, self._relayed = by_name, relayed
         self._addresses: dict[Link, Address] = {}
+        self._octets: dict[str, int] = {}
+        """Each node's octet in proxy addresses."""
         self._proxy_names: list[str] = []
         """The names of all proxies that may exist, including one whose creation was cancelled."""
         self._ports: dict[tuple[int, str], ReservedPort] = {}
@@ -118,6 +121,7 @@ class Links:
         """Switches to exactly these nodes, creating missing proxies. Other proxies are kept for later use."""
         self._zookeeper = dict(zookeeper)
         for node in self._zookeeper:
+            self._octets.setdefault(str(node), len(self._octets) + 1)
             self._reserve_all(node)
         for link in self._all():
             if link not in self._addresses:
@@ -155,7 +159,8 @@ class Links:
 
     def _listen_at(self, link: Link, end: Address) -> str:
         """Returns HOST:PORT for the link's proxy to bind. Port 0 picks a free one."""
-        return f"{_host(link)}:{end.port if self._by_name and link[2] == 'control' else 0}"
+        source, target = (OCTETS.get(name) or self._octets[name] for name in link[:2])
+        return f"127.{PLANES[link[2]]}.{source}.{target}:{end.port if self._by_name and link[2] == 'control' else 0}"
 
     def _reached_at(self, link: Link, listening: Address) -> Address:
         """Returns the address to connect to for a proxy that is bound to `listening`."""
@@ -293,9 +298,3 @@ class Links:
         self._addresses.clear()
         self._proxy_names.clear()
         self._client.close()
-
-
-def _host(link: Link) -> str:
-    source, target, plane = link
-    ends = [OCTETS[end] if end in OCTETS else int(end) + 1 for end in (source, target)]
-    return f"127.{PLANES[plane]}.{ends[0]}.{ends[1]}"

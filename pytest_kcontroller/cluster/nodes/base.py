@@ -66,7 +66,7 @@ class NodeKind(ABC, Generic[N]):
         return ()
 
     def _ids_with(self, node: int) -> list[int]:
-        return sorted({*range(self._settings.nodes), *self.nodes, node})
+        return sorted({*self._settings.ids, *self.nodes, node})
 
     async def prepare(self) -> None:
         """Prepares what the nodes need, before the host starts."""

@@ -125,6 +125,8 @@ class KafkaNodes(NodeKind[KafkaNode]):
             "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT",
             "inter.broker.listener.name": "PLAINTEXT",
         }
+        if (rack := self._settings.rack_of(node)) is not None:
+            defaults["broker.rack"] = rack
         return defaults | {key: property_text(value) for key, value in self._settings.config.items()}
 
     async def not_ready_reason(self, node: int) -> str | None:

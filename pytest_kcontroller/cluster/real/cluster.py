@@ -113,7 +113,7 @@ class RealCluster(BaseCluster):
         await kind.start_helpers()
         self._providers = (self._servers, NodeDisks(kind.nodes), Endpoints(host), *kind.providers(), *host.providers())
         await self.unless_failed(self._servers.open_admin())
-        for node in range(self.settings.nodes):
+        for node in self.settings.ids:
             kind.nodes[node] = kind.create(node)
         await self.unless_failed(kind.start_all())
 

@@ -30,6 +30,8 @@ REQUEST_TIMEOUT_S = 5.0
 """The timeout of one request to ZooKeeper, which may be paused."""
 POLL_S = 0.05
 SESSION_MS = 10_000
+RESERVED_MAX_ID = 1000
+"""Kafka's reserved.broker.max.id. A broker rejects a larger id unless id generation is disabled."""
 
 JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-Djava.awt.headless=true", "-Duser.timezone=UTC")
 """JVM options for a fast start and fewer threads."""
@@ -82,6 +84,7 @@ class BrokerSettings:
         """The content of server.properties, with a free port. Raises EnvironmentFailure if a path is not valid Unicode."""
         values = {
             "broker.id": str(self.id),
+            **({"broker.id.generation.enable": "false"} if self.id > RESERVED_MAX_ID else {}),
             "listeners": "PLAINTEXT://127.0.0.1:0",
             "zookeeper.connect": self.zookeeper,
             "zookeeper.session.timeout.ms": str(SESSION_MS),

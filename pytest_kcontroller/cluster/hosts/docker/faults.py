@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from pytest_kcontroller.cluster.capabilities import Containers, SizedDisks
 from pytest_kcontroller.cluster.hosts.docker.machine import ContainerMachine
-from pytest_kcontroller.cluster.hosts.docker.network import NODES, ContainerNetwork
+from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork
 from pytest_kcontroller.cluster.usage_errors import not_running
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import engine
@@ -28,7 +28,7 @@ MEMORY_FILES = {
 
 class ContainerFaults(Containers, SizedDisks):
     def __init__(self, network: ContainerNetwork, machines: Mapping[int, ContainerMachine]) -> None:
-        self._bridge, self._machines = network.bridge, machines
+        self._network, self._bridge, self._machines = network, network.bridge, machines
 
     async def fill_disk(self, node: int) -> None:
         await self._machines[node].fill_disk()
@@ -44,7 +44,7 @@ class ContainerFaults(Containers, SizedDisks):
             await _call(lambda client: client.networks.get(self._bridge.name).disconnect(machine.name, force=True))
 
     async def connect(self, node: int) -> None:
-        name, address = self._machines[node].name, self._bridge.address(NODES + node)
+        name, address = self._machines[node].name, self._bridge.address(self._network.host_number(node))
         if self.interfaces(node) == ():
             await _call(lambda client: client.networks.get(self._bridge.name).connect(name, ipv4_address=address))
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
 
-from pytest_kcontroller.cluster.base import MAX_ADDED_NODES, NodeTable, gather_all
+from pytest_kcontroller.cluster.base import NodeTable, gather_all
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, Machine, started
 from pytest_kcontroller.cluster.hosts.docker.faults import ContainerFaults
 from pytest_kcontroller.cluster.hosts.docker.image import node_image
@@ -49,10 +49,11 @@ class DockerHost(Host):
             self._bridge = await Network.start(log=logs / "network.log")
         finally:
             image = await building
-        nodes = range(settings.nodes + MAX_ADDED_NODES)
+        nodes = settings.possible_ids
         self._network = network = ContainerNetwork(
             bridge=self._bridge,
             image=image,
+            nodes=nodes,
             published=settings.nodes,
             disks=nodes if config.sized_disks else (),
             work=work,
@@ -87,7 +88,7 @@ class DockerHost(Host):
             for process, _ in proxies:
                 await process.stop()
             raise
-        ends = {node: self.relays.addresses[node] for node in range(settings.nodes)}
+        ends = {node: self.relays.addresses[node] for node in settings.ids}
         self._links = await ContainerLinks(ends, network, *proxies[0], relayed=config.relayed).create_proxies()
         check_zookeeper_version(await self.zookeeper.version())
 

@@ -14,7 +14,7 @@ import psutil
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
-from pytest_kcontroller.cluster.hosts.docker.network import NODES, ContainerNetwork, disk_mount
+from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.network.connections import process_tree
@@ -73,7 +73,7 @@ class ContainerMachine(Machine):
     def _container_spec(self, spec: ProcessSpec) -> ContainerSpec:
         network, work = self._network, str(self.work)
         container = network.spec(
-            f"node-{self.node}", NODES + self.node, environment=dict(spec.env), command=tuple(spec.command)
+            f"node-{self.node}", network.host_number(self.node), environment=dict(spec.env), command=tuple(spec.command)
         )
         if (program := spec.program) is not None:
             container = replace(container, image=program.image, image_option="`image` of the program")

@@ -35,7 +35,7 @@ from pytest_kcontroller.model.cluster import Address
 PROXIES, RELAYS, PEER_RELAYS, ZOOKEEPERS, NODES = 2, 3, 4, 10, 20
 """The host numbers in the network's subnet. ZooKeeper servers and nodes count up from theirs."""
 API_PORT, NODE_PORT, CLIENT_PORTS, RELAY_PORTS = 8474, 9092, 9100, 9100
-"""CLIENT_PORTS and RELAY_PORTS are the ports for node 0. The other nodes follow."""
+"""CLIENT_PORTS and RELAY_PORTS are the ports for the first node. The other nodes follow."""
 ALL_INTERFACES = "0.0.0.0"
 PYTHON = "python3"
 TOXIPROXY = "pytest_kcontroller.infra.toxiproxy"
@@ -70,6 +70,8 @@ class ContainerNetwork:
     bridge: Network
     image: str
     """The node image."""
+    nodes: Sequence[int]
+    """The ids of the initial nodes and of those that may join. Addresses and ports derive from a node's position here."""
     published: int
     """The number of nodes whose client link is published."""
     disks: Sequence[int]
@@ -90,6 +92,10 @@ class ContainerNetwork:
             **fields,
         )
 
+    def host_number(self, node: int) -> int:
+        """Returns the node's host number in the subnet."""
+        return NODES + self.nodes.index(node)
+
     def zookeeper_addresses(self, count: int) -> Sequence[NetworkAddress]:
         return [NetworkAddress(self.bridge.name, self.bridge.address(ZOOKEEPERS + number)) for number in range(count)]
 
@@ -106,7 +112,7 @@ class ContainerNetwork:
     async def start_proxies(self, seed: int) -> tuple[SupervisedContainer, str]:
         """Returns the proxy container and the URL of its API. Raises StartError."""
         choice, log = proxy_server_choice(), self.directory / "logs" / "toxiproxy.log"
-        ports = tuple(CLIENT_PORTS + node for node in range(self.published))
+        ports = tuple(CLIENT_PORTS + position for position in range(self.published))
         options = ("--host", ALL_INTERFACES, "--port", str(API_PORT), "--seed", str(seed))
         spec = self.spec(
             "proxies", PROXIES, port=API_PORT, more_ports=ports, command=(PYTHON, "-m", TOXIPROXY, *options)
@@ -137,14 +143,14 @@ class ContainerLinks(Links):
         """Reserves no ports, because each node has its own address."""
 
     def listen(self, node: int, plane: str = "control") -> str:
-        return f"{self._network.bridge.address(NODES + node)}:{NODE_PORT}"
+        return f"{self._network.bridge.address(self._network.host_number(node))}:{NODE_PORT}"
 
     def relay(self, node: int) -> str:
-        return f"{self._network.bridge.address(PEER_RELAYS)}:{RELAY_PORTS + node}"
+        return f"{self._network.bridge.address(PEER_RELAYS)}:{RELAY_PORTS + self._network.nodes.index(node)}"
 
     def _listen_at(self, link: Link, end: Address) -> str:
         _, target, plane = link
-        port = CLIENT_PORTS + int(target) if plane == "client" else 0
+        port = CLIENT_PORTS + self._network.nodes.index(int(target)) if plane == "client" else 0
         return f"{self._network.bridge.address(PROXIES)}:{port}"
 
     def _reached_at(self, link: Link, listening: Address) -> Address:

@@ -117,6 +117,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         return {
             "zk": links.connect_string(node),
             "id": node,
+            "rack": self._settings.rack_of(node) or "",
             "port": own.port,
             "peers": ",".join(f"{peer}={address}" for peer, address in peers.items()),
             **{f"peer:{peer}": address for peer, address in peers.items()},
