@@ -225,6 +225,7 @@ _ALTERNATIVES = {
     "log.dir": "set `log_dirs` of the cluster, the number of log directories, instead",
     "log.dirs": "set `log_dirs` of the cluster, the number of log directories, instead",
     "broker.id": "remove it: a node's id is its broker id",
+    "broker.rack": "set `racks` of the cluster instead",
     "zookeeper.connect": "remove it: a node is given the address of ZooKeeper when it starts",
     "auto.create.topics.enable": "remove it: nodes never create topics automatically",
 }

@@ -140,7 +140,10 @@ async def _check_zookeeper(cluster: RealCluster, watcher: Watcher) -> None:
 async def _emit_up(cluster: RealCluster, topics: list[Topic], emit: Emit) -> None:
     tree = await cluster.tree()
     brokers = sorted(tree.brokers.items())
-    nodes = [{"node": n, "address": str(b.address), "pid": cluster.process(n).pid} for n, b in brokers]
+    nodes = [
+        {"node": n, "address": str(b.address), "pid": cluster.process(n).pid, **({"rack": b.rack} if b.rack else {})}
+        for n, b in brokers
+    ]
     emit(
         "\n".join(_overview(cluster, tree, topics)),
         "up",
@@ -178,6 +181,7 @@ def _overview(cluster: RealCluster, tree: Tree, topics: list[Topic]) -> list[str
             f"node {node}",
             str(broker.address),
             f"pid {cluster.process(node).pid}",
+            *([f"rack {broker.rack}" if broker.rack else "no rack"] if cluster.racks else []),
             f"controller, epoch {tree.epoch}" if node == tree.controller else "",
         )
         for node, broker in sorted(tree.brokers.items())

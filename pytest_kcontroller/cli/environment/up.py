@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.errors import ExitCode, StartError, UsageError
-from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
+from pytest_kcontroller.infra.limits import MAX_SESSION_MS
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
+from pytest_kcontroller.model.topology import MAX_NODES, Topology, TopologyError, topology_of
 
 if TYPE_CHECKING:
     from pytest_kcontroller.cli.environment.live_cluster import Topic
@@ -24,7 +25,19 @@ _TOPIC = re.compile(r"([^:]*)(?::([0-9]{1,9})(?::([0-9]{1,9}))?)?")
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("--nodes", type=int, default=3, metavar="N", help="number of nodes (default: %(default)s)")
+    parser.add_argument(
+        "--nodes",
+        default="3",
+        metavar="N|ID,...",
+        help="number of nodes, or their ids; end a single id with a comma (default: %(default)s)",
+    )
+    parser.add_argument(
+        "--racks",
+        action="append",
+        default=[],
+        metavar="ID=RACK,...",
+        help="the nodes' racks; may be repeated (default: no racks)",
+    )
     parser.add_argument(
         "--log-dirs", type=int, default=1, metavar="N", help="log directories per node (default: %(default)s)"
     )
@@ -55,6 +68,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             "kcontroller up",
             "kcontroller up --nodes 5 --topic orders:6:3 --topic audit --session-timeout-ms 1000",
+            "kcontroller up --nodes 1001,1002,1003 --racks 1001=a,1002=b,1003=c",
         ],
         statuses="130 after Ctrl-C or SIGTERM, 2 invalid option, 6 the cluster did not start or ZooKeeper exited",
     )
@@ -68,15 +82,18 @@ def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.cluster.base import ClusterSettings
     from pytest_kcontroller.infra.zookeeper.source import check_zookeeper, image_of
 
-    limits = {"nodes": MAX_NODES, "log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
+    topology = _topology(args.nodes, args.racks)
+    limits = {"log_dirs": MAX_LOG_DIRS, "session_timeout_ms": MAX_SESSION_MS}
     for name, maximum in limits.items():
         if not 1 <= (value := getattr(args, name)) <= maximum:
             raise UsageError(f"must be 1 to {maximum}, not {value}", where=f"--{name.replace('_', '-')}")
-    topics = _topics(args.topic, args.nodes)
+    topics = _topics(args.topic, len(topology.ids))
     image = image_of(args.zookeeper, args.zookeeper_image, option="--zookeeper-image")
     check_zookeeper(image)
     settings = ClusterSettings(
-        nodes=args.nodes,
+        nodes=len(topology.ids),
+        ids=topology.ids,
+        racks=topology.racks,
         log_dirs=args.log_dirs,
         session_timeout_ms=args.session_timeout_ms,
         zookeeper_image=image,
@@ -102,6 +119,39 @@ def run(args: argparse.Namespace) -> int:
 def _print_stopping() -> None:
     with contextlib.suppress(OSError):  # stdout may be closed
         print("stopping ...", flush=True)
+
+
+def _topology(nodes: str, racks: Sequence[str]) -> Topology:
+    try:
+        return topology_of(_nodes(nodes), _racks(racks))
+    except TopologyError as error:
+        raise UsageError(error.what.removeprefix(f"{error.key}: "), where=f"--{error.key}", hint=error.hint) from None
+
+
+def _nodes(text: str) -> int | list[int]:
+    try:
+        if "," in text:
+            return [int(node) for node in text.strip().removesuffix(",").split(",")]
+        count = int(text)
+    except ValueError:
+        what = f"{text!r} is not a number of nodes or a list of ids"
+        raise UsageError(what, where="--nodes", hint="write 3, or 1001,1002,1003") from None
+    if not 1 <= count <= MAX_NODES:
+        hint = f"for one node with this id, add a comma: --nodes {count}," if count > 0 else ""
+        raise UsageError(f"must be 1 to {MAX_NODES}, not {count}", where="--nodes", hint=hint)
+    return count
+
+
+def _racks(texts: Sequence[str]) -> dict[str, str]:
+    racks: dict[str, str] = {}
+    for entry in (entry for text in texts for entry in text.split(",")):
+        node, equals, name = map(str.strip, entry.partition("="))
+        if not equals:
+            raise UsageError(f"{entry!r} is not ID=RACK", where="--racks", hint="write 0=a,1=a,2=b")
+        if node in racks:
+            raise UsageError(f"node {node} is repeated", where="--racks", hint="give each node one rack")
+        racks[node] = name
+    return racks
 
 
 def _topics(texts: Sequence[str], nodes: int) -> list[Topic]:

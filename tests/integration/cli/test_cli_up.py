@@ -176,6 +176,22 @@ def test_zookeeper_exit_gives_status_6(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("form", ["text", "json"])
+def test_reports_ids_and_racks(form: str, tmp_path: Path) -> None:
+    arguments = ("--nodes", "1001,1002", "--racks", "1001=a", "--topic", "orders:2:2")
+    with up(tmp_path, *arguments, *(["--json"] if form == "json" else [])) as cluster:
+        if form == "json":
+            event = json.loads(cluster.until(r'^{"event": "up".*').group())
+            jsonschema.validate(event, SCHEMA)
+            assert {node["node"]: node.get("rack") for node in event["nodes"]} == {1001: "a", 1002: None}
+        else:
+            cluster.until(r"^  node 1001 .* rack a")
+            cluster.until(r"^  node 1002 .* no rack")
+        cluster.process.send_signal(signal.SIGINT)
+        assert cluster.process.wait() == 130
+
+
+@pytest.mark.slow
 def test_keep_preserves_the_files(tmp_path: Path) -> None:
     kept = tmp_path / "kept"
     with up(tmp_path, "--nodes", "1", "--keep", str(kept)) as cluster:
@@ -210,6 +226,16 @@ def test_failed_start_shows_the_log_and_exits_6(tmp_path: Path) -> None:
     ("arguments", "message"),
     [
         (["--nodes", "0"], "--nodes: must be 1 to 200, not 0"),
+        (["--nodes", "1001"], "--nodes: must be 1 to 200, not 1001\n  -> for one node with this id, add a comma"),
+        (["--nodes", "1,,2"], "--nodes: '1,,2' is not a number of nodes or a list of ids"),
+        (["--nodes", "7,7"], "--nodes: the id 7 is repeated"),
+        (
+            ["--nodes", "7,", "--racks", "0=a"],
+            "--racks: '0' is not a node of the cluster\n  -> the keys are node ids: 7",
+        ),
+        (["--racks", "a,b,c"], "--racks: 'a' is not ID=RACK"),
+        (["--racks", "0=a", "--racks", "0=b"], "--racks: node 0 is repeated"),
+        (["--racks", "0="], "--racks: '' is not a valid rack name for node 0"),
         (["--log-dirs", "0"], "--log-dirs: must be 1 to 16, not 0"),
         (["--session-timeout-ms", "0"], "--session-timeout-ms: must be 1 to 60000, not 0"),
         (["--session-timeout-ms", "60001"], "--session-timeout-ms: must be 1 to 60000, not 60001"),

@@ -11,6 +11,7 @@ from pathlib import Path
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
+from tests.integration.cluster.topology_scenario import FAILOVER
 
 HERE = Path(__file__).parents[3]
 TESTS = """
@@ -139,13 +140,12 @@ def test_replay_uses_the_release_of_the_original_run(kafka_release: KafkaRelease
     assert [json.loads((one / "run.json").read_text())["versions"]["kafka"] for one in (run, again)] == ["2.8.2"] * 2
 
 
-def test_fixtures_work_with_kafka_brokers(kafka_release: KafkaReleases, tmp_path: Path) -> None:
-    kafka_release("3.9.1")  # skips the test if the release is unavailable
-    (tmp_path / "test_it.py").write_text(TESTS)
+def run_on_kafka(tests: str, tmp_path: Path) -> subprocess.CompletedProcess[str]:
+    (tmp_path / "test_it.py").write_text(tests, encoding="utf-8")
     excluded = [name for name in os.environ if name.startswith(("PYTEST_", "KC_")) and name != VARIABLE]
     outside = {name: value for name, value in os.environ.items() if name not in excluded} | {"PYTHONPATH": str(HERE)}
     command = [sys.executable, "-m", "pytest", "-c", os.devnull, "--rootdir", ".", "-p", "no:cacheprovider", "-ra"]
-    ran = subprocess.run(
+    return subprocess.run(
         [*command, "--kc-backend=kafka", "test_it.py"],
         cwd=tmp_path,
         env={**outside, RELEASE_VARIABLE: "3.9.1"},
@@ -153,6 +153,17 @@ def test_fixtures_work_with_kafka_brokers(kafka_release: KafkaReleases, tmp_path
         text=True,
         timeout=scaled(300),
     )
+
+
+def test_ids_and_racks(kafka_release: KafkaReleases, tmp_path: Path) -> None:
+    kafka_release("3.9.1")  # skips the test if the release is unavailable
+    ran = run_on_kafka(FAILOVER, tmp_path)
+    assert ran.returncode == 0 and "1 passed" in ran.stdout, ran.stdout + ran.stderr
+
+
+def test_fixtures_work_with_kafka_brokers(kafka_release: KafkaReleases, tmp_path: Path) -> None:
+    kafka_release("3.9.1")
+    ran = run_on_kafka(TESTS, tmp_path)
     assert "1 failed, 2 passed" in ran.stdout, ran.stdout + ran.stderr
     assert f"\n{RELEASE_VARIABLE}=3.9.1 pytest test_it.py::test_fails --kc-backend=kafka\n" in ran.stdout
     assert "Apache Kafka brokers do not support leader selectors" in ran.stdout
