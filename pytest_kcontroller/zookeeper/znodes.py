@@ -85,7 +85,8 @@ def broker_path(broker: int) -> str:
 
 def broker_of(name: str) -> int | None:
     """Returns the broker id that a child of /brokers/ids names, or None if the name is not a valid id."""
-    return int(name) if name.isascii() and name.isdigit() and len(name) < len(str(_MAX_INT32)) else None
+    is_number = name.isascii() and name.isdigit() and len(name) <= len(str(_MAX_INT32))
+    return int(name) if is_number and int(name) <= _MAX_INT32 else None
 
 
 def topic_path(topic: str) -> str:

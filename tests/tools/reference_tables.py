@@ -23,7 +23,8 @@ MAX_HELP = 160
 COMMANDS = ("up", "campaign run", "hunt", "replay", "shrink", "report", "run-selector", "node", "gc")
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "inspect"): [
-        (KCluster, "", "controller controller_epoch nodes describe bootstrap_servers zk zookeeper session_timeout_ms"),
+        (KCluster, "", "controller controller_epoch nodes racks"),
+        (KCluster, "", "describe bootstrap_servers zk zookeeper session_timeout_ms"),
         (KCluster, "", "metrics history directory"),
         (Net, "net.", "cut_off is_whole is_cut is_slow"),
     ],

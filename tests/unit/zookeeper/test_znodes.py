@@ -214,6 +214,10 @@ def test_broker_of_accepts_only_decimal_ids(name: str, broker: int | None) -> No
     assert broker_of(name) == broker
 
 
+def test_broker_of_accepts_ids_up_to_the_largest_int32() -> None:
+    assert (broker_of("2147483647"), broker_of("2147483648")) == (2147483647, None)
+
+
 @pytest.mark.parametrize(
     "data",
     [
