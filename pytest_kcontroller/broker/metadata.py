@@ -39,6 +39,8 @@ class MetadataCache:
         self.controller = NO_CONTROLLER
         self.controller_epoch = 0
         self.brokers: dict[int, Broker] = {}
+        self.seen_brokers: dict[int, Broker] = {}
+        """The latest entry of every broker that was ever live in an update."""
         self._topics: dict[str, dict[int, UpdateMetadataPartitionState]] = {}
         self._ids: dict[str, bytes] = {}
         self._names: dict[bytes, str] = {}
@@ -84,6 +86,7 @@ class MetadataCache:
         self.controller, self.controller_epoch = request.controller_id, request.controller_epoch
         brokers = (_live_broker(broker) for broker in request.live_brokers)
         self.brokers = {broker.id: broker for broker in brokers if broker is not None}
+        self.seen_brokers |= self.brokers
         if request.topic_states:
             self._begin(request.controller_epoch, request.broker_epoch)
         for topic in request.topic_states:

@@ -6,7 +6,7 @@ The event handlers are in `events`. Source: kafka.controller.KafkaController (3.
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from typing import Any, Literal
 
@@ -62,15 +62,17 @@ class Controller:
         *,
         channels: ChannelFactory | None = None,
         plugin_limit_s: float = LIMIT_S,
+        seen_brokers: Callable[[], Iterable[Broker]] = tuple,
     ) -> None:
         """`config` uses Kafka's setting names. `link(broker)` returns the broker's proxy address, if it has one.
 
-        `channels` creates the channels to the brokers; by default they use the runtime's transport.
+        `channels` creates the channels to the brokers; by default they use the runtime's transport. `seen_brokers()`
+        returns the brokers that this node has ever seen, from which a new term learns the racks of dead brokers.
         """
         self._runtime, self._node, self._link = runtime, node, link
         self._make_channels: ChannelFactory = channels or self._connect
         self._timeout_us = CONTROLLER_SOCKET_TIMEOUT_MS.of(config) * 1000
-        self._config = config
+        self._config, self._seen_brokers = config, seen_brokers
         self._elections = Elections(selectors, defaults, runtime.record, limit_s=plugin_limit_s)
         self._metrics = Metrics()
         self._events = EventQueue(runtime.clock, self._metrics.waited)
@@ -233,6 +235,7 @@ class Controller:
         )
         channels = self._make_channels(self._on_response)
         self._term = Term(self._runtime, self._node, elected, store, self._elections, channels, self.put, self._config)
+        self._term.context.racks.update((broker.id, broker.rack) for broker in self._seen_brokers())
         try:
             await fail_over(self._term)
         except Exception as error:

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import islice
@@ -25,7 +26,7 @@ class AssignableBroker:
     replicas: int = 0
     """The number of replicas of all topics that are already assigned to the broker."""
     leaders: int = 0
-    """The number of partitions that the broker currently leads."""
+    """The number of partitions that the broker leads. A new partition without a state counts for its first replica."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,6 +42,27 @@ class AssignmentRequest:
     first_partition: int = 0
     topic: str = ""
     """The name of the topic that is created or extended."""
+
+
+class Load:
+    """Counts the replicas and leaders of each broker."""
+
+    def __init__(self) -> None:
+        self._replicas, self._leaders = Counter[int](), Counter[int]()
+
+    def add(self, partitions: Iterable[tuple[Sequence[int], int | None]]) -> None:
+        """Counts partitions, given as (replicas, leader). The leader is None for a partition without a state."""
+        hosts: list[int] = []
+        leaders: list[int] = []
+        for replicas, leader in partitions:
+            hosts += replicas
+            leaders += replicas[:1] if leader is None else (leader,)
+        self._replicas.update(hosts)
+        self._leaders.update(leaders)
+
+    def broker(self, broker: int, rack: str | None) -> AssignableBroker:
+        """Returns a broker with its counts."""
+        return AssignableBroker(broker, rack, self._replicas[broker], self._leaders[broker])
 
 
 def rejection_reason(answer: object, request: AssignmentRequest) -> str | None:

@@ -66,7 +66,9 @@ def check_replicas(assignment: Replicas) -> None:
         )
 
 
-def add_partitions_request(existing: Replicas, total: int, brokers: Sequence[AssignableBroker]) -> AssignmentRequest:
+def add_partitions_request(
+    existing: Replicas, total: int, brokers: Sequence[AssignableBroker], topic: str = ""
+) -> AssignmentRequest:
     """Returns the assignment request that grows a topic to `total` partitions. Raises AssignmentError.
 
     New partitions get the replication factor of partition 0, and placement continues from that partition's first
@@ -80,6 +82,7 @@ def add_partitions_request(existing: Replicas, total: int, brokers: Sequence[Ass
         replication_factor=len(first),
         start_index=start,
         first_partition=len(existing),
+        topic=topic,
     )
 
 

@@ -12,9 +12,20 @@ from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 
 
+class Recommended(tuple[str, ...]):
+    """`reasons` that are not enforced. Kafka's own selectors use it, since a campaign may misuse one on purpose."""
+
+    __slots__ = ()
+
+
+def _reasons_attribute(selector: object) -> object:
+    """Reads the class attribute only: an instance may use the name `reasons` for something else."""
+    return getattr(selector if isinstance(selector, type) else type(selector), "reasons", None)
+
+
 def declared_reasons(selector: object) -> tuple[ElectionReason, ...] | None:
     """Returns the `reasons` of a selector or selector class, or None if it declares none. Raises UsageError."""
-    declared = getattr(selector, "reasons", None)
+    declared = _reasons_attribute(selector)
     if declared is None:
         return None
     subject = f"the leader selector {safe_repr(getattr(selector, 'name', selector))}"
@@ -30,9 +41,9 @@ def declared_reasons(selector: object) -> tuple[ElectionReason, ...] | None:
 
 
 def check_reason(selector: object, reason: ElectionReason, *, where: str = "") -> None:
-    """Raises UsageError if the selector declares its reasons and `reason` is not one of them."""
+    """Raises UsageError if the selector declares reasons, not just `Recommended` ones, and `reason` is not one."""
     declared = declared_reasons(selector)
-    if declared is not None and reason not in declared:
+    if declared is not None and reason not in declared and not isinstance(_reasons_attribute(selector), Recommended):
         raise UsageError(
             f"the leader selector {safe_repr(getattr(selector, 'name', selector))} does not serve the reason {reason}",
             where=where,

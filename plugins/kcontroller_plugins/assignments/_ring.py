@@ -1,4 +1,4 @@
-"""Kafka's round-robin broker arithmetic, shared by both built-in strategies."""
+"""Kafka's round-robin broker arithmetic, shared by `striped` and `rack-aware`."""
 
 from __future__ import annotations
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class ControlledShutdownSelector:
@@ -15,6 +16,7 @@ class ControlledShutdownSelector:
     """
 
     name = "controlled-shutdown"
+    reasons = Recommended(["controlled_shutdown"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         brokers, isr = partition.brokers, partition.isr

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class ControlledShutdownSelector080:
@@ -14,6 +15,7 @@ class ControlledShutdownSelector080:
     """
 
     name = "controlled-shutdown@0.8.0"
+    reasons = Recommended(["controlled_shutdown"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         brokers = partition.brokers

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class OfflineSelector:
@@ -14,6 +15,7 @@ class OfflineSelector:
     """
 
     name = "offline"
+    reasons = Recommended(["offline"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         live = tuple(r for r in partition.assignment.replicas if partition.brokers.live(r))

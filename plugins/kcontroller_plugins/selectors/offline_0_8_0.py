@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class OfflineSelector080:
@@ -15,6 +16,7 @@ class OfflineSelector080:
     """
 
     name = "offline@0.8.0"
+    reasons = Recommended(["offline"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         live = tuple(r for r in partition.assignment.replicas if partition.brokers.live(r))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class PreferredSelector:
@@ -14,6 +15,7 @@ class PreferredSelector:
     """
 
     name = "preferred"
+    reasons = Recommended(["preferred"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         replicas = partition.assignment.replicas

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class ReassignedSelector:
@@ -13,6 +14,7 @@ class ReassignedSelector:
     """
 
     name = "reassigned"
+    reasons = Recommended(["reassigned"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         for replica in (targets := partition.assignment.target):

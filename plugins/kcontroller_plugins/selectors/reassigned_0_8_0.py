@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pytest_kcontroller.hookspecs import LeaderSelector, hookimpl
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.selection import Recommended
 
 
 class ReassignedSelector080:
@@ -14,6 +15,7 @@ class ReassignedSelector080:
     """
 
     name = "reassigned@0.8.0"
+    reasons = Recommended(["reassigned"])
 
     def select(self, partition: PartitionView, reason: ElectionReason) -> LeaderChoice | None:
         targets = partition.assignment.target

@@ -10,7 +10,7 @@ from typing import Any
 from pytest_kcontroller.broker.clients.errors import NoSessionError
 from pytest_kcontroller.broker.metadata import NO_CONTROLLER
 from pytest_kcontroller.broker.state import BrokerState
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, Load
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import BrokerAnsweredClient
 from pytest_kcontroller.runtime.timeouts import within
@@ -64,11 +64,20 @@ class ClientContext:
             raise NoSessionError
         return self.store
 
-    def assignable(self) -> tuple[AssignableBroker, ...]:
+    def load(self) -> Load:
+        """Returns the brokers' load according to the metadata cache.
+
+        A handler calls it once per request and adds the partitions that it creates, since the cache gets them later.
+        """
+        load = Load()
+        load.add((p.replicas, p.leader) for topic in self.state.metadata.topics.values() for p in topic.values())
+        return load
+
+    def assignable(self, load: Load) -> tuple[AssignableBroker, ...]:
         """Returns the live brokers, sorted by id. Drops all racks if some brokers have none (Kafka's Safe mode)."""
         brokers = [broker for _, broker in sorted(self.state.metadata.brokers.items())]
         racks = all(broker.rack is not None for broker in brokers)
-        return tuple(AssignableBroker(broker.id, broker.rack if racks else None) for broker in brokers)
+        return tuple(load.broker(broker.id, broker.rack if racks else None) for broker in brokers)
 
     def brokers(self) -> list[Broker]:
         """Returns the live brokers, sorted by id, with the addresses for clients."""

@@ -13,7 +13,7 @@ from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.create_topics import MAX_PARTITIONS
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change
-from pytest_kcontroller.model.assignment import AssignmentError
+from pytest_kcontroller.model.assignment import AssignmentError, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
 from pytest_kcontroller.model.new_partitions import add_partitions_request, check_added_replicas
 from pytest_kcontroller.model.text import safe_repr
@@ -41,6 +41,7 @@ async def handle(context: ClientContext, request: CreatePartitionsRequest) -> Cr
     counts = Counter(topic.name for topic in request.topics)
     results: dict[str, RejectedError | None] = {}
     added: list[TopicPartition] = []
+    load = context.load()
     for topic in request.topics:
         if topic.name in results:
             continue
@@ -49,8 +50,9 @@ async def handle(context: ClientContext, request: CreatePartitionsRequest) -> Cr
                 raise RejectedError(ErrorCode.NOT_CONTROLLER)
             if counts[topic.name] > 1:
                 raise RejectedError(ErrorCode.INVALID_REQUEST, "Duplicate topic in request.")
-            numbers = await _add(context, topic, write=not request.validate_only)
-            added += [TopicPartition(topic.name, number) for number in numbers]
+            new = await _add(context, topic, load, write=not request.validate_only)
+            load.add((replicas, None) for replicas in new.values())
+            added += [TopicPartition(topic.name, number) for number in new]
             results[topic.name] = None
         except AssignmentError as error:
             results[topic.name] = RejectedError.of(error)
@@ -75,7 +77,7 @@ async def handle(context: ClientContext, request: CreatePartitionsRequest) -> Cr
     )
 
 
-async def _add(context: ClientContext, requested: CreatePartitionsTopic, *, write: bool) -> Replicas:
+async def _add(context: ClientContext, requested: CreatePartitionsTopic, load: Load, *, write: bool) -> Replicas:
     """Validates the new partitions, writes them if `write`, and returns them. Raises RejectedError and AssignmentError."""
     if not is_topic_name(requested.name):
         raise RejectedError(
@@ -90,7 +92,7 @@ async def _add(context: ClientContext, requested: CreatePartitionsTopic, *, writ
         topic = _read(requested.name, znode)
         if added and all(number in topic.partitions for number in added):
             return b"" if znode is None else znode.data  # the write succeeded and only its response was lost
-        added = _assign(context, requested, topic)
+        added = _assign(context, requested, topic, load)
         new = {number: Assignment(replicas) for number, replicas in added.items()}
         return encode_topic(replace(topic, partitions=topic.partitions | new))
 
@@ -116,7 +118,7 @@ def _read(name: str, znode: Node | None) -> TopicState:
     return topic
 
 
-def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState) -> Replicas:
+def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: TopicState, load: Load) -> Replicas:
     """Returns the replicas of the new partitions. Raises RejectedError and AssignmentError."""
     existing = {number: each.replicas for number, each in topic.partitions.items()}
     extra = requested.count - len(existing)
@@ -129,9 +131,10 @@ def _assign(context: ClientContext, requested: CreatePartitionsTopic, topic: Top
         raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"Topic already has {len(existing)} partitions.")
     if requested.count > MAX_PARTITIONS:
         raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"{requested.count} partitions do not fit into a znode")
-    brokers = context.assignable()
+    brokers = context.assignable(load)
     if requested.assignments is None:
-        return dict(context.assign(requested.name, add_partitions_request(existing, requested.count, brokers)))
+        request = add_partitions_request(existing, requested.count, brokers, requested.name)
+        return dict(context.assign(requested.name, request))
     ids = [broker.id for broker in brokers]
     chosen = [tuple(each.broker_ids) for each in requested.assignments]
     if unknown := sorted({broker for replicas in chosen for broker in replicas if broker not in ids}):

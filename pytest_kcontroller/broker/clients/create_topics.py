@@ -15,7 +15,7 @@ from pytest_kcontroller.broker.clients.configs import check_topic_config, topic_
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, create
-from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest
+from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, Load
 from pytest_kcontroller.model.cluster import Assignment, TopicPartition, TopicState
 from pytest_kcontroller.model.kafka_config import DEFAULT_REPLICATION_FACTOR, NUM_PARTITIONS
 from pytest_kcontroller.model.new_partitions import (
@@ -56,14 +56,16 @@ async def handle(context: ClientContext, request: CreateTopicsRequest) -> Create
         return _response([_failure(name, RejectedError(ErrorCode.NOT_CONTROLLER)) for name in requested])
     created: dict[str, _Plan] = {}
     results: dict[str, CreatableTopicResult] = {}
+    load = context.load()
     for name, topic in requested.items():
         try:
             if counts[name] > 1:
                 raise RejectedError(ErrorCode.INVALID_REQUEST, "Found multiple entries for this topic.")
-            plan = await _plan(context, topic)
+            plan = await _plan(context, topic, load)
             if not request.validate_only:
                 await _write(context.session_store(), plan)
                 created[name] = plan
+            load.add((each.replicas, None) for each in plan.topic.partitions.values())
             results[name] = _success(context, plan, with_id=not request.validate_only)
         except AssignmentError as error:
             results[name] = _failure(name, RejectedError.of(error))
@@ -78,7 +80,7 @@ async def handle(context: ClientContext, request: CreateTopicsRequest) -> Create
     return _response([results[name] for name in requested])
 
 
-async def _plan(context: ClientContext, requested: CreatableTopic) -> _Plan:
+async def _plan(context: ClientContext, requested: CreatableTopic, load: Load) -> _Plan:
     """Validates a topic in Kafka's order and assigns its replicas. Raises RejectedError and AssignmentError."""
     name = requested.name
     if name in context.state.metadata.topics:
@@ -87,7 +89,7 @@ async def _plan(context: ClientContext, requested: CreatableTopic) -> _Plan:
         raise RejectedError(
             ErrorCode.INVALID_CONFIG, f"Null value not supported for topic configs: {', '.join(map(safe_repr, nulls))}"
         )
-    assignment = _assign(context, requested)
+    assignment = _assign(context, requested, load)
     store = context.session_store()
     existing, marked = await store.children(TOPICS), await store.children(DELETE_TOPICS)
     check_new_topic(name, existing.names if existing else (), marked.names if marked else ())
@@ -98,7 +100,7 @@ async def _plan(context: ClientContext, requested: CreatableTopic) -> _Plan:
     return _Plan(TopicState(name=name, topic_id=_new_id(context), partitions=partitions), config)
 
 
-def _assign(context: ClientContext, requested: CreatableTopic) -> dict[int, tuple[int, ...]]:
+def _assign(context: ClientContext, requested: CreatableTopic, load: Load) -> dict[int, tuple[int, ...]]:
     partitions, replicas = requested.num_partitions, requested.replication_factor
     if requested.assignments:
         if (partitions, replicas) != (USE_DEFAULT, USE_DEFAULT):
@@ -112,7 +114,9 @@ def _assign(context: ClientContext, requested: CreatableTopic) -> dict[int, tupl
     replicas = DEFAULT_REPLICATION_FACTOR.of(context.config) if replicas == USE_DEFAULT else replicas
     if partitions > MAX_PARTITIONS:
         raise RejectedError(ErrorCode.INVALID_PARTITIONS, f"{partitions} partitions do not fit into a znode")
-    request = AssignmentRequest(brokers=context.assignable(), partitions=partitions, replication_factor=replicas)
+    request = AssignmentRequest(
+        brokers=context.assignable(load), partitions=partitions, replication_factor=replicas, topic=requested.name
+    )
     return dict(context.assign(requested.name, request))
 
 

@@ -22,19 +22,25 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 def run(args: argparse.Namespace) -> int:
     from pytest_kcontroller.model.election import ElectionReason
+    from pytest_kcontroller.model.selection import declared_reasons
     from pytest_kcontroller.plugin.manager import load_plugins
 
-    reasons = {reason.value.replace("_", "-"): reason.value for reason in ElectionReason}
+    selectors = load_plugins(args.plugin).selectors
+    defaults = {reason.value.replace("_", "-"): reason.value for reason in ElectionReason}
+    served = {name: [r.value for r in declared_reasons(selectors.get(name)) or ()] for name in selectors.names}
     entries = listing.plugin_entries(
-        load_plugins(args.plugin).selectors,
-        lambda name, choice: f"[cluster]\nselectors = {{ {reasons.get(name, 'offline')} = {choice} }}\n",
+        selectors,
+        lambda name, choice: f"[cluster]\nselectors = {{ {next(iter(served[name]), 'offline')} = {choice} }}\n",
     )
-    footer = FOOTER.format(reasons=", ".join(reasons.values()))
-    return listing.show("selectors", [_with_default(entry, reasons) for entry in entries], args, footer=footer)
+    entries = [_with_reasons(entry, served[entry.name], defaults.get(entry.name)) for entry in entries]
+    return listing.show("selectors", entries, args, footer=FOOTER.format(reasons=", ".join(defaults.values())))
 
 
-def _with_default(entry: Entry, reasons: dict[str, str]) -> Entry:
-    """Adds the election reason for which a built-in selector is the default."""
-    reason = reasons.get(entry.name)
-    facts = entry.facts if reason is None else (("default for", f"the reason {reason}"), *entry.facts)
-    return replace(entry, facts=facts, data={**entry.data, "default_of": reason})
+def _with_reasons(entry: Entry, served: list[str], default_of: str | None) -> Entry:
+    """Adds the election reasons that a selector declares, and the one for which it is the default."""
+    facts = entry.facts
+    if default_of is not None:
+        facts = (("default for", f"the reason {default_of}"), *facts)
+    elif served:
+        facts = (("reasons", ", ".join(served)), *facts)
+    return replace(entry, facts=facts, data={**entry.data, "default_of": default_of, "reasons": served or None})

@@ -7,9 +7,10 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, rejection_reason
+from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, Load, rejection_reason
 from pytest_kcontroller.model.cluster import Assignment, TopicState
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
@@ -110,6 +111,13 @@ async def read_topic(session: ZkSession, name: str) -> tuple[TopicState, int]:
     return decode_topic(name, node.data), node.stat.version
 
 
+def loaded_brokers(tree: Tree) -> tuple[AssignableBroker, ...]:
+    """Returns the registered brokers, sorted by id, with their replica and leader counts."""
+    load = Load()
+    load.add((p.assignment.replicas, None if p.state is None else p.state.leader) for p in tree.partitions.values())
+    return tuple(load.broker(broker.id, broker.rack) for _, broker in sorted(tree.brokers.items()))
+
+
 def added_partitions_request(
     topic: TopicState, brokers: tuple[AssignableBroker, ...], partitions: int
 ) -> AssignmentRequest:
@@ -129,6 +137,7 @@ def added_partitions_request(
         replication_factor=len(first),
         start_index=index,
         first_partition=len(topic.partitions),
+        topic=topic.name,
     )
 
 

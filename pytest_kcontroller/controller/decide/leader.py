@@ -132,8 +132,9 @@ class Elections:
             self._select_remaining(batch, self._defaults[reason], selections)
         for state, selection in zip(states.values(), selections, strict=True):
             _count(counts, state, selection)
+        table = context.table({})
         return [
-            (tp, None if selection.choice is None else _elected(context, tp, state, selection.choice, reason))
+            (tp, None if selection.choice is None else _elected(context, tp, state, selection.choice, reason, table))
             for (tp, state), selection in zip(states.items(), selections, strict=True)
         ]
 
@@ -159,11 +160,21 @@ class Elections:
     def _select_remaining(self, batch: _ElectionBatch, selector: LeaderSelector, selections: list[_Selection]) -> None:
         """Appends the missing results in partition order. No other side effects: it may run in an abandoned thread."""
         counts = dict(batch.counts)
-        table = batch.context.table(counts)
+        context, reason, unclean = batch.context, batch.reason, batch.unclean
+        table, assignments = context.table(counts), context.assignments
         for index, (tp, state) in enumerate(batch.states.items()):
             if index == len(selections):
-                view = _view(batch, tp, state, table)
-                selections.append(self._select(view, batch.reason, selector))
+                view = partition_view(
+                    tp,
+                    assignments[tp],
+                    state,
+                    context.table_of(tp, table),
+                    reason,
+                    controller_epoch=context.epoch,
+                    unclean_allowed=tp in unclean,
+                    previous_leader=context.previous_leaders.get(tp, NO_LEADER),
+                )
+                selections.append(self._select(view, reason, selector))
             _count(counts, state, selections[index])
 
     def _select(self, view: PartitionView, reason: ElectionReason, selector: LeaderSelector) -> _Selection:
@@ -185,22 +196,13 @@ def _count(counts: dict[int, int], state: LeaderAndIsr, selection: _Selection) -
         counts[choice.leader] = counts.get(choice.leader, 0) + 1
 
 
-def _view(batch: _ElectionBatch, tp: TopicPartition, state: LeaderAndIsr, table: BrokerTable) -> PartitionView:
-    context = batch.context
-    return partition_view(
-        tp,
-        context.assignments[tp],
-        state,
-        context.table_of(tp, table),
-        batch.reason,
-        controller_epoch=context.epoch,
-        unclean_allowed=tp in batch.unclean,
-        previous_leader=context.previous_leaders.get(tp, NO_LEADER),
-    )
-
-
 def _elected(
-    context: Context, tp: TopicPartition, state: LeaderAndIsr, choice: LeaderChoice, reason: ElectionReason
+    context: Context,
+    tp: TopicPartition,
+    state: LeaderAndIsr,
+    choice: LeaderChoice,
+    reason: ElectionReason,
+    table: BrokerTable,
 ) -> Elected:
     elected = make_state(
         leader=choice.leader,
@@ -210,4 +212,4 @@ def _elected(
         partition_epoch=state.partition_epoch,
         recovering=state.recovering or choice.leader not in state.isr,
     )
-    return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], context.table({}), reason))
+    return Elected(elected, choice.recipients or default_recipients(context.assignments[tp], table, reason))

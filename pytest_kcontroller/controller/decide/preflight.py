@@ -63,4 +63,5 @@ def _view(reason: ElectionReason) -> PartitionView:
         controller_epoch=1,
         unclean_allowed=False,
         brokers=BrokerTable(brokers, {leader: 1}),
+        previous_leader=leader,
     )

@@ -167,6 +167,15 @@ def test_builtin_selector_lists_its_default_reason(capsys: pytest.CaptureFixture
     assert defaults["noop"] is None
 
 
+def test_selector_example_names_its_reason(capsys: pytest.CaptureFixture[str]) -> None:
+    listed = entries(capsys, "selectors")
+    for name in ("preferred@0.8.0", "reassigned@0.8.0", "controlled-shutdown@0.8.0", "controlled-shutdown@0.8.2"):
+        reason = name.partition("@")[0].replace("-", "_")
+        assert f'{{ {reason} = "{name}" }}' in listed[name]["example"]
+        assert listed[name]["reasons"] == [reason]
+    assert listed["noop"]["reasons"] is None
+
+
 def test_user_plugin_is_listed_with_its_options(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -100,7 +100,7 @@ def test_no_iteration_handles_two_chunks(big: ControllerBox, monkeypatch: pytest
     for name in ("_make_leader_and_isr", "_make_update_metadata"):
         counter.watch(batch, name)
     counter.watch(replicas, "recipients_of_removal")
-    counter.watch(leader, "_view")
+    counter.watch(leader, "partition_view")
     big.expire_session()
     big.shut_down(1)
     big.remove_broker(2)
