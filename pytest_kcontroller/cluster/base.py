@@ -17,6 +17,7 @@ from pytest_kcontroller.cluster.admin.topics import (
     check_added,
     check_topic,
     extend_topic,
+    loaded_brokers,
     read_topic,
     write_topic,
 )
@@ -294,7 +295,10 @@ class BaseCluster(Cluster):
         bad_answer = None
         if assignment is None:
             request = AssignmentRequest(
-                brokers=await self._registered_brokers(), partitions=partitions, replication_factor=replication_factor
+                brokers=await self._registered_brokers(),
+                partitions=partitions,
+                replication_factor=replication_factor,
+                topic=name,
             )
             assignment, bad_answer = self._assign(name, request)
         create = partial(write_topic, name=name, assignment=assignment, draw=self._randrange, topic_id=topic_id)
@@ -335,8 +339,7 @@ class BaseCluster(Cluster):
             client.close()
 
     async def _registered_brokers(self) -> tuple[AssignableBroker, ...]:
-        tree = await self.tree()
-        return tuple(AssignableBroker(broker.id, broker.rack) for _, broker in sorted(tree.brokers.items()))
+        return loaded_brokers(await self.tree())
 
     def _assign(
         self, topic: str, request: AssignmentRequest

@@ -85,6 +85,7 @@ class Node:
             plugins.selectors_for({}),
             lambda broker: self._link(broker, CONTROL_PLANE),
             plugin_limit_s=settings.plugin_limit_s,
+            seen_brokers=self._broker.state.metadata.seen_brokers.values,
         )
         self._preflight_selectors = plugins.selectors_for(settings.selectors)
         self._clients = self._broker.clients = self._client_context(plugins)

@@ -32,6 +32,7 @@ from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.selection import check_reason
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
@@ -42,6 +43,11 @@ from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
 
 BUILTIN_PACKAGE = "kcontroller_plugins"
+EXAMPLE_PLUGINS = tuple(
+    f"{BUILTIN_PACKAGE}.{module}"
+    for module in ("selectors.least_loaded", "selectors.same_rack", "assignments.capacity_weighted")
+)
+"""The built-in examples. Another plugin may use the same name, and then replaces the example."""
 
 PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
 """Extra import paths for plugins in a child process, so that it finds the same modules as its parent."""
@@ -72,7 +78,9 @@ class Offers(Generic[T]):
         name = getattr(offer, "name", None)
         if not isinstance(name, str) or not name:
             raise UsageError(f"the plugin {plugin} offers a {self.kind} without a name: {offer!r}")
-        if name in self._offers:
+        if name in self._offers and plugin in EXAMPLE_PLUGINS:
+            return
+        if name in self._offers and self._plugins[name] not in EXAMPLE_PLUGINS:
             raise UsageError(
                 f"two plugins offer the {self.kind} {name!r}: {self._plugins[name]} and {plugin}",
                 hint="load only one of them, or rename one",
@@ -122,16 +130,16 @@ class Plugins:
     def selectors_for(self, choices: Mapping[str, Choice], *, where: str = "") -> dict[ElectionReason, LeaderSelector]:
         """Returns a selector for every election reason. Reasons that `choices` omits get their built-in selector."""
         known = tuple(reason.value for reason in ElectionReason)
-        for reason in choices:
-            if reason not in known:
-                raise UsageError(f"unknown election reason {reason!r}", where=where, hint=nearest(reason, known))
-        return {
-            reason: self.selectors.make(
-                choices.get(reason.value, reason.value.replace("_", "-")),
-                where=f"{where or 'selectors'}.{reason.value}",
-            )
-            for reason in ElectionReason
-        }
+        for name in choices:
+            if name not in known:
+                raise UsageError(f"unknown election reason {name!r}", where=where, hint=nearest(name, known))
+        selectors: dict[ElectionReason, LeaderSelector] = {}
+        for reason in ElectionReason:
+            choice = choices.get(reason.value, reason.value.replace("_", "-"))
+            key = f"{where or 'selectors'}.{reason.value}"
+            selectors[reason] = self.selectors.make(choice, where=key)
+            check_reason(selectors[reason], reason, where=key)
+        return selectors
 
     def assigner(self, choice: Choice, draw: Callable[[int], int], *, limit_s: float, where: str = "") -> Assigner:
         """Returns an Assigner for the strategy that `choice` names. `limit_s` is wall-clock time. Raises UsageError."""

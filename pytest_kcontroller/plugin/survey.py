@@ -7,7 +7,7 @@ from dataclasses import dataclass, replace
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.failures import INTERRUPTS, format_exception
-from pytest_kcontroller.plugin.manager import Plugins, Source, new_manager, register, sources
+from pytest_kcontroller.plugin.manager import EXAMPLE_PLUGINS, Plugins, Source, new_manager, register, sources
 
 Offered = Callable[[Plugins], Sequence[tuple[str, str]]]
 """Returns further (kind, name) pairs that the plugins register. Raises UsageError for an invalid entry."""
@@ -60,5 +60,6 @@ def _mark_duplicates(found: list[FoundPlugin]) -> list[FoundPlugin]:
             result.append(replace(plugin, problem=problem))
         else:
             result.append(plugin)
-        owner.update((offer, plugin.name) for offer in plugin.offers if offer not in owner)
+        if plugin.name not in EXAMPLE_PLUGINS:
+            owner.update((offer, plugin.name) for offer in plugin.offers if offer not in owner)
     return result
