@@ -144,7 +144,7 @@ class Context:
 
     def table_of(self, tp: TopicPartition, table: BrokerTable) -> BrokerTable:
         """Returns `table` without the brokers whose replica of `tp` is in a failed log directory."""
-        if not (failed := self._brokers_with_failed(tp)):
+        if not self._failed_disks or not (failed := self._brokers_with_failed(tp)):
             return table
         views = {broker: view for broker, view in table.brokers.items() if broker not in failed}
         return BrokerTable(MappingProxyType(views), table.leader_counts, table.racks)

@@ -74,7 +74,7 @@ class BrokerTable:
     def live(self, broker: int) -> bool:
         """Returns whether the broker is registered and not shutting down (Kafka: the replica is online)."""
         view = self.brokers.get(broker)
-        return view is not None and view.live
+        return view is not None and not view.shutting_down
 
     def registered(self, broker: int) -> bool:
         """Returns whether the broker is in `/brokers/ids`, even if it is shutting down."""

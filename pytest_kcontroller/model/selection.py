@@ -67,7 +67,7 @@ def partition_view(
     For `reassigned`, the assignment consists of the target replicas only. Only an `offline` election can be unclean,
     and only if no ISR member is live. `previous_leader` is used if the state has no leader.
     """
-    if assignment.reassigning and reason is ElectionReason.REASSIGNED:
+    if (assignment.adding or assignment.removing) and reason is ElectionReason.REASSIGNED:
         assignment = Assignment(assignment.target)
     if unclean_allowed:
         unclean_allowed = reason is ElectionReason.OFFLINE and not any(map(brokers.live, state.isr))
