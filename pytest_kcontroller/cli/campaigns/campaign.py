@@ -1,4 +1,4 @@
-"""`kcontroller campaign run`: runs campaign files once per seed. The verb `plan` is in plan.py."""
+"""`kcontroller campaign run`: runs campaign files once per seed. The other verbs have their own modules."""
 
 from __future__ import annotations
 
@@ -13,13 +13,14 @@ from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import plan
 from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.model.text import int_or_none
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import RunSpec
 
-HELP = "run campaign files (run), or show the schedule of a seed (plan)"
+HELP = "run campaigns (run), show the schedule of a seed (plan), or write a file (new)"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -27,7 +28,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "run campaign files once per seed; the worst verdict sets the exit status"
     parser = verbs.add_parser("run", help=text, description=text)
     add = parser.add_argument
-    add("files", nargs="+", type=Path, metavar="FILE", help="campaign files (TOML)")
+    add("files", nargs="+", type=Path, metavar="FILE", help="campaign files (TOML) or builtin:NAME")
     text = f"how to run the cluster ({backends.HELP}; default: %(default)s)"
     add("--backend", choices=backends.NAMES, default=backends.DEFAULT, help=text)
     add("--seeds", metavar="A..B", help='seeds to run: "1..50", "3" or "1,4,7" (default: the seeds in the file)')
@@ -49,23 +50,26 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller campaign run chaos/campaigns/smoke.toml",
-            "kcontroller campaign run chaos/campaigns/smoke.toml chaos/campaigns/zombie.toml --backend sim --jobs 2",
-            "kcontroller campaign run chaos/campaigns/smoke.toml --backend sim --seeds 1..100",
-            "kcontroller campaign run chaos/campaigns/smoke.toml --seeds 1..80 --shard 2/8  # one of eight CI jobs",
-            "kcontroller campaign run chaos/campaigns/explore.toml --backend sim --jobs 2 --fail-fast -v",
-            "kcontroller campaign run chaos/campaigns/zombie.toml --mutant KAFKA-6082  # a known bug: status 1",
+            "kcontroller campaign run builtin:smoke",
+            "kcontroller campaign run builtin:smoke builtin:zombie --backend sim --jobs 2",
+            "kcontroller campaign run builtin:smoke --backend sim --seeds 1..100",
+            "kcontroller campaign run builtin:smoke --seeds 1..80 --shard 2/8  # one of eight CI jobs",
+            "kcontroller campaign run builtin:explore --backend sim --jobs 2 --fail-fast -v",
+            "kcontroller campaign run builtin:zombie --mutant KAFKA-6082  # a known bug: status 1",
         ],
         statuses="0 held (an [[expected]] failure counts as held), 1 violated, 2 invalid file or option (checked\n"
         "first), 4 unknown (too little was tested, or the run could not be evaluated), 5 nothing ran,\n"
         "6 environment (a process did not start, or a fault was not applied, observed or healed), 130 Ctrl-C",
     )
     plan.add_arguments(verbs)
+    new.add_arguments(verbs)
 
 
 def run(args: argparse.Namespace) -> int:
     if args.verb == "plan":
         return plan.run(args)
+    if args.verb == "new":
+        return new.run(args)
     from kcontroller_chaos.search.describe import run_command
     from pytest_kcontroller.cli.campaigns.batch import Batch
 

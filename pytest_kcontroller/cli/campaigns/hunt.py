@@ -24,7 +24,7 @@ MAX_REASONS = 5
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
-    add("file", type=Path, metavar="FILE", help="a campaign file (TOML)")
+    add("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
     add("--from-seed", type=int, default=1, metavar="N", help="first seed to run (default: %(default)s)")
     add("--max-seconds", type=float, default=60.0, metavar="S", help="stop after S seconds (default: %(default)g)")
     add("--max-runs", type=int, metavar="N", help="stop after N runs")
@@ -34,9 +34,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller hunt chaos/campaigns/explore.toml",
-            "kcontroller hunt chaos/campaigns/explore.toml --from-seed 10000 --max-seconds 600 --jobs 4",
-            "kcontroller hunt chaos/campaigns/zombie.toml --mutant KAFKA-6082  # a known bug: status 1",
+            "kcontroller hunt builtin:explore",
+            "kcontroller hunt builtin:explore --from-seed 10000 --max-seconds 600 --jobs 4",
+            "kcontroller hunt builtin:zombie --mutant KAFKA-6082  # a known bug: status 1",
         ],
         statuses="0 no violation found, 1 violation found, 2 invalid file or option, 4 a run could not be evaluated\n"
         "or no run tested anything, 5 no run finished in time, 6 a fault was not applied, observed or healed, 130 Ctrl-C",

@@ -21,15 +21,15 @@ HELP = "show the schedule of a campaign file and seed, without running it"
 
 def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) -> None:
     parser = verbs.add_parser("plan", help=HELP, description=HELP)
-    parser.add_argument("file", type=Path, metavar="FILE", help="a campaign file (TOML)")
+    parser.add_argument("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
     parser.add_argument("--seed", type=int, metavar="N", help="seed to show (default: the file's first seed)")
     arguments.add_plugin(parser)
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller campaign plan chaos/campaigns/smoke.toml --seed 7",
-            "kcontroller campaign plan chaos/campaigns/zombie.toml --json",
+            "kcontroller campaign plan builtin:smoke --seed 7",
+            "kcontroller campaign plan builtin:zombie --json",
         ],
         statuses="0 the schedule was printed, 2 invalid file or seed",
     )

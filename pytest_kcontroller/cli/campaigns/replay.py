@@ -18,7 +18,12 @@ HELP = "run the schedule of a stored run again, and compare the verdict"
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
-    add("what", type=Path, metavar="RUN|FILE", help="a run directory (one with a run.json), or a campaign file")
+    add(
+        "what",
+        type=Path,
+        metavar="RUN|FILE",
+        help="a run directory (one with a run.json), a campaign file or builtin:NAME",
+    )
     add("--seed", type=int, metavar="N", help="with a campaign file: the seed to run (default: its first seed)")
     text = f"with a campaign file: the backend (default: {backends.DEFAULT}, or the first that supports the file)"
     add("--backend", choices=backends.NAMES, help=text)
@@ -29,9 +34,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller replay runs/zombie/20260102T030405-seed-7",
-            "kcontroller replay runs/zombie/20260102T030405-seed-7 --times 10",
-            "kcontroller replay chaos/campaigns/smoke.toml --seed 3",
+            "kcontroller replay builtin:smoke --seed 3 --backend sim  # creates a run directory",
+            "kcontroller replay runs/smoke/*-seed-3 --out replays",
+            "kcontroller replay runs/smoke/*-seed-3 --out replays --times 3",
         ],
         statuses="0 every replay held, 1 violated, 2 missing or invalid run or file, 4 unknown, 6 environment,\n130 Ctrl-C",
     )

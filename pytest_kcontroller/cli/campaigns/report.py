@@ -35,7 +35,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
-        examples=["kcontroller report runs", "kcontroller report runs shard-*/ -o report"],
+        examples=[
+            "kcontroller campaign run builtin:smoke --backend sim  # creates runs/",
+            "kcontroller report runs",
+            "kcontroller campaign run builtin:zombie --backend sim --shard 1/2 --out shard-1",
+            "kcontroller report runs shard-*/ -o nightly",
+        ],
         statuses="0 report written, whatever the verdicts; 2 invalid option or path, 5 no runs found, 6 no Spark",
     )
 

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns.plan import table
 from pytest_kcontroller.cli.output.json_output import run_documented
-from pytest_kcontroller.errors import EnvironmentFailure, ExitCode, UsageError
+from pytest_kcontroller.cli.output.new_files import creating
+from pytest_kcontroller.errors import EnvironmentFailure, ExitCode
 
 if TYPE_CHECKING:
     from kcontroller_chaos.search import Attempt, RunSpec, Shrink
@@ -35,9 +36,9 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller shrink runs/explore/20260102T030405-seed-31188",
-            "kcontroller shrink runs/explore/20260102T030405-seed-31188 -o chaos/campaigns/found.toml",
-            "kcontroller shrink runs/links/20260102T030405-seed-7 --tries 5 --max-seconds 3600  # on real nodes",
+            "kcontroller hunt builtin:zombie --mutant KAFKA-6082 --out failed  # creates a failing run: status 1",
+            "kcontroller shrink failed/zombie/*",
+            "kcontroller shrink failed/zombie/* -o found.toml --max-seconds 60",
         ],
         statuses="0 shrunk as far as --max-runs and --max-seconds allow, 2 the run is missing or cannot be shrunk,\n"
         "4 the violation did not reproduce, 130 Ctrl-C",
@@ -73,15 +74,8 @@ class _Command:
     @contextlib.contextmanager
     def output_reserved(self) -> Iterator[None]:
         """Creates the output file first, to fail early and never overwrite a file. Removes it if it stays unwritten."""
-        hint = "choose another file with -o"
-        try:
-            self.output.open("x").close()
-        except FileExistsError:
-            raise UsageError("already exists", where=str(self.output), hint=hint) from None
-        except FileNotFoundError:
-            raise UsageError("no such directory", where=str(self.output.parent), hint=f"create it, or {hint}") from None
-        except OSError as error:
-            raise UsageError(f"cannot be written: {error.strerror}", where=str(self.output), hint=hint) from None
+        with creating(self.output, "choose another file with -o"):
+            self.output.touch(exist_ok=False)
         try:
             yield
         finally:

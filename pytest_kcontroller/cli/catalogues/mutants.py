@@ -44,7 +44,7 @@ def _entry(mutant: Mutant, offers: Offers[Mutant], requested: Sequence[str]) -> 
         name=mutant.name,
         description=mutant.description,
         facts=(*([("breaks", breaks)] if breaks else []), *facts),
-        example=f"kcontroller hunt chaos/campaigns/explore.toml{option} --mutant {mutant.name}\n",
+        example=f"kcontroller hunt builtin:explore{option} --mutant {mutant.name}\n",
         data={
             "breaks": list(mutant.breaks),
             "replaces": seams,

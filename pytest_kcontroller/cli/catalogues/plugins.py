@@ -1,4 +1,7 @@
-"""`kcontroller plugins list`: lists each discovered plugin, what it provides, and why it is broken, if it is."""
+"""`kcontroller plugins list`: lists each discovered plugin, what it provides, and why it is broken, if it is.
+
+The other verbs of `plugins` have their own modules.
+"""
 
 from __future__ import annotations
 
@@ -9,27 +12,39 @@ from typing import TYPE_CHECKING
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import labelled
+from pytest_kcontroller.cli.scaffold import plugin as new
 
 if TYPE_CHECKING:
     from pytest_kcontroller.plugin.survey import FoundPlugin
 
-HELP = "list the discovered plugins, and diagnose broken ones"
+HELP = "write a plugin (new) or list and diagnose plugins (list)"
+
+VERBS = {"new": new}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     verbs = parser.add_subparsers(dest="verb", required=True, metavar="VERB")
+    for verb, module in VERBS.items():
+        module.add_arguments(verbs.add_parser(verb, help=module.HELP, description=module.HELP))
     text = "list all plugins: built-in, installed (entry point group kcontroller) and given with --plugin"
     listing = verbs.add_parser("list", help=text, description=text)
     arguments.add_plugin(listing)
     arguments.add_json(listing)
     arguments.add_epilog(
         listing,
-        examples=["kcontroller plugins list", "kcontroller plugins list --plugin my_package.selectors"],
+        examples=[
+            "kcontroller plugins list",
+            "kcontroller plugins new sticky && cd sticky",
+            "kcontroller plugins list --plugin sticky_selector",
+        ],
         statuses="0 all plugins are usable, 2 at least one is broken (all are still listed)",
     )
 
 
 def run(args: argparse.Namespace) -> int:
+    if args.verb in VERBS:
+        status: int = VERBS[args.verb].run(args)
+        return status
     from kcontroller_chaos.catalogue.loading import BUILTIN_PLUGINS, MUTANTS, offers
     from pytest_kcontroller.errors import ExitCode
     from pytest_kcontroller.plugin.survey import survey

@@ -1,0 +1,1 @@
+"""The commands that write a starting point, `campaign new` and `plugins new`, and their templates."""
