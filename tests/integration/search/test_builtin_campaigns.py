@@ -71,7 +71,7 @@ def test_the_marker_runs_a_builtin_campaign(project: pytest.Pytester) -> None:
     "arguments",
     [
         ("builtin:smoke::seed-2", "builtin:zombie::seed-2"),
-        ("-o", "kc_campaigns=builtin:smoke builtin:zombie", "--kc-seed=2"),
+        ("-o", "kc_campaigns=builtin:smoke\nbuiltin:zombie", "--kc-seed=2"),
         ("builtin:smoke", "builtin:zombie", "--kc-seed=2", "-n", "1"),
     ],
     ids=["arguments", "ini", "xdist"],
@@ -95,4 +95,6 @@ def test_a_built_package_has_the_campaigns(tmp_path: Path) -> None:
     code = "from kcontroller_chaos.campaign.builtin import builtin_campaigns as b; print(*b().values(), sep='\\n')"
     env = os.environ | {"PYTHONPATH": str(site)}
     found = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, env=env, text=True).splitlines()
-    assert set(found) == {str(site / "kcontroller_chaos/campaigns" / file.relative_to(FOLDER)) for file in FILES.values()}
+    assert set(found) == {
+        str(site / "kcontroller_chaos/campaigns" / file.relative_to(FOLDER)) for file in FILES.values()
+    }
