@@ -6,22 +6,13 @@ import re
 from collections.abc import Callable
 from typing import Any
 
+import pytest
 from examples import EXTENDING, passed
 from pages import ROOT, Block, blocks, commands
 
+from tests.integration.cli.test_cli_plugins_new import install
+
 GUIDE = ROOT / "docs/guides/plugins.md"
-CAMPAIGN = """\
-topics = [{ name = "orders", partitions = 3, replication_factor = 3 }]
-faults = [{ kind = "kill", target = "node:0", at_s = 1, duration_s = 3 }]
-
-[campaign]
-name = "least-loaded"
-duration_s = 5
-
-[cluster]
-selectors = { offline = "least-loaded" }
-"""
-"""The reader's own campaign file, which the guide does not show."""
 
 
 def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[..., Any]) -> None:
@@ -38,31 +29,37 @@ def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[
     assert ran.returncode == 6, "the ghost is seen although there is none:\n" + ran.stdout + ran.stderr
 
 
-def run_as_shown(project: Any, console: Block, status: int) -> None:
-    """Runs the block's pytest command. Every line that the guide shows must be printed."""
+def run_as_shown(project: Any, console: Block, status: int = 0) -> None:
+    """Runs the block's command. Every line that the guide shows must be printed."""
     command, *shown = console.text.splitlines()
-    ran = project.pytest(*command.split()[2:])
+    _, program, *arguments = command.split()
+    ran = getattr(project, program)(*arguments)
     assert ran.returncode == status, f"{console.where}: {command}\n{ran.stdout}{ran.stderr}"
     printed = [without_duration(line) for line in ran.stdout.splitlines()]
     assert [line for line in shown if without_duration(line) not in printed] == [], ran.stdout
 
 
 def without_duration(line: str) -> str:
-    return re.sub(r" in [\d.]+s.*", "", line)
+    return re.sub(r" in [\d.]+ ?s( \(.*\))?|\d{8}T\d{6}", "", line)
 
 
-def test_the_guides_selector_fails_in_a_cluster_and_is_fixed(docs_project: Callable[..., Any]) -> None:
-    project = docs_project([block for block in blocks(GUIDE) if block.title])
-    unit, failing, fixed = [block for block in blocks(GUIDE) if block.language == "console"]
-    run_as_shown(project, unit, status=0)
-    run_as_shown(project, failing, status=1)
+@pytest.mark.slow
+def test_the_guide_leads_from_a_new_plugin_to_a_campaign(docs_project: Callable[..., Any]) -> None:
+    new, generated, failing, fixed, campaign = [block for block in blocks(GUIDE) if block.language == "console"]
+    bug, fix = [block for block in blocks(GUIDE) if block.language == "python"]
+    project = docs_project([])
+    site = project.path  # on PYTHONPATH
+    run_as_shown(project, new)
+    project.path /= "fewest-leaders"
+    run_as_shown(project, generated)
 
-    (fix,) = [block for block in blocks(GUIDE) if block.language == "python" and not block.title]
-    selector = project.path / "least_loaded.py"
-    selector.write_text(selector.read_text().replace("isr = partition.isr\n", fix.text))
-    run_as_shown(project, fixed, status=0)
+    selector = project.path / "fewest_leaders_selector.py"
+    for line, console, status in ((bug, failing, 1), (fix, fixed, 0)):
+        selector.write_text(re.sub(r"leader = .*\n", line.text, selector.read_text()))
+        run_as_shown(project, console, status)
 
-    (project.path / "my-campaign.toml").write_text(CAMPAIGN)
-    (command,) = commands("kcontroller", GUIDE)
-    ran = project.kcontroller(*command.words[1:])
+    install(project.path, site)
+    run_as_shown(project, campaign)
+    (hunt,) = [command for command in commands("kcontroller", GUIDE) if command.words[1] == "hunt"]
+    ran = project.kcontroller(*hunt.words[1:], "--max-runs", "2")
     assert ran.returncode == 0, ran.stdout + ran.stderr

@@ -10,6 +10,7 @@ import dataclasses
 from typing import TYPE_CHECKING
 
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.catalogues import plugin_check
 from pytest_kcontroller.cli.output.json_output import print_json
 from pytest_kcontroller.cli.output.text import labelled
 from pytest_kcontroller.cli.scaffold import plugin as new
@@ -17,9 +18,9 @@ from pytest_kcontroller.cli.scaffold import plugin as new
 if TYPE_CHECKING:
     from pytest_kcontroller.plugin.survey import FoundPlugin
 
-HELP = "write a plugin (new) or list and diagnose plugins (list)"
+HELP = "write a plugin (new), check its contract (check), or list and diagnose plugins (list)"
 
-VERBS = {"new": new}
+VERBS = {"new": new, "check": plugin_check}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

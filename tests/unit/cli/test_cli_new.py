@@ -29,7 +29,7 @@ def test_a_new_campaign_passes_and_elects_for_every_reason(capsys: pytest.Captur
     histories = list(Path().glob("runs/my-campaign/*/history"))
     assert len(histories) == 5
     for history in histories:
-        reasons = {event.reason for event in read_history(history).of("leader.elected")}
+        reasons = {event["reason"] for event in read_history(history).of("leader.elected")}
         assert reasons >= {reason.value for reason in ElectionReason}, history
 
 

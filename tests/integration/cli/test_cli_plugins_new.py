@@ -1,0 +1,41 @@
+"""A distribution from `plugins new` installs, and passes the steps of its CI file."""
+
+from __future__ import annotations
+
+import json
+import os
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.tools.programs import run_kcontroller, run_pytest
+
+
+def install(project: Path, site: Path) -> None:
+    """Installs a project into `site`, which the caller puts on PYTHONPATH, and not into the tests' environment."""
+    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", site, project], check=True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["selector", "strategy"])
+def test_it_passes_as_generated(kind: str, tmp_path: Path) -> None:
+    assert run_kcontroller("plugins", "new", "my-rule", "--kind", kind, cwd=tmp_path).returncode == 0
+    project, site = tmp_path / "my-rule", tmp_path / "site"
+    steps = yaml.safe_load((project / ".github/workflows/ci.yml").read_text())["jobs"]["test"]["steps"]
+    _, tests, campaign = (shlex.split(step["run"])[1:] for step in steps if "run" in step)
+    not_installed = run_kcontroller(*campaign, cwd=project)
+    assert not_installed.returncode == 2 and "'my-rule'" in not_installed.stderr, "the campaign must choose the plugin"
+
+    install(project, site)
+    env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
+    env["PYTHONPATH"] = str(site)
+    for run, words in ((run_pytest, tests), (run_kcontroller, campaign)):
+        ran = run(*words, cwd=project, env=env)
+        assert ran.returncode == 0, ran.stdout + ran.stderr
+    listed = json.loads(run_kcontroller("plugins", "list", "--json", cwd=tmp_path, env=env).stdout)["plugins"]
+    (plugin,) = (one for one in listed if one["name"] == f"my_rule_{kind}")
+    assert [offer["name"] for offer in plugin["offers"]] == ["my-rule"]
