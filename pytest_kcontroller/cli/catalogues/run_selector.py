@@ -41,8 +41,10 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller run-selector offline docs/examples/view.json",
-            "kcontroller run-selector rack-sticky view.json --plugin my_selectors --option weight=0.3",
+            """echo '{"assignment": {"replicas": [0, 1]}, "isr": [0, 1], "brokers": [{"id": 1}]}' > view.json""",
+            "kcontroller run-selector offline view.json",
+            "kcontroller plugins new sticky && cd sticky",
+            "kcontroller run-selector sticky ../view.json --plugin sticky_selector",
         ],
         statuses="0 the controller would accept the result, 1 it would reject it, 2 invalid name, option or view",
     )

@@ -213,7 +213,7 @@ def test_example_of_a_plugin_mutant_includes_the_plugin(
     (tmp_path / "mutant_of_ours.py").write_text("\n".join(lines))
     monkeypatch.syspath_prepend(tmp_path)
     assert main(["mutants", "--plugin", "mutant_of_ours", "OURS"]) == 0
-    assert "explore.toml --plugin mutant_of_ours --mutant OURS" in capsys.readouterr().out
+    assert "builtin:explore --plugin mutant_of_ours --mutant OURS" in capsys.readouterr().out
     assert main(["mutants", "--plugin", "mutant_of_ours", "KAFKA-7235"]) == 0
     assert "explore.toml --mutant KAFKA-7235" in capsys.readouterr().out
 
