@@ -35,6 +35,7 @@ from pytest_kcontroller.fixtures.definitions.clusters import (
     kcontroller,
 )
 from pytest_kcontroller.fixtures.definitions.common import _kc_image, _kc_loop, kc_settings
+from pytest_kcontroller.fixtures.definitions.conftests import running_key
 from pytest_kcontroller.fixtures.definitions.proxies import _kc_proxy_server, toxiproxy, zk_proxy
 from pytest_kcontroller.fixtures.definitions.systems import kc_system
 from pytest_kcontroller.fixtures.definitions.zookeeper import (
@@ -134,6 +135,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 def pytest_runtest_setup(item: pytest.Item) -> None:
     """Runs after pytest's skip handling, so a skipped test needs no cluster."""
     item.stash[failed_key] = False  # the test may be rerun (pytest-rerunfailures)
+    item.config.stash[running_key] = item
     marker.check(item)
     campaign_marker.check(item)
     # a test with `request` may ask for any cluster dynamically

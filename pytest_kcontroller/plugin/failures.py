@@ -6,8 +6,11 @@ import traceback
 from pathlib import Path
 
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin.importing import ROOT_VARIABLE, current_directory
 from pytest_kcontroller.runtime.plugin_guard import CallAborted, CallTimeoutError
 from pytest_kcontroller.runtime.scale import VARIABLE
+
+WHERE = "run the command in its directory, or put that directory on PYTHONPATH"
 
 INTERRUPTS = (KeyboardInterrupt, CallAborted)
 """Ctrl-C and timeouts propagate through plugin code. Every other BaseException counts as the plugin's failure, so that
@@ -33,14 +36,25 @@ def error_location(module: str, error: BaseException) -> str:
     return location
 
 
-def import_hint(module: str, error: BaseException) -> str:
+def import_hint(module: str, error: BaseException, *, conftest: bool = False) -> str:
     """Returns a hint for a plugin that cannot be imported."""
     if isinstance(error, CallTimeoutError):
         return f"fix the plugin; if it is only slow, {VARIABLE}=2 doubles the timeout"
     if error_location(module, error):
         return "fix the plugin"
+    if conftest:
+        return f"run the command in pytest's rootdir, or set {ROOT_VARIABLE} to that directory"
     if "/" in module or module.endswith(".py"):
-        return f"give the module name (`{Path(module).stem}`) instead of the file name, and put its directory on PYTHONPATH"
+        return f"give the module name (`{Path(module).stem}`) instead of the file name, and {WHERE}"
     if isinstance(error, ModuleNotFoundError) and error.name and f"{module}.".startswith(f"{error.name}."):
-        return "install the plugin, or put its directory on PYTHONPATH"
+        return f"install the plugin, {WHERE}"
     return "give the module name, as in `import my_plugin`"
+
+
+def shadowing_hint(plugin: object) -> str:
+    """Returns a hint if another module was imported instead of a file in the current directory; otherwise empty."""
+    name = getattr(plugin, "__name__", "")
+    local = current_directory() / f"{name}.py"
+    if not local.is_file() or Path(getattr(plugin, "__file__", None) or "").resolve() == local.resolve():
+        return ""
+    return f"rename {local.name}: a standard or installed module is also called {name}, and takes precedence"

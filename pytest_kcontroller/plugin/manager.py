@@ -1,8 +1,8 @@
 """Finds and loads plugins, and looks up their selectors, strategies and mutants by name.
 
 The load order is: built-in plugins (all modules of `kcontroller_plugins`), installed distributions with an entry point
-in the group `kcontroller`, then modules named in a setting. The order never affects a lookup, because duplicate names
-are an error.
+in the group `kcontroller`, then the modules and conftest.py files named in a setting. The order never affects a lookup,
+because duplicate names are an error.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from pathlib import Path
-from types import ModuleType
+from types import FunctionType, ModuleType
 from typing import Any, Generic, TypeVar
 
 import pluggy
@@ -35,8 +35,11 @@ from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.selection import check_reason
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.plugin import importing
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
-from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint
+from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint, shadowing_hint
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE as PATH_VARIABLE
+from pytest_kcontroller.plugin.importing import ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
@@ -49,8 +52,7 @@ EXAMPLE_PLUGINS = tuple(
 )
 """The built-in examples. Another plugin may use the same name, and then replaces the example."""
 
-PATH_VARIABLE = "KCONTROLLER_PLUGIN_PATH"
-"""Extra import paths for plugins in a child process, so that it finds the same modules as its parent."""
+HOOKS = tuple(sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_")))
 
 Choice = str | Mapping[str, Any]
 """Selects a plugin object: a name, or a mapping with the key "name" and options."""
@@ -172,7 +174,9 @@ class Plugins:
     def offered(self, hook: str) -> list[tuple[str, Any]]:
         """Calls a hook one plugin at a time, so that an error can name the plugin. Returns (plugin, object) pairs."""
         found: list[tuple[str, Any]] = []
-        for implementation in sorted(getattr(self._manager.hook, hook).get_hookimpls(), key=lambda h: h.plugin_name):
+        # A conftest.py may import the hook of a plugin that is loaded too.
+        distinct = {one.function: one for one in reversed(getattr(self._manager.hook, hook).get_hookimpls())}
+        for implementation in sorted(distinct.values(), key=lambda h: h.plugin_name):
             module = getattr(implementation.plugin, "__name__", "")
             try:
                 found += load_with_timeout(module, partial(_offers_of, implementation))
@@ -238,44 +242,56 @@ def _distribution(point: importlib.metadata.EntryPoint) -> str:
 
 
 def _module_source(name: str, origin: str) -> Source:
-    return Source(name or "''", origin, partial(_import, name), name)
-
-
-def _import(name: str) -> ModuleType:
-    _extend_path()
-    return importlib.import_module(name)
-
-
-def _extend_path() -> None:
-    for entry in os.environ.get(PATH_VARIABLE, "").split(os.pathsep):
-        if entry and entry not in sys.path:
-            sys.path.append(entry)
+    return Source(name or "''", origin, partial(import_plugin, name), importing.module_name(name))
 
 
 def child_environment() -> dict[str, str]:
     """Returns the environment that passes this process's import path, as absolute paths, to a child process."""
     entries = dict.fromkeys(str(Path(entry).absolute()) for entry in sys.path)
-    return {PATH_VARIABLE: os.pathsep.join(entries)}
+    return {PATH_VARIABLE: os.pathsep.join(entries), ROOT_VARIABLE: str(importing.root())}
 
 
 def shell_command(command: Sequence[str], modules: Sequence[str], variables: Mapping[str, str] | None = None) -> str:
-    """Formats a command for a shell, prefixed with `variables` and the PYTHONPATH that it needs to import `modules`."""
-    assignments = "".join(f"{name}={shlex.quote(value)} " for name, value in (variables or {}).items())
-    return _pythonpath_prefix(tuple(modules)) + assignments + shlex.join(command)
+    """Formats a command for a shell, prefixed with `variables` and with those that it needs to import `modules`."""
+    here = importing.current_directory()
+    needed = {**_conftest_variables(list(filter(is_conftest, modules)), here), **(variables or {})}
+    assignments = "".join(f"{name}={shlex.quote(value)} " for name, value in needed.items())
+    return _pythonpath_prefix(tuple(modules), here) + assignments + shlex.join(command)
+
+
+def _conftest_variables(conftests: Sequence[str], here: Path) -> dict[str, str]:
+    """Returns the variables with which a command in `here` finds the files, and whatever pytest let them import."""
+    if not conftests:
+        return {}
+    importing.extend_path()
+    automatic = {str(importing.outermost(importing.conftest_file(name)).parent) for name in conftests}
+    known = {*_default_path(), *automatic, str(Path(sys.executable).parent)}
+    entries = [entry for entry in child_environment()[PATH_VARIABLE].split(os.pathsep) if entry not in known]
+    root = importing.root()
+    variables = {ROOT_VARIABLE: "" if root == here else str(root), PATH_VARIABLE: os.pathsep.join(entries)}
+    return {name: value for name, value in variables.items() if value}
 
 
 @cache
-def _pythonpath_prefix(modules: tuple[str, ...]) -> str:
-    """Returns a prefix such as `PYTHONPATH=/project `, or "" if a fresh interpreter already finds all the modules."""
-    names = sorted({name.partition(".")[0] for name in modules})
+def _default_path() -> list[str]:
+    """Returns the import path of a fresh interpreter."""
+    command = [sys.executable, "-P", "-c", "import sys; print(*sys.path, sep='\\n')"]
+    return subprocess.run(command, capture_output=True, text=True, check=False).stdout.splitlines()
+
+
+@cache
+def _pythonpath_prefix(modules: tuple[str, ...], here: Path) -> str:
+    """Returns a prefix such as `PYTHONPATH=/project `, or "" if a command in `here` already finds all the modules."""
+    names = sorted({name.partition(".")[0] for name in modules if not is_conftest(name)})
     if not names:
         return ""
     program = "import importlib.util as u, sys; print(*[n for n in sys.argv[1:] if u.find_spec(n) is None])"
     probe = subprocess.run([sys.executable, "-P", "-c", program, *names], capture_output=True, text=True, check=False)
-    _extend_path()
+    importing.extend_path()
     found = filter(None, map(importlib.util.find_spec, probe.stdout.split()))
     places = [place for spec in found for place in spec.submodule_search_locations or filter(None, [spec.origin])]
     folders = [str(Path(place).parent) for place in places]  # a namespace package has several paths and no file
+    folders = [folder for folder in folders if folder != str(here)]  # on PYTHONPATH, it would shadow packages
     if not folders:
         return ""
     existing = filter(None, os.environ.get("PYTHONPATH", "").split(os.pathsep))
@@ -299,13 +315,13 @@ def _versions(modules: tuple[str, ...]) -> dict[str, str]:
         found[name] = "unknown" if point.dist is None else f"{point.dist.name} {point.dist.version}"
     distributions = importlib.metadata.packages_distributions() if modules else {}
     for name in modules:
-        owners = distributions.get(name.partition(".")[0])
+        owners = None if is_conftest(name) else distributions.get(name.partition(".")[0])
         found[name] = f"{owners[0]} {importlib.metadata.version(owners[0])}" if owners else _version_of(name)
     return dict(sorted(found.items()))
 
 
 def _version_of(name: str) -> str:
-    module = _import(name)
+    module = import_plugin(name)
     if isinstance(version := getattr(module, "__version__", None), str):
         return version
     if (file := getattr(module, "__file__", None)) is None:
@@ -345,11 +361,25 @@ class _Manager(pluggy.PluginManager):
     def parse_hookimpl_opts(self, plugin: object, name: str) -> pluggy.HookimplOpts | None:
         """Skips non-hook names in built-in modules, since inspecting them is most of the cost of `load_plugins`.
 
-        Other plugins are inspected fully, so that a misnamed hook can be reported.
+        Other plugins are inspected fully, so that a misnamed hook can be reported. In a conftest.py, a hook needs no
+        marker, like pytest's own.
         """
         if not name.startswith(f"{PROJECT}_") and getattr(plugin, "__name__", "").startswith(f"{BUILTIN_PACKAGE}."):
             return None
+        function = getattr(plugin, name) if name in HOOKS and _is_conftest_module(plugin) else None
+        if type(function) is FunctionType and not hasattr(function, f"{PROJECT}_impl"):
+            hookspecs.hookimpl(function)
         return super().parse_hookimpl_opts(plugin, name)
+
+
+def _is_conftest_module(plugin: object) -> bool:
+    return isinstance(plugin, ModuleType) and is_conftest(vars(plugin).get("__file__") or "")
+
+
+def has_hooks(conftest: ModuleType) -> bool:
+    """Whether a conftest.py has a function that is named or marked as a hook."""
+    functions = {name: value for name, value in vars(conftest).items() if type(value) is FunctionType}
+    return any(name in HOOKS or hasattr(function, f"{PROJECT}_impl") for name, function in functions.items())
 
 
 def new_manager() -> pluggy.PluginManager:
@@ -385,7 +415,7 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
         raise UsageError(
             f"the plugin {source.name} cannot be imported: {format_exception(error)}",
             where=error_location(source.module, error),
-            hint=source.hint or import_hint(source.module, error),
+            hint=source.hint or import_hint(source.module, error, conftest=is_conftest(source.name)),
         ) from error
     try:
         if not manager.is_registered(plugin):
@@ -395,18 +425,20 @@ def register(manager: pluggy.PluginManager, source: Source) -> tuple[str, ...]:
         raise UsageError(f"the plugin {source.name} is invalid: {error}") from error
     hooks = tuple(sorted(caller.name for caller in manager.get_hookcallers(plugin) or ()))
     if problem := _hook_problem(plugin, hooks):
-        raise UsageError(f"the plugin {source.name} is invalid: {problem}", hint="the hooks are in docs/extending.md")
+        hint = shadowing_hint(plugin) or "the hooks are in docs/extending.md"
+        raise UsageError(f"the plugin {source.name} is invalid: {problem}", hint=hint)
     return hooks
 
 
 def _hook_problem(plugin: object, hooks: Sequence[str]) -> str:
     """Describes an unknown hook, a function that lacks @hookimpl or a plugin without hooks; empty if all is well."""
-    known = sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_"))
-    if unknown := [name for name in hooks if name not in known]:
-        return f"unknown hook {unknown[0]}: {nearest(unknown[0], known)}"
+    if unknown := [name for name in hooks if name not in HOOKS]:
+        return f"unknown hook {unknown[0]}: {nearest(unknown[0], HOOKS)}"
+    if hooks and _is_conftest_module(plugin):  # its fixtures and helpers may have any name
+        return ""
     for name, value in sorted(vars(plugin).items() if isinstance(plugin, ModuleType) else ()):
         if name.startswith(f"{PROJECT}_") and callable(value) and name not in hooks:
-            return f"{name} is not marked with @hookimpl" if name in known else f"{name}: {nearest(name, known)}"
+            return f"{name} is not marked with @hookimpl" if name in HOOKS else f"{name}: {nearest(name, HOOKS)}"
     return "" if hooks else "it implements no hook"
 
 

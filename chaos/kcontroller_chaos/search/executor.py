@@ -155,7 +155,7 @@ class _Worker:
         self._spec: RunSpec | None = None
         self._output = tempfile.TemporaryFile(buffering=0)  # noqa: SIM115 - closed by kill()
         self.process = subprocess.Popen(
-            [sys.executable, "-u", "-m", "kcontroller_chaos.search.worker"],
+            [sys.executable, "-u", "-P", "-m", "kcontroller_chaos.search.worker"],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=self._output,

@@ -36,7 +36,7 @@ Spawn = Callable[[str, Sequence[str], Path], Awaitable[Child]]
 
 
 async def spawn_locally(name: str, arguments: Sequence[str], log: Path) -> Child:
-    return await Supervised.start(name, [sys.executable, "-m", *arguments], log=log, forkable=True)
+    return await Supervised.start(name, [sys.executable, "-P", "-m", *arguments], log=log, forkable=True)
 
 
 async def start_module(
@@ -53,7 +53,7 @@ async def start_module(
             if ready():
                 return process
             await asyncio.sleep(POLL_S)
-        command = shlex.join([sys.executable, "-m", *arguments])
+        command = shlex.join([sys.executable, "-P", "-m", *arguments])
         raise StartError(name, phase=phase, seconds=deadline.elapsed_s, log=log, command=command)
     except BaseException:
         await process.kill()

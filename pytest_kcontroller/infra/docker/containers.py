@@ -175,7 +175,14 @@ class Container:
         """Starts the supervisor and returns at once; see `wait_running`. Output goes to `log`, or stdout to `output`."""
         process, write, reader = await start_guard(
             f"the container {spec.name}",
-            lambda read, status: [sys.executable, "-m", f"{__package__}.container_supervisor", str(read), str(status)],
+            lambda read, status: [
+                sys.executable,
+                "-P",
+                "-m",
+                f"{__package__}.container_supervisor",
+                str(read),
+                str(status),
+            ],
             log=log,
             output=output,
             env={SPEC_VARIABLE: json.dumps(asdict(spec))},

@@ -38,6 +38,7 @@ class Network:
             f"the network {name}",
             lambda read, status: [
                 sys.executable,
+                "-P",
                 "-m",
                 f"{__package__}.network_supervisor",
                 str(read),

@@ -114,7 +114,7 @@ async def _start_process(choice: ServerChoice, port: int, log: Path, seed: int) 
         command = [choice.location, "-host", "127.0.0.1", "-port", str(port)]
     else:
         port = 0
-        command = [sys.executable, "-m", "pytest_kcontroller.infra.toxiproxy", "--port", "0", "--seed", str(seed)]
+        command = [sys.executable, "-P", "-m", "pytest_kcontroller.infra.toxiproxy", "--port", "0", "--seed", str(seed)]
     process = await Supervised.start("toxiproxy", command, log=log, forkable=choice.kind == "embedded")
     url = await wait_ready(process, process.pid, Address("127.0.0.1", port), log, shlex.join(command))
     return process, url

@@ -2,7 +2,7 @@
 
 Importing a node's modules takes ten times as long as the rest of its start-up, so this process imports them once. Each
 fork runs under its own supervisor (supervisor.py), and gets the arguments, environment, directory, signal handlers and
-standard streams that `python -m MODULE ...` would have.
+standard streams that `python [-P] -m MODULE ...` would have.
 
 FD is a socket. A request is an eight-byte length, a JSON object (`command`, `cwd`, `cleanup`, and `environment` with
 the differences from this process's) and three descriptors: OWNER_FD, STATUS_FD and the log. There is no response; the
@@ -128,16 +128,17 @@ def _supervise(request: dict[str, Any], descriptors: list[int]) -> None:
 
 
 def _run(command: list[str]) -> None:
-    """Sets up and runs the program as `python -m MODULE ...` would."""
+    """Sets up and runs the program as `python [-P] -m MODULE ...` would."""
     signal.signal(signal.SIGINT, signal.default_int_handler)
     for number in (signal.SIGPIPE, signal.SIGXFSZ):
         signal.signal(number, signal.SIG_IGN)
     _set_process_title(command)
-    _, _, module, *arguments = command
+    start = command.index("-m")
+    module, *arguments = command[start + 1 :]
     sys.argv[1:] = arguments
     sys.orig_argv[:] = command
     if not sys.flags.safe_path:
-        sys.path[0] = str(Path.cwd())
+        sys.path[:1] = [] if "-P" in command[:start] else [str(Path.cwd())]
     runpy.run_module(module, run_name="__main__", alter_sys=True)
     sys.exit()
 

@@ -127,7 +127,15 @@ class SharedServerHandle:
         status_read, status_write = os.pipe()
         os.set_inheritable(status_write, True)
         log = str(self._directory / "keeper.log")
-        command = [sys.executable, "-m", KEEPER, str(self._directory), str(status_write), *filter(None, [self._image])]
+        command = [
+            sys.executable,
+            "-P",
+            "-m",
+            KEEPER,
+            str(self._directory),
+            str(status_write),
+            *filter(None, [self._image]),
+        ]
         try:
             os.posix_spawn(
                 sys.executable,

@@ -14,6 +14,7 @@ import pytest
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.plugin.failures import WHERE
 from pytest_kcontroller.plugin.manager import _pythonpath_prefix, load_plugins, shell_command
 
 Offer = Callable[..., str]
@@ -183,15 +184,15 @@ def test_import_error_has_the_location(
 @pytest.mark.parametrize(
     ("name", "hint"),
     [
-        ("kct_not_there", "install the plugin, or put its directory on PYTHONPATH"),
-        ("kct_not_there.inner", "install the plugin, or put its directory on PYTHONPATH"),
+        ("kct_not_there", f"install the plugin, {WHERE}"),
+        ("kct_not_there.inner", f"install the plugin, {WHERE}"),
         (
             "kct_not_there.py",
-            "give the module name (`kct_not_there`) instead of the file name, and put its directory on PYTHONPATH",
+            f"give the module name (`kct_not_there`) instead of the file name, and {WHERE}",
         ),
         (
             "./lib/kct_mine.py",
-            "give the module name (`kct_mine`) instead of the file name, and put its directory on PYTHONPATH",
+            f"give the module name (`kct_mine`) instead of the file name, and {WHERE}",
         ),
         ("", "give the module name, as in `import my_plugin`"),
     ],

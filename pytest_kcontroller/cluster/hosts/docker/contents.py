@@ -19,8 +19,8 @@ from importlib.metadata import Distribution
 from pathlib import Path, PurePosixPath
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
-from pytest_kcontroller.plugin.manager import PATH_VARIABLE
 
 DISTRIBUTION = "pytest-kcontroller"
 EXTRAS = ("toxiproxy",)
@@ -60,6 +60,11 @@ def dependency_files(plugins: Sequence[str]) -> Files:
             continue
         found |= _files_of(distribution)
     for module in plugins:
+        if is_conftest(module):
+            raise UsageError(
+                f"nodes in containers cannot load the hooks of {module}",
+                hint="move the hooks to a module and name it in kc_plugins or --plugin, or use the backend process",
+            )
         top = module.partition(".")[0]
         if top not in OWN_PACKAGES:
             found |= _module(top)

@@ -44,7 +44,8 @@ class DockerHost(Host):
     async def start(self, config: HostConfig) -> None:
         settings, logs = config.settings, config.logs
         self._work = work = new_directory(short_temp_dir())
-        building = asyncio.get_running_loop().run_in_executor(None, partial(node_image, settings.plugins))
+        plugins = settings.plugins if settings.program is None else ()  # only built-in nodes load them
+        building = asyncio.get_running_loop().run_in_executor(None, partial(node_image, plugins))
         try:
             self._bridge = await Network.start(log=logs / "network.log")
         finally:
