@@ -53,7 +53,7 @@ def import_plugin(plugin: str) -> ModuleType:
             conftest_modules[file] = _import_conftest(file)
         return conftest_modules[file]
     top, here = plugin.partition(".")[0], str(current_directory())
-    if top and top not in sys.modules and not importlib.util.find_spec(top) and PathFinder.find_spec(top, [here]):
+    if top and PathFinder.find_spec(top, [here]) and not _is_installed(plugin):
         _append(here)
     return importlib.import_module(plugin)
 
@@ -77,6 +77,17 @@ def outermost(file: Path) -> Path:
     while file.parent.name.isidentifier() and (file.parent / "__init__.py").is_file():
         file = file.parent
     return file
+
+
+def _is_installed(module: str) -> bool:
+    """Whether the import path has the module's package. A namespace package counts only if the module is in it."""
+    top, *rest = module.split(".")
+    if getattr(sys.modules.get(top), "__file__", None):
+        return True
+    spec = importlib.util.find_spec(top)
+    if spec is None or spec.origin is not None or not rest:
+        return spec is not None
+    return PathFinder.find_spec(rest[0], list(spec.submodule_search_locations or ())) is not None
 
 
 def _append(entry: str) -> None:
