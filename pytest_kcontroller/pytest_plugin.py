@@ -23,6 +23,7 @@ from pytest_kcontroller.fixtures.campaigns import marker as campaign_marker
 from pytest_kcontroller.fixtures.campaigns.marker import _kc_campaign, khistory
 from pytest_kcontroller.fixtures.campaigns.run import NOT_KEPT
 from pytest_kcontroller.fixtures.cluster import marker
+from pytest_kcontroller.fixtures.conftests import running_key
 from pytest_kcontroller.fixtures.definitions.brokers import kafka_release, kc_stub_brokers
 from pytest_kcontroller.fixtures.definitions.clusters import (
     _kc_pool,
@@ -35,7 +36,6 @@ from pytest_kcontroller.fixtures.definitions.clusters import (
     kcontroller,
 )
 from pytest_kcontroller.fixtures.definitions.common import _kc_image, _kc_loop, kc_settings
-from pytest_kcontroller.fixtures.definitions.conftests import running_key
 from pytest_kcontroller.fixtures.definitions.proxies import _kc_proxy_server, toxiproxy, zk_proxy
 from pytest_kcontroller.fixtures.definitions.systems import kc_system
 from pytest_kcontroller.fixtures.definitions.zookeeper import (
