@@ -38,8 +38,7 @@ from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin import importing
 from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
 from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint, shadowing_hint
-from pytest_kcontroller.plugin.importing import PATH_VARIABLE as PATH_VARIABLE
-from pytest_kcontroller.plugin.importing import ROOT_VARIABLE, import_plugin, is_conftest
+from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
