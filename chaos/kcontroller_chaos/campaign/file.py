@@ -276,7 +276,7 @@ def _check_partition_targets(campaign: Campaign) -> None:
 def _with_program(campaign: Campaign, row: Row, document: Mapping[str, Any], directory: str) -> Campaign:
     row = {**row, "directory": directory or row["directory"]}
     try:
-        program = parse_program(**row, nodes=campaign.cluster.nodes)
+        program = parse_program(**row, nodes=campaign.cluster.ids)
     except InvalidProgramError as error:
         raise InvalidEntryError("system", 0, error.key, error.what, error.hint) from None
     check_program_support(document, program, campaign.faults, campaign.generator, campaign.catalogue)

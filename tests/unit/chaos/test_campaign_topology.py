@@ -73,3 +73,10 @@ def test_the_generator_uses_the_ids_and_racks() -> None:
 def test_a_count_and_its_ids_generate_the_same_schedule() -> None:
     by_count, by_ids = (loaded(f"nodes = {nodes}\n{TOPIC}{GENERATOR}") for nodes in (3, [2, 0, 1]))
     assert all(build_schedule(by_count, seed) == build_schedule(by_ids, seed) for seed in range(10))
+
+
+def test_a_program_names_its_peers_by_id_and_can_lose_a_rack() -> None:
+    text = SPARSE + KILL + 'target = "rack:west"\n[system]\ncommand = "{python} -V {zk} {peer:1003}"\n'
+    assert loaded(text).program is not None
+    with pytest.raises(UsageError, match="unknown node"):
+        loaded(text.replace("peer:1003", "peer:0"))
