@@ -88,6 +88,7 @@ nav:
       - Containers: containers.md
       - Your service as nodes: your-service.md
       - Plugins: extending.md
+      - Plugin contracts: contracts.md
       - Campaign files: campaigns.md
       - Faults: faults.md
       - Invariants: invariants.md
@@ -105,6 +106,7 @@ nav:
   - Python API:
       - Fixtures: api/fixtures.md
       - Selectors and strategies: api/plugins.md
+      - Testing plugins: api/testing.md
       - Faults: api/faults.md
       - Invariants and mutants: api/invariants.md
       - Running campaigns: api/search.md

@@ -13,7 +13,7 @@ from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView, default_recipients
 from pytest_kcontroller.model.selection import check_reason, declared_reasons
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.plugin.manager import BUILTIN_PACKAGE, load_plugins
+from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.testing import selector_cases
 from pytest_kcontroller.testing.builders import election_reason, partition_view
 from pytest_kcontroller.testing.rules import COMMON_RULES, EXCEPTIONS, Case, Outcome, keywords
@@ -44,8 +44,6 @@ class SelectorRules:
         """Uses `reasons`, else the reasons that the selector declares, else all. Raises UsageError."""
         if reasons is None:
             reasons = declared_reasons(selector) or tuple(ElectionReason)
-            if len(reasons) == len(ElectionReason) and _is_kafkas(selector):
-                reasons = reasons[:1]
         if isinstance(reasons, str) or not reasons:
             raise UsageError(f"{reasons!r} is not a list of election reasons", where=where, hint='write ["offline"]')
         chosen = [election_reason(reason, where=where) for reason in reasons]
@@ -91,11 +89,6 @@ class SelectorRules:
             yield from (("recipients", problem) for problem in _recipient_problems(choice, view, reason))
         elif clean is not None:
             yield "availability", f"no leader is elected, although broker {clean.leader} is live and in sync"
-
-
-def _is_kafkas(selector: object) -> bool:
-    """Kafka's selectors may be chosen for any reason, but each is written for the first that it declares."""
-    return getattr(selector, "__module__", "").startswith(f"{BUILTIN_PACKAGE}.") and hasattr(selector, "reasons")
 
 
 @cache

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from pytest_kcontroller.cli.catalogues.view_file import load_view
 from pytest_kcontroller.model.cluster import Assignment
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.testing import partition_view
 
 VIEW = Path(__file__).parents[3] / "docs" / "examples" / "view.json"
 
@@ -64,7 +66,7 @@ def test_loads_the_example_view() -> None:
 @pytest.mark.parametrize("name", ["offline", "preferred", "controlled-shutdown", "reassigned"])
 def test_result_matches_a_direct_call(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     reason = ElectionReason(name.replace("-", "_"))
-    choice = load_plugins(installed=False).selectors.make(name).select(load_view(VIEW), reason)
+    choice = load_plugins(installed=False).selectors.make(name).select(load_view(VIEW, reason), reason)
     status, output = call_selector(capsys, name, str(VIEW), "--reason", reason.value)
     assert status == 0
     assert output["rejected"] is None
@@ -150,6 +152,8 @@ MINIMAL_VIEW: dict[str, Any] = {"assignment": {"replicas": [0, 1]}, "isr": [0], 
         ({"brokers": [{"id": 0}, 1]}, "`brokers[1]`: 1 is not an object"),
         ({"brokers": [{"id": 0}, {"rack": "a"}]}, "`brokers[1].id`: the key is missing"),
         ({"brokers": [{"id": 0, "rack": 7}]}, "`brokers[0].rack`: 7 is not a string"),
+        ({"brokers": [{"id": 0, "dead": True, "shutting_down": True}]}, "`brokers[0].dead`: a dead broker cannot"),
+        ({"leader": 0, "previous_leader": 1}, "`previous_leader`: 1 is not the leader, 0"),
         ({"brokers": [{"id": 0}, {"id": 0}]}, "`brokers[1].id`: duplicate broker id 0"),
     ],
 )
@@ -194,3 +198,43 @@ def test_hanging_selector_is_rejected(plugin_args: list[str], capsys: pytest.Cap
     assert (status, output["instead"]["answer"]["leader"]) == (1, 2)
     assert output["rejected"].startswith("the call did not return within")
     assert "stuck at kct_mine.py:12" in output["rejected"]
+
+
+MOVING: dict[str, Any] = {
+    "topic": "orders",
+    "assignment": {"replicas": [2, 3, 0, 1], "adding": [2, 3], "removing": [0, 1]},
+    "isr": [0, 1, 2, 3],
+    "previous_leader": 1,
+    "brokers": [{"id": 0}, {"id": 1, "rack": "a", "dead": True}, {"id": 2}, {"id": 3}],
+}
+
+
+def test_a_leader_that_is_being_removed_is_rejected(
+    plugin_args: list[str], tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "view.json").write_text(json.dumps({**MOVING, "isr": [1, 0, 2, 3]}))
+    arguments = ["mine", str(tmp_path / "view.json"), *plugin_args[2:], "--option", "broker=0"]
+    assert call_selector(capsys, *arguments)[0] == 0
+    status, output = call_selector(capsys, *arguments, "--reason", "reassigned")
+    assert (status, output["rejected"]) == (1, "leader 0 is not in the assignment [2, 3]")
+
+
+@pytest.mark.parametrize("reason", ElectionReason)
+def test_a_view_file_gives_the_view_of_the_builder(reason: ElectionReason, tmp_path: Path) -> None:
+    (tmp_path / "view.json").write_text(json.dumps({**MOVING, "unclean_allowed": True}))
+    loaded = load_view(tmp_path / "view.json", reason)
+    built = partition_view(
+        [2, 3, 0, 1],
+        adding=[2, 3],
+        removing=[0, 1],
+        isr=[0, 1, 2, 3],
+        leader=-1,
+        previous_leader=1,
+        dead=[1],
+        racks={1: "a"},
+        unclean_allowed=True,
+        reason=reason,
+    )
+    assert replace(loaded, brokers=built.brokers) == built
+    assert list(loaded.brokers) == list(built.brokers)
+    assert (loaded.previous_leader, loaded.brokers.rack(1), loaded.brokers.registered(1)) == (1, "a", False)

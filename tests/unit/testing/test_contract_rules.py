@@ -1,0 +1,349 @@
+"""Each rule of the contracts catches a faulty plugin, and the built-in plugins pass."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import random  # noqa: TID251 - a faulty plugin uses it
+import threading
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from kcontroller_plugins.assignments.rack_aware import RackAwareStrategy
+from kcontroller_plugins.assignments.striped import StripedStrategy
+from kcontroller_plugins.selectors.offline import OfflineSelector
+from pytest_kcontroller import testing
+from pytest_kcontroller.model.assignment import AssignmentError
+from pytest_kcontroller.model.election import ElectionReason, LeaderChoice
+from pytest_kcontroller.plugin.manager import load_plugins
+from pytest_kcontroller.testing import selector_rules, strategy_rules
+from pytest_kcontroller.testing.checking import Report, check
+from pytest_kcontroller.testing.recipe import Recipe
+from pytest_kcontroller.testing.selector_rules import SelectorRules
+from pytest_kcontroller.testing.strategy_rules import StrategyRules
+
+OFFLINE = SelectorRules((ElectionReason.OFFLINE,))
+INSTANCES = itertools.count()
+
+
+class Selector:
+    """The built-in `offline` selector, whose clean choices a subclass spoils."""
+
+    def __init__(self):
+        self.number, self.calls = next(INSTANCES), itertools.count()
+
+    def select(self, partition, reason):
+        choice = OfflineSelector().select(partition, reason)
+        return choice and self.spoil(choice, partition)
+
+    def spoil(self, choice, view):
+        return choice
+
+
+def rotated(choice, steps):
+    return replace(choice, leader=choice.isr[steps % len(choice.isr)])
+
+
+class Raises(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, leader=choice.isr[1])
+
+
+class Exits(Selector):
+    def spoil(self, choice, view):
+        os._exit(7)
+
+
+class ElectsTheDead(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, leader=view.isr[0]) if choice.leader in view.isr else choice
+
+
+class GivesUp(Selector):
+    def spoil(self, choice, view):
+        return choice if len(choice.isr) > 1 else None
+
+
+class ShrinksTheIsr(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, isr=(choice.leader,))
+
+
+class KeepsTheDead(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, isr=view.isr) if choice.leader in view.isr else choice
+
+
+class NotifiesTheLeaderOnly(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, recipients=(choice.leader,))
+
+
+class NotifiesEveryBroker(Selector):
+    def spoil(self, choice, view):
+        return replace(choice, recipients=[broker.id for broker in view.brokers])
+
+
+class ChangesTheView(Selector):
+    def spoil(self, choice, view):
+        object.__setattr__(view, "isr", choice.isr)
+        return choice
+
+
+class TakesTurns(Selector):
+    def spoil(self, choice, view):
+        return rotated(choice, next(self.calls))
+
+
+class RollsDice(Selector):
+    def spoil(self, choice, view):
+        return rotated(choice, random.randrange(6))
+
+
+class KnowsItsInstance(Selector):
+    def spoil(self, choice, view):
+        return rotated(choice, self.number)
+
+
+class HashesTheName(Selector):
+    def spoil(self, choice, view):
+        return rotated(choice, hash(str(view)))
+
+
+class Sleeps(Selector):
+    def spoil(self, choice, view):
+        return threading.Event().wait()
+
+
+class HoldsTheInterpreter(Selector):
+    def spoil(self, choice, view):
+        return sum(itertools.repeat(0))
+
+
+class IsSlow(Selector):
+    def spoil(self, choice, view):
+        sum(range(1_000_000))
+        return choice
+
+
+class IndexesById(Selector):
+    def spoil(self, choice, view):
+        return [choice, choice, choice, choice][choice.leader]
+
+
+class Strategy:
+    """The built-in `rack-aware` strategy, whose result a subclass spoils."""
+
+    def __init__(self):
+        self.number, self.calls = next(INSTANCES), itertools.count()
+
+    def assign(self, request, draw):
+        return self.spoil(RackAwareStrategy().assign(request, draw), request)
+
+    def spoil(self, result, request):
+        return result
+
+
+def shifted(result, steps):
+    """Gives each partition the replicas of another one."""
+    replicas = list(result.values())
+    return {partition: replicas[(index + steps) % len(replicas)] for index, partition in enumerate(result)}
+
+
+class NeedsRacks(Strategy):
+    def spoil(self, result, request):
+        return request.brokers[0].rack.lower() and result
+
+
+class Rejects(Strategy):
+    def spoil(self, result, request):
+        if request.replication_factor < 2:
+            raise AssignmentError("use at least 2 replicas")
+        return result
+
+
+class RepeatsABroker(Strategy):
+    def spoil(self, result, request):
+        return result if request.first_partition else {p: (r[0],) * len(r) for p, r in result.items()}
+
+
+class NumbersFromZero(Strategy):
+    def spoil(self, result, request):
+        return dict(enumerate(result.values()))
+
+
+class Piles(Strategy):
+    def spoil(self, result, request):
+        return dict.fromkeys(result, result[request.first_partition])
+
+
+class FillsOneRack(Strategy):
+    def assign(self, request, draw):
+        by_rack = sorted(request.brokers, key=lambda broker: broker.rack or "")
+        return StripedStrategy().assign(replace(request, brokers=tuple(by_rack)), draw)
+
+
+class LowestIdLeads(Strategy):
+    def spoil(self, result, request):
+        return {partition: sorted(replicas) for partition, replicas in result.items()}
+
+
+class LowestIdsFollow(Strategy):
+    def spoil(self, result, request):
+        if request.brokers[0].rack:
+            return result
+        ids = [broker.id for broker in request.brokers]
+        return {p: list(dict.fromkeys([r[0], *ids]))[: len(r)] for p, r in result.items()}
+
+
+class ChangesTheRequest(Strategy):
+    def spoil(self, result, request):
+        object.__setattr__(request.brokers[0], "replicas", 1)
+        return result
+
+
+class Remembers(Strategy):
+    def spoil(self, result, request):
+        return shifted(result, next(self.calls))
+
+
+class ShiftsByInstance(Strategy):
+    def spoil(self, result, request):
+        return shifted(result, self.number)
+
+
+class HashesTheTopic(Strategy):
+    def spoil(self, result, request):
+        return shifted(result, hash(request.topic))
+
+
+class NeverReturns(Strategy):
+    def spoil(self, result, request):
+        while True:
+            pass
+
+
+SELECTORS = {
+    Raises: "exceptions",
+    Exits: "exceptions",
+    ElectsTheDead: "safety",
+    GivesUp: "availability",
+    ShrinksTheIsr: "isr",
+    KeepsTheDead: "isr",
+    NotifiesTheLeaderOnly: "recipients",
+    NotifiesEveryBroker: "recipients",
+    ChangesTheView: "unchanged-input",
+    TakesTurns: "same-across-calls",
+    KnowsItsInstance: "same-across-instances",
+    HashesTheName: "same-across-processes",
+    Sleeps: "time",
+    HoldsTheInterpreter: "time",
+    IsSlow: "time",
+}
+STRATEGIES = {
+    NeedsRacks: "exceptions",
+    Rejects: "rejections",
+    RepeatsABroker: "placement",
+    NumbersFromZero: "added-partitions",
+    Piles: "spread",
+    FillsOneRack: "racks",
+    LowestIdLeads: "leader-balance",
+    LowestIdsFollow: "replica-balance",
+    ChangesTheRequest: "unchanged-input",
+    Remembers: "same-across-calls",
+    ShiftsByInstance: "same-across-instances",
+    HashesTheTopic: "same-across-processes",
+    NeverReturns: "time",
+}
+
+
+def checked(plugin: object, rules: Any, limit_s: float = 1) -> Report:
+    return check(Recipe.of(plugin, {}), rules, limit_s)
+
+
+def broken(report: Report, rule: str = "") -> set[str]:
+    """A plugin whose calls differ may differ in every other respect too."""
+    implied = {"same-across-instances", "same-across-processes"} if rule == "same-across-calls" else set()
+    return set(report.violations) - implied
+
+
+def test_every_rule_has_a_faulty_plugin() -> None:
+    assert set(SELECTORS.values()) == set(selector_rules.RULES)
+    assert set(STRATEGIES.values()) == {*strategy_rules.RULES, *strategy_rules.BALANCE_RULES}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("selector", "rule"), SELECTORS.items())
+def test_a_faulty_selector_breaks_its_rule(selector: type, rule: str) -> None:
+    assert broken(checked(selector, OFFLINE), rule) == {rule}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("strategy", "rule"), STRATEGIES.items())
+def test_a_faulty_strategy_breaks_its_rule(strategy: type, rule: str) -> None:
+    assert broken(checked(strategy, StrategyRules(balanced=rule.endswith("balance"))), rule) == {rule}
+
+
+def test_a_failure_shows_the_rule_and_a_smallest_call_that_can_be_repeated() -> None:
+    report = checked(GivesUp(), OFFLINE)
+    assert report.explain("availability").splitlines() == [
+        "availability: no leader is elected, although broker 0 is live and in sync",
+        "  rule    the selector elects a leader whenever the built-in selector finds one in the ISR",
+        "  input   selector.select(partition_view(replicas=[0], isr=[0], leader=-1, reason='offline'), "
+        "ElectionReason.OFFLINE)",
+        "  result  None",
+    ]
+    names = {**vars(testing), "ElectionReason": ElectionReason, "selector": OfflineSelector()}
+    assert eval(report.violations["availability"].call, names) == LeaderChoice(0, (0,), (0,))
+
+
+def test_a_hang_names_its_input_and_leaves_the_other_rules_unchecked() -> None:
+    report = checked(HoldsTheInterpreter, OFFLINE, 0.1)
+    assert "replicas=[0], isr=[0], leader=-1," in report.violations["time"].call
+    assert set(report.unchecked) == set(selector_rules.RULES) - {"time"}
+
+
+@pytest.mark.slow
+def test_hypothesis_shrinks_a_failure_that_needs_sparse_ids() -> None:
+    assert "(replicas=[4], isr=[4], leader=-1, reason='offline')" in checked(IndexesById, OFFLINE).explain("exceptions")
+
+
+@pytest.mark.slow
+def test_a_check_is_reproducible() -> None:
+    first, second = checked(RollsDice, OFFLINE), checked(RollsDice, OFFLINE)
+    assert "same-across-calls" in first.violations
+    assert first == second
+
+
+@pytest.mark.slow
+def test_the_options_of_the_strategy_contract() -> None:
+    assert broken(checked(StripedStrategy, StrategyRules(rack_aware=True))) == {"racks"}
+    assert not broken(checked(FillsOneRack, StrategyRules(rack_aware=False)))
+    assert not broken(checked(Rejects, StrategyRules(may_reject=True)))
+
+
+BUILTIN = load_plugins(installed=False)
+KNOWN_FLAWS = {
+    "noop": {"safety", "availability"},
+    "offline@0.8.0": {"safety"},
+    "reassigned@0.8.0": {"safety"},
+    "controlled-shutdown@0.8.0": {"safety"},
+    "controlled-shutdown@0.8.2": {"safety"},
+}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", BUILTIN.selectors.names)
+def test_built_in_selectors_pass_except_for_their_known_flaws(name: str) -> None:
+    selector = BUILTIN.selectors.get(name)
+    report = checked(selector, SelectorRules.of(selector, None, where=""))
+    assert broken(report) == KNOWN_FLAWS.get(name, set()), list(map(report.explain, report.violations))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", BUILTIN.assignments.names)
+def test_built_in_strategies_pass(name: str) -> None:
+    report = checked(BUILTIN.assignments.get(name), StrategyRules(balanced=name in ("striped", "rack-aware")))
+    assert not list(map(report.explain, report.violations))
