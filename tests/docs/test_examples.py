@@ -19,6 +19,7 @@ from pages import PAGES, ROOT, Block, Command, blocks, commands
 from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import cli
 from pytest_kcontroller.fixtures.options import OPTIONS
+from pytest_kcontroller.testing.selector_rules import RULES
 from tests.tools.programs import run_pytest
 
 PARSER = cli._parser(cli._commands())
@@ -34,6 +35,7 @@ def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     examples = of("python")
     assert len({block.page for block in examples}) > 3
     written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
+    written += len(RULES) * sum(block.text.count("(LeaderSelectorContract):") for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
 
