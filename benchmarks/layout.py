@@ -77,7 +77,8 @@ def describe(brokers: int, partitions: int, topics: int) -> Iterator[str]:
 
 
 def measure(folder: Path, *, keep: bool) -> dict[str, float]:
-    gc.set_threshold(*GC_THRESHOLDS)
+    if not keep:  # `hunt` runs in workers, and `campaign run` by default in its own process
+        gc.set_threshold(*GC_THRESHOLDS)
     started = time.process_time()
     spec = RunSpec.from_file(folder / "layout.toml", backend=backends.simulated().name, keep=keep, out=folder / "runs")
     loaded = time.process_time()
