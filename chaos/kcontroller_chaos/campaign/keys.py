@@ -73,7 +73,7 @@ CLUSTER = Section(
     (
         Key(
             "nodes",
-            "count or ids",
+            "integer or ids",
             "number of nodes, with ids from 0, or a list of ids; with `layout`, the default is its brokers",
             3,
             minimum=1,

@@ -53,7 +53,7 @@ def _key_schema(key: Key) -> dict[str, Any]:
     elif key.type == "names":
         schema |= {"type": "array", "items": {"enum": list(key.choices)} if key.choices else {"type": "string"}}
         return schema if key.default is REQUIRED else schema | {"default": key.default}
-    elif key.type == "count or ids":
+    elif key.type == "integer or ids":
         schema |= _IDS | {"type": ["integer", "array"], "minItems": 1, "maxItems": key.maximum, "uniqueItems": True}
     elif key.type == "replicas":
         replicas = _IDS | {"minItems": 1, "uniqueItems": True}

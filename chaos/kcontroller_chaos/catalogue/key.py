@@ -36,7 +36,7 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "seeds": (str, list),
     "names": (list,),
     "nodes": (list,),
-    "count or ids": (int, list),
+    "integer or ids": (int, list),
     "replicas": (list,),
     "range": (list,),
     "date": (datetime.date,),
@@ -44,7 +44,7 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
 _TYPE_NAMES = {"string": "a string", "integer": "an integer", "number": "a number", "boolean": "true or false"}
 _TYPE_NAMES |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of integers'}
 _TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "range": "[min, max]"}
-_TYPE_NAMES |= {"count or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
+_TYPE_NAMES |= {"integer or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
 _TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
 """The types allowed for a fault's parameters."""
@@ -78,7 +78,7 @@ class Key:
             return f"{short_repr(value)} is not {_TYPE_NAMES[self.type]}", self.help
         if self.type == "plugin" and isinstance(value, dict) and not isinstance(value.get("name"), str):
             return "the table has no `name`", self.help
-        if self.type in ("nodes", "count or ids") and isinstance(value, list):
+        if self.type in ("nodes", "integer or ids") and isinstance(value, list):
             return self._check_nodes(value)
         if self.type == "replicas" and isinstance(value, list):
             return self._check_replicas(value)
