@@ -23,6 +23,7 @@ from pytest_kcontroller.infra.jvm.java import check_zookeeper_version
 from pytest_kcontroller.infra.supervision.directories import new_directory
 from pytest_kcontroller.infra.zookeeper.container import CLIENT_PORT, DEFAULT_IMAGE
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
+from pytest_kcontroller.plugin.importing import is_conftest
 
 
 class DockerHost(Host):
@@ -44,7 +45,8 @@ class DockerHost(Host):
     async def start(self, config: HostConfig) -> None:
         settings, logs = config.settings, config.logs
         self._work = work = new_directory(short_temp_dir())
-        plugins = settings.plugins if settings.program is None else ()  # only built-in nodes load them
+        # Only built-in nodes need a conftest's hooks, and the image rejects those.
+        plugins = tuple(one for one in settings.plugins if settings.program is None or not is_conftest(one))
         building = asyncio.get_running_loop().run_in_executor(None, partial(node_image, plugins))
         try:
             self._bridge = await Network.start(log=logs / "network.log")
