@@ -123,7 +123,7 @@ def _campaigns() -> Iterator[str]:
         required = [key.name for key in section.keys if key.default is REQUIRED]
         yield f"campaign {section.name} requires [{' '.join(required)}]"
         for key in section.keys:
-            yield f"campaign {section.name}.{key.name} {key.type}"
+            yield from (f"campaign {section.name}.{key.name} {one}" for one in key.type.split(" or "))
             yield from (f"campaign {section.name}.{key.name} = {choice}" for choice in key.choices)
     for kind in catalogue.kinds.values():
         yield from (f"fault {kind.name} {key.name}" for key in kind.keys)
