@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import permutations, product
 from typing import TYPE_CHECKING
 
@@ -70,7 +70,7 @@ def large_cases(reasons: Sequence[ElectionReason]) -> SearchStrategy[Case]:
     return cases()
 
 
-def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: dict[int, str]) -> list[int]:
+def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: Mapping[int, str]) -> list[int]:
     """Returns the current leaders with which the controller runs an election for `reason`."""
     match reason:
         case ElectionReason.OFFLINE:
@@ -83,7 +83,7 @@ def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: 
             return [broker for broker in isr if states[broker] == _STOPPING]
 
 
-def _case(reason: ElectionReason, replicas: list[int], isr: list[int], leader: int, states: dict[int, str]) -> Case:
+def _case(reason: ElectionReason, replicas: list[int], isr: list[int], leader: int, states: Mapping[int, str]) -> Case:
     return compact(
         replicas=replicas,
         isr=isr,

@@ -75,7 +75,7 @@ class _Checker:
             database=None,
             deadline=None,
             phases=(Phase.generate, Phase.shrink),
-            suppress_health_check=list(HealthCheck),
+            suppress_health_check=(HealthCheck.too_slow, HealthCheck.filter_too_much, HealthCheck.data_too_large),
         )
         cases = self._rules.large_cases()
         with contextlib.suppress(NoSuchExample):
