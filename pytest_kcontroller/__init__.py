@@ -6,6 +6,7 @@ The public modules are:
 - `pytest_kcontroller.errors`: exceptions and warnings
 - `pytest_kcontroller.hookspecs`: the hooks that plugins implement
 - `pytest_kcontroller.seams`: the building blocks of mutants
+- `pytest_kcontroller.testing`: contract tests for selectors and strategies
 - `pytest_kcontroller.model`: the values that plugins receive and return
 - `pytest_kcontroller.wire.messages`: Kafka's requests and responses
 - `pytest_kcontroller.zookeeper.session`: ZooKeeper operations, results and errors

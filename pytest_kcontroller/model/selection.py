@@ -26,13 +26,13 @@ def _reasons_attribute(selector: object) -> object:
 def declared_reasons(selector: object) -> tuple[ElectionReason, ...] | None:
     """Returns the `reasons` of a selector or selector class, or None if it declares none. Raises UsageError."""
     declared = _reasons_attribute(selector)
-    if declared is None:
-        return None
+    if not declared or not isinstance(declared, str | tuple | list | set | frozenset):
+        return None  # an older plugin may use the name for something else
     subject = f"the leader selector {safe_repr(getattr(selector, 'name', selector))}"
-    if not isinstance(declared, tuple | list | set | frozenset) or not declared:
+    if isinstance(declared, str):
         raise UsageError(
             f"{subject} has invalid reasons: {safe_repr(declared)}",
-            hint='use a non-empty tuple, as in reasons = ("offline",)',
+            hint='use a tuple, as in reasons = ("offline",)',
         )
     known = [reason.value for reason in ElectionReason]
     if unknown := sorted(safe_repr(reason, str) for reason in declared if reason not in known):
