@@ -202,7 +202,7 @@ def test_releases_page_lists_every_member(kind: type) -> None:
 
 def test_the_fixtures_page_has_the_markers_arguments_and_modes() -> None:
     text = FIXTURES.read_text()
-    from_options = {"plugins", "mutant", "seed", "zookeeper_image", "program"}  # come from options, or from kc_system
+    from_options = {"plugins", "mutant", "seed", "zookeeper_image", "program", "ids"}  # not marker arguments
     for field in dataclasses.fields(ClusterSettings):
         if field.name not in from_options:
             assert f"`{field.name}`" in text, field.name
