@@ -17,7 +17,10 @@ from tests.tools.programs import run_kcontroller, run_pytest
 
 def install(project: Path, site: Path) -> None:
     """Installs a project into `site`, which the caller puts on PYTHONPATH, and not into the tests' environment."""
-    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", site, project], check=True)
+    subprocess.run(
+        [sys.executable, "-m", "pip", "install", "-q", "--no-index", "--no-build-isolation", "--target", site, project],
+        check=True,
+    )
 
 
 @pytest.mark.slow

@@ -91,7 +91,22 @@ def test_pytest_rejects_an_unknown_name(project: pytest.Pytester) -> None:
 @pytest.mark.slow
 def test_a_built_package_has_the_campaigns(tmp_path: Path) -> None:
     site = tmp_path / "site"
-    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--no-deps", "--target", site, ROOT], check=True)
+    subprocess.run(
+        [
+            sys.executable,
+            "-m",
+            "pip",
+            "install",
+            "-q",
+            "--no-index",
+            "--no-build-isolation",
+            "--no-deps",
+            "--target",
+            site,
+            ROOT,
+        ],
+        check=True,
+    )
     code = "from kcontroller_chaos.campaign.builtin import builtin_campaigns as b; print(*b().values(), sep='\\n')"
     env = os.environ | {"PYTHONPATH": str(site)}
     found = subprocess.check_output([sys.executable, "-c", code], cwd=tmp_path, env=env, text=True).splitlines()
