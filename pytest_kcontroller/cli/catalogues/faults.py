@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import argparse
+import textwrap
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli.catalogues import entries as listing
@@ -24,7 +25,8 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.catalogue import load_catalogue
     from kcontroller_chaos.catalogue.placement import TARGETS
 
-    footer = f"Targets: {', '.join(TARGETS)}.\nFor all keys of a fault: kcontroller faults NAME"
+    footer = textwrap.fill(f"Targets: {', '.join(TARGETS)}.", 110, break_on_hyphens=False)
+    footer += "\nFor all keys of a fault: kcontroller faults NAME"
     entries = [_entry(kind) for kind in load_catalogue(args.plugin).kinds.values()]
     return listing.show("faults", entries, args, footer=footer)
 

@@ -7,6 +7,7 @@ import re
 import shutil
 from pathlib import Path
 
+from kcontroller_chaos import backends
 from pytest_kcontroller import __version__
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.new_files import creating
@@ -35,7 +36,7 @@ Next:
   cd {name}
   pip install -e .
   pytest
-  kcontroller campaign run campaign.toml --backend sim"""
+  kcontroller campaign run campaign.toml --backend {backend}"""
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -60,7 +61,12 @@ def run(args: argparse.Namespace) -> int:
         except BaseException:
             shutil.rmtree(directory, ignore_errors=True)
             raise
-    print("Wrote:", *(f"  {directory / file}" for file in files), NEXT_STEPS.format(name=args.name), sep="\n")
+    print(
+        "Wrote:",
+        *(f"  {directory / file}" for file in files),
+        NEXT_STEPS.format(backend=backends.simulated().name, name=args.name),
+        sep="\n",
+    )
     return ExitCode.OK
 
 

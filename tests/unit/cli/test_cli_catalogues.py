@@ -215,7 +215,7 @@ def test_example_of_a_plugin_mutant_includes_the_plugin(
     assert main(["mutants", "--plugin", "mutant_of_ours", "OURS"]) == 0
     assert "builtin:explore --plugin mutant_of_ours --mutant OURS" in capsys.readouterr().out
     assert main(["mutants", "--plugin", "mutant_of_ours", "KAFKA-7235"]) == 0
-    assert "explore.toml --mutant KAFKA-7235" in capsys.readouterr().out
+    assert "builtin:explore --mutant KAFKA-7235" in capsys.readouterr().out
 
 
 def test_invariant_is_found_by_its_name_in_a_verdict(capsys: pytest.CaptureFixture[str]) -> None:

@@ -181,7 +181,6 @@ def test_unclosed_scheduler_is_silent_at_interpreter_exit() -> None:
     program = """
 import asyncio
 from pytest_kcontroller.runtime.scheduler import Scheduler
-from pytest_kcontroller.runtime.simulated import
 
 async def main():
     try:

@@ -63,7 +63,7 @@ def dependency_files(plugins: Sequence[str]) -> Files:
         if is_conftest(module):
             raise UsageError(
                 f"nodes in containers cannot load the hooks of {module}",
-                hint="move the hooks to a module and name it in kc_plugins or --plugin, or use the backend process",
+                hint="move the hooks to a module and name it in kc_plugins or --plugin, or use a backend without containers",
             )
         top = module.partition(".")[0]
         if top not in OWN_PACKAGES:
