@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, ClassVar
@@ -19,7 +20,7 @@ from pytest_kcontroller.testing.strategy_rules import StrategyRules
 _reports: dict[type, Report | UsageError] = {}
 
 
-class _Contract:
+class _Contract(ABC):
     options: ClassVar[Mapping[str, Any]] = MappingProxyType({})
     """Keyword arguments for the plugin's class."""
     limit_s: ClassVar[float] = LIMIT_S
@@ -49,12 +50,12 @@ class _Contract:
         return _reports[cls]
 
     @classmethod
-    def _rules(cls) -> Rules:
-        raise NotImplementedError
+    @abstractmethod
+    def _rules(cls) -> Rules: ...
 
     @classmethod
-    def _plugin(cls) -> object:
-        raise NotImplementedError
+    @abstractmethod
+    def _plugin(cls) -> object: ...
 
     @classmethod
     def _attribute(cls, name: str, method: str) -> object:
