@@ -94,6 +94,7 @@ class Verdicts(Findings):
     operations: list[Operation]
     elections: list[Election]
     recovery: list[Recovery]
+    figures: dict[str, float | None]
     overloaded: list[str]
     cut: list[str]
     notes: list[str]

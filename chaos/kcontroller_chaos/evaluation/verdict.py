@@ -19,6 +19,7 @@ from kcontroller_chaos.evaluation.coverage import (
     unexercised_notes,
 )
 from kcontroller_chaos.evaluation.documents import Operation, Part, Verdicts
+from kcontroller_chaos.evaluation.figures import figures, unmeasured
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.outcome import invariants_verdict, overall_verdict
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord, elections, fault_records, recoveries
@@ -120,6 +121,8 @@ def evaluate_history(
     }
     liveness = [e["verdict"] for e in entries if e["kind"] == LIVENESS and e["verdict"] != Outcome.NEVER_EXERCISED]
     converged = ended and set(liveness) == {Outcome.HELD}
+    # The harness cannot tell when a user's program has recovered.
+    recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
     verdicts = Verdicts(
         schema=SCHEMA,
         overall=Outcome.UNKNOWN,
@@ -130,8 +133,8 @@ def evaluate_history(
         operations=admin,
         invariants=entries,
         elections=elected,
-        # The harness cannot tell when a user's program has recovered.
-        recovery=[] if run.get("system") else recoveries(history, faults, elected, converged=converged),
+        recovery=recovery,
+        figures=unmeasured() if run.get("system") else figures(history, recovery),
         overloaded=[str(event["session"]) for event in history.of(HostOverload)],
         cut=list(history.cut),
         notes=[*_clock_notes(history), *(note for note in idle if note not in parts["invariants"]["detail"])],

@@ -4,7 +4,8 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 10768fa wrote what is now schema 2. Release 824345e wrote the *legacy* format, which
-is recognised by the keys that it lacks. The functions here accept damaged input and leave it to their callers to reject.
+is recognised by the keys that it lacks. Schema 3 only adds keys and events. The functions here accept damaged input and
+leave it to their callers to reject.
 """
 
 from __future__ import annotations
@@ -21,10 +22,20 @@ from typing import Any
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 2
+SCHEMA = 3
 
 Json = dict[str, Any]
 
+_FIGURES_OF_SCHEMA_3 = (
+    "leaderless_partition_s",
+    "recovery_ms",
+    "leader_moves",
+    "leader_imbalance",
+    "rack_leader_imbalance",
+    "replica_imbalance",
+    "rack_replica_imbalance",
+    "replicas_moved",
+)
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""
 _EXIT_STATUSES = {"kill": (-9,), "graceful_stop": (0, -9)}
@@ -73,10 +84,14 @@ def upgrade_document(document: Json, file: Path) -> Json:
         return document
     if schema > SCHEMA:
         raise NewerSchemaError(schema, file)
-    if schema != 1:
+    if not 1 <= schema < SCHEMA:
         return document
     marker, upgrade = _DOCUMENTS[file.name]
-    return {**(document if marker in document else upgrade(document, file.parent)), "schema": SCHEMA}
+    if schema == 1 and marker not in document:
+        document = upgrade(document, file.parent)
+    if file.name == "verdicts.json":
+        document = _with(document, figures=dict.fromkeys(_FIGURES_OF_SCHEMA_3), plugin_calls=[])
+    return {**document, "schema": SCHEMA}
 
 
 def upgrade_action(entry: Json) -> Json:
