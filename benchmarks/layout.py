@@ -10,7 +10,6 @@ seconds, which depend less on background load. Memory is the peak resident size 
 from __future__ import annotations
 
 import argparse
-import gc
 import json
 import resource
 import tempfile
@@ -21,7 +20,6 @@ from pathlib import Path
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
-from kcontroller_chaos.search.worker import GC_THRESHOLDS
 
 FIRST_ID, RACKS = 1001, "abc"
 CAMPAIGN = """
@@ -77,8 +75,6 @@ def describe(brokers: int, partitions: int, topics: int) -> Iterator[str]:
 
 
 def measure(folder: Path, *, keep: bool) -> dict[str, float]:
-    if not keep:  # `hunt` runs in workers, and `campaign run` by default in its own process
-        gc.set_threshold(*GC_THRESHOLDS)
     started = time.process_time()
     spec = RunSpec.from_file(folder / "layout.toml", backend=backends.simulated().name, keep=keep, out=folder / "runs")
     loaded = time.process_time()

@@ -23,7 +23,7 @@ from unittest import mock
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends import sim
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
-from kcontroller_chaos.search.worker import GC_THRESHOLDS
+from kcontroller_chaos.search.garbage import GC_THRESHOLDS
 
 CAMPAIGNS = Path(__file__).parents[1] / "chaos" / "campaigns"
 PROFILED = 5

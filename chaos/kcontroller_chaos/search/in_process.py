@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import json
 from collections.abc import Generator, Iterable
+from contextlib import nullcontext
 from dataclasses import asdict, replace
 from pathlib import Path
 
+from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule
@@ -17,6 +19,7 @@ from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import utc_timestamp
 from kcontroller_chaos.runner.run import check, run_once, run_schedule
+from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -46,7 +49,8 @@ class InProcessExecutor:
             with environment(spec.env):
                 if self._runner is None or self._runner.template != template:
                     self._runner = _Runner(template) if spec.keep else _InMemoryRunner(template)
-                summary = self._runner.run(spec, schedule_of(spec, self._runner.campaign))
+                with rare_collections() if backends.backend(spec.backend).simulated else nullcontext():
+                    summary = self._runner.run(spec, schedule_of(spec, self._runner.campaign))
             yield summary
 
 

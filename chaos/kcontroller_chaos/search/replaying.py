@@ -21,6 +21,7 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, probe_path, read_document
 from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
+from kcontroller_chaos.search.differences import simulation_difference
 from kcontroller_chaos.search.executor import Executor, run
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
 from pytest_kcontroller.errors import UsageError
@@ -109,7 +110,23 @@ class StoredRun:
         return reported_verdict(replayed.verdict, replayed.unexpected) == self.verdict and shares_violation
 
     def first_difference(self, replayed: RunSummary) -> str:
-        """Describes the first election or fault target in which a replay differs. Empty if there is none."""
+        """Describes the first election or fault target in which a replay differs. Empty if there is none.
+
+        For a simulated run, partition leaders and all other events are compared too.
+        """
+        return next(iter(self._difference(replayed)), "")
+
+    def _difference(self, replayed: RunSummary) -> list[str]:
+        """Returns the first difference, if any, followed by its possible cause if the runs were simulated."""
+        decision = self._decision_difference(replayed)
+        simulated = all(backends.backend(spec.backend).simulated for spec in (self.spec, replayed.spec))
+        if simulated and self.verdicts is not None and replayed.directory is not None:
+            lines = simulation_difference(self.path, replayed.directory, decision)
+            if lines:
+                return lines
+        return [decision] if decision else []
+
+    def _decision_difference(self, replayed: RunSummary) -> str:
         if self.verdicts is None or not replayed.details:
             return ""
         for original, new in zip_longest(_decisions(self.verdicts), _decisions(replayed.details)):
@@ -125,7 +142,10 @@ class StoredRun:
         if self.verdict is not None:
             count, original = sum(map(self.reproduced_by, replays)), " ".join([self.verdict, *self.violated])
             yield f"the verdict reproduced {count} of {len(replays)} times: {original}"
-        yield from (f"    {one.directory}: {text}" for one in replays if (text := self.first_difference(one)))
+        for one in replays:
+            if lines := self._difference(one):
+                yield f"    {one.directory}: {lines[0]}"
+                yield from (f"      -> {cause}" for cause in lines[1:])
 
 
 def replay(path: str | Path, *, out: str | Path = "runs", executor: Executor | None = None) -> RunSummary:

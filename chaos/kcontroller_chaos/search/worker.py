@@ -17,16 +17,15 @@ import threading
 from queue import SimpleQueue
 from typing import BinaryIO
 
+from kcontroller_chaos.search.garbage import GC_THRESHOLDS
 from kcontroller_chaos.search.in_process import InProcessExecutor
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import ExitCode, KControllerError, write_failure
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.process_exit import exit_despite_threads
 
-GC_THRESHOLDS = (20_000, 50, 1_000)
-"""Garbage collection thresholds. With Python's defaults, collection takes about a seventh of a simulation's time."""
 COLLECT_EVERY = 20
-"""Runs between full collections. These thresholds alone would keep the cyclic garbage of finished runs for too long."""
+"""Runs between full collections. `GC_THRESHOLDS` alone would keep the cyclic garbage of finished runs for too long."""
 
 
 def main() -> int:

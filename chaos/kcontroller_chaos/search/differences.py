@@ -1,0 +1,134 @@
+"""Finds the first difference between a simulated run and its replay, and names the possible causes."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import zip_longest
+from pathlib import Path
+from typing import Any
+
+from kcontroller_chaos.catalogue.key import short_repr
+from kcontroller_chaos.history.read import Event, History, read_history
+from kcontroller_chaos.history.rundir import read_json
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.history import LeaderElected
+from pytest_kcontroller.model.text import printable
+
+_INPUTS = {
+    "versions": "the version of kcontroller or Python",
+    "plugins": "the list of plugins",
+    "plugin_versions": "the code of a plugin",
+    "backend": "the backend",
+    "seed": "the seed",
+    "campaign": "the campaign",
+    "schedule": "the schedule",
+    "mutant": "the mutant",
+    "noop_fault": "the no-op fault",
+    "selectors": "the choice of selectors",
+    "assignment": "the assignment strategy",
+}
+"""The keys of run.json that determine a simulation, and their descriptions."""
+
+
+def simulation_difference(original: Path, replay: Path, decision: str) -> list[str]:
+    """Returns a line with the first difference between two run directories, and a line with its possible cause.
+
+    `decision` describes the first controller or fault target that differs, if any. The result is empty if the runs are
+    equal, or if one is damaged.
+    """
+    try:
+        if _history_files(original) == _history_files(replay):
+            return []
+        old, new = (read_history(run / "history") for run in (original, replay))
+        old_run, new_run = (read_json(run / "run.json") for run in (original, replay))  # with the schema as stored
+    except (UsageError, OSError):
+        return []
+    text = _leader_difference(old, new, old_run, new_run) or decision
+    changes = _changes(old_run, new_run)
+    if old.tree is None or new.tree is None:
+        cause = f"the {'original' if old.tree is None else 'replay'} did not finish, so the runs may differ"
+    elif changes:
+        cause = f"the runs may differ, because of a change in {', '.join(changes)}"
+    else:
+        # Only here must all events be equal. Another release may record other events for the same behaviour.
+        text, cause = text or _event_difference(old, new), _unexplained(new_run)
+    return [text, cause] if text else []
+
+
+def _history_files(run: Path) -> dict[str, bytes]:
+    return {file.name: file.read_bytes() for file in (run / "history").glob("*.jsonl")}
+
+
+def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> list[str]:
+    if old.get("schema") != new.get("schema"):
+        return ["the version of kcontroller"]  # the other keys are not comparable
+    changes = [text for key, text in _INPUTS.items() if old.get(key) != new.get(key)]
+    if old.get("commit") and new.get("commit") and old["commit"] != new["commit"]:
+        changes.append("the git commit")
+    return changes
+
+
+def _leader_difference(old: History, new: History, old_run: Mapping[str, Any], new_run: Mapping[str, Any]) -> str:
+    """Describes the replay's first election that has another leader than in the original."""
+    originals = dict(_elections(old))
+    for key, row in _elections(new):
+        if (original := originals.get(key)) is not None and original["leader"] != row["leader"]:
+            return (
+                f"the first leader that differs: {row['topic']}-{row['partition']} at {row['t_us'] / 1e6:.3f} s has"
+                f" {_leader(row, new_run)}; in the original: {_leader(original, old_run)}"
+            )
+    return ""
+
+
+def _elections(history: History) -> Iterator[tuple[tuple[str, int, int], Event]]:
+    """Yields each election with a key: topic, partition, and the number of earlier elections of that partition."""
+    counts: dict[tuple[str, int], int] = {}
+    for row in history.rows(LeaderElected):
+        if row.keys() >= {"topic", "partition", "leader", "reason"}:
+            partition = row["topic"], row["partition"]
+            counts[partition] = counts.get(partition, -1) + 1
+            yield (*partition, counts[partition]), row
+
+
+def _leader(row: Event, run: Mapping[str, Any]) -> str:
+    choice = run.get("selectors", {}).get(row["reason"])
+    selector = "" if choice is None else f", selector {_name(choice)}"
+    return f"leader {row['leader']} ({row['reason']} election{selector})"
+
+
+def _event_difference(old: History, new: History) -> str:
+    for original, event in zip_longest(old.events, new.events):
+        if original is None or event is None:
+            where = "only in the replay" if original is None else "only in the original"
+            return f"the first event that differs: {_event(original or event)}, {where}"
+        if original != event:
+            if _event(original) != _event(event):
+                return f"the first event that differs: {_event(event)}; in the original: {_event(original)}"
+            key = next(key for key in {**event, **original} if event.get(key, ...) != original.get(key, ...))
+            value, old_value = short_repr(event.get(key)), short_repr(original.get(key))
+            return f"the first event that differs: {_event(event)} has {key} {value}; in the original: {old_value}"
+    return ""
+
+
+def _event(event: Event) -> str:
+    return printable(f"{event['kind']} ({event['writer']}, seq {event['seq']}) at {event['t_us'] / 1e6:.6f} s")
+
+
+def _unexplained(run: Mapping[str, Any]) -> str:
+    """Explains a difference between runs with equal inputs. An edit of uncommitted code is not recorded."""
+    if not run["plugin_versions"]:
+        return "a simulation repeats exactly: unless the code has changed, this is a bug in kcontroller"
+    text = "a simulation repeats exactly: unless the code has changed, a plugin is not deterministic"
+    choices = [*run["selectors"].values(), *([] if run["assignment"] == "striped" else [run["assignment"]])]
+    commands = dict.fromkeys(_check_command(_name(choice), run["plugins"]) for choice in choices)
+    return f"{text}. Check with: {'; '.join(commands)}" if commands else text
+
+
+def _check_command(name: str, modules: Iterable[str]) -> str:
+    options = [part for module in modules for part in ("--plugin", module)]
+    return shlex.join(["kcontroller", "plugins", "check", name, *options])
+
+
+def _name(choice: str | Mapping[str, Any]) -> str:
+    return printable(choice if isinstance(choice, str) else str(choice.get("name")))
