@@ -18,10 +18,11 @@ from pytest_kcontroller.plugin.manager import Choice, load_plugins
 
 @dataclass(frozen=True, slots=True)
 class Recipe:
-    """A pickled function that creates the plugin object, and the files of the modules that define the object."""
+    """A pickled function that creates the plugin object, and the locations of its module and that module's packages."""
 
     pickled: bytes
-    files: Mapping[str, str | None]
+    modules: Mapping[str, tuple[str | None, tuple[str, ...]]]
+    """Each module's file, and the directories of its submodules. A namespace package has no file."""
 
     @classmethod
     def of(cls, plugin: object, options: Mapping[str, Any]) -> Recipe:
@@ -38,7 +39,7 @@ class Recipe:
                 hint="define the class at the top level of a module, and give it picklable options",
             ) from error
         names = accumulate(kind.__module__.split("."), lambda package, name: f"{package}.{name}")
-        return cls(pickled, {name: getattr(sys.modules.get(name), "__file__", None) for name in names})
+        return cls(pickled, {name: _location(name) for name in names})
 
     def load(self) -> Callable[[], Any]:
         """Imports the plugin in the worker process, and returns the function that creates an instance."""
@@ -48,11 +49,19 @@ class Recipe:
 
     def find_spec(self, name: str, path: object = None, target: object = None) -> importlib.machinery.ModuleSpec | None:
         """Finds a module that is not on `sys.path`, as with pytest's `--import-mode=importlib`."""
-        if name not in self.files:
+        if name not in self.modules:
             return None
-        if (file := self.files[name]) is None:
-            return importlib.machinery.ModuleSpec(name, None, is_package=True)
-        return importlib.util.spec_from_file_location(name, file)
+        file, directories = self.modules[name]
+        if file is not None:
+            return importlib.util.spec_from_file_location(name, file)
+        spec = importlib.machinery.ModuleSpec(name, None, is_package=True)
+        spec.submodule_search_locations = list(directories)
+        return spec
+
+
+def _location(name: str) -> tuple[str | None, tuple[str, ...]]:
+    module = sys.modules.get(name)
+    return getattr(module, "__file__", None), tuple(getattr(module, "__path__", ()))
 
 
 def create_registered(modules: Sequence[str], selector: bool, choice: Choice) -> object:

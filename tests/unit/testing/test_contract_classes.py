@@ -66,6 +66,17 @@ def test_each_rule_is_a_test_and_the_project_stays_clean(mode: str, tmp_path: Pa
     assert [path.name for path in tmp_path.iterdir()] == ["checks"]
 
 
+@pytest.mark.slow
+def test_a_test_module_can_import_helpers_that_are_not_on_the_path(tmp_path: Path) -> None:
+    (tmp_path / "checks/tools").mkdir(parents=True)
+    (tmp_path / "checks/conftest.py").write_text("")
+    (tmp_path / "checks/tools/helper.py").write_text("")
+    (tmp_path / "checks/test_mine.py").write_text("import checks.tools.helper\n" + TESTS)
+    command = [sys.executable, "-P", "-m", "pytest", "--import-mode=importlib", "checks/test_mine.py::TestMine"]
+    ran = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert "1 failed, 9 passed" in ran.stdout, ran.stdout
+
+
 def test_without_hypothesis_the_error_names_the_extra(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(sys.modules, "hypothesis", None)
     with pytest.raises(MissingExtraError, match=r"needs the extra \[testing\]"):
