@@ -33,12 +33,12 @@ from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, Usag
 from pytest_kcontroller.infra.timing import scale_timeout, scaled
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import StrategyBadAnswer
+from pytest_kcontroller.model.history import Record, StrategyBadAnswer
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
-from pytest_kcontroller.plugin.manager import Plugins, load_plugins
+from pytest_kcontroller.plugin.manager import Plugins, chosen_plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -186,6 +186,12 @@ class BaseCluster(Cluster):
             settings.assignment, self._randrange, limit_s=scale_timeout(settings.plugin_limit_s)
         )
         """Replica assigner with a time limit. A strategy that exceeds the limit is not called again."""
+
+    def record_plugins(self, record: Record) -> None:
+        """Records the chosen selectors and strategy now, and each later call of the strategy."""
+        for chosen in chosen_plugins(self.settings.selectors, self.settings.assignment):
+            record(chosen)
+        self._assigner.record = record
 
     @abstractmethod
     async def renew_admin(self) -> None:

@@ -107,6 +107,7 @@ class Node:
         draw = rng.stream("assignment").randrange
         limit_s = settings.plugin_limit_s
         assigner = plugins.assigner(settings.assignment, draw, limit_s=limit_s, where="setting `assignment`")
+        assigner.record = record
 
         def assign(topic: str, request: AssignmentRequest) -> Mapping[int, tuple[int, ...]]:
             assigned = assigner.assign(request)

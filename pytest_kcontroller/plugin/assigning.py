@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 from pytest_kcontroller.hookspecs import AssignmentStrategy
 from pytest_kcontroller.model.assignment import AssignmentError, AssignmentRequest, check_request, rejection_reason
 from pytest_kcontroller.model.cluster import as_tuple
+from pytest_kcontroller.model.history import Record, StrategyCalled
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
@@ -36,6 +37,8 @@ class Assigner:
         self, strategy: AssignmentStrategy, fallback: AssignmentStrategy, draw: Callable[[int], int], *, limit_s: float
     ) -> None:
         self._strategy, self._fallback, self._draw, self._limit_s = strategy, fallback, draw, limit_s
+        self.record: Record = lambda event: None
+        """Receives one event per call of a strategy other than the fallback."""
 
     def assign(self, request: AssignmentRequest) -> Assigned:
         """Assigns the replicas. Raises AssignmentError if Kafka's checks or the strategy reject the request."""
@@ -45,6 +48,7 @@ class Assigner:
             if type(strategy) is type(self._fallback):
                 replicas, problem = self._assign_and_validate(self._fallback, request)
             else:
+                self.record(StrategyCalled(plugin=strategy.name, topic=request.topic))
                 replicas, problem = call_with_timeout(
                     self._limit_s, lambda: self._assign_and_validate(strategy, request)
                 )

@@ -32,6 +32,7 @@ from pytest_kcontroller.compat.plugins import add_missing_hooks
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import PROJECT, AssignmentStrategy, LeaderSelector
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.history import PluginChosen
 from pytest_kcontroller.model.selection import check_reason
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
@@ -136,7 +137,7 @@ class Plugins:
                 raise UsageError(f"unknown election reason {name!r}", where=where, hint=nearest(name, known))
         selectors: dict[ElectionReason, LeaderSelector] = {}
         for reason in ElectionReason:
-            choice = choices.get(reason.value, reason.value.replace("_", "-"))
+            choice = choices.get(reason.value, _default_selector(reason.value))
             key = f"{where or 'selectors'}.{reason.value}"
             selectors[reason] = self.selectors.make(choice, where=key)
             check_reason(selectors[reason], reason, where=key)
@@ -386,6 +387,20 @@ def new_manager() -> pluggy.PluginManager:
     manager = _Manager(PROJECT)
     manager.add_hookspecs(hookspecs)
     return manager
+
+
+def _default_selector(reason: str) -> str:
+    return reason.replace("_", "-")
+
+
+def chosen_plugins(selectors: Mapping[str, Choice], assignment: Choice) -> list[PluginChosen]:
+    """Returns one event for each choice that differs from the default."""
+    choices: list[tuple[str | None, Choice]] = [*sorted(selectors.items()), (None, assignment)]
+    return [
+        PluginChosen(plugin=name, reason=reason)
+        for reason, choice in choices
+        if (name := split_choice(choice)[0]) != (DEFAULT_STRATEGY if reason is None else _default_selector(reason))
+    ]
 
 
 def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any]]:

@@ -94,6 +94,7 @@ NODE = (
     stop(4, topic="gone"),
     node(4, "replicas.deleted", broker=1, epoch=2, topics={"gone": {"partition": [0]}}),
     ENDED,
+    node(5, "selector.called", plugin="offline", reason="offline", calls=1),
     node(5, "controller.failover", epoch=2, partitions=1, duration_us=1, zxid=5),
     node(6, "broker.answered-client", api="CreateTopics", znode="/brokers/topics/t", holds={"partitions": 1}),
     node(6, "controller.controlled-shutdown", broker=9, broker_epoch=1, epoch=1, relieved={"t-0": 0}, zxid=1),

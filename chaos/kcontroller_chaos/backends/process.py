@@ -127,6 +127,7 @@ class ProcessRun(RealRun):
         except BaseException:
             await self._stop_following()
             raise
+        self.cluster.record_plugins(self.record)
         self._log.open(self.cluster.zookeeper.txn_log_directories, self.cluster.host.log_since)
         if not self.cluster.has(REPORTS):
             self._following.append(asyncio.create_task(self._follow_sessions(), name="follow sessions"))

@@ -85,6 +85,7 @@ class SimRun(Run):
         self._cluster = await SimCluster.start(
             self._world, self.settings, self.directory, on_exit=self.exited, loop=self._loop, plugins=self._plugins
         )
+        self._cluster.record_plugins(self.record)
 
     def record(self, event: HistoryEvent, /) -> None:
         if self._world.scheduler.unwinding:

@@ -67,6 +67,15 @@ class Recovery(TypedDict):
     recovery_us: int | None
 
 
+class PluginCalls(TypedDict):
+    """How often a chosen plugin was called. `reason` is a selector's election reason."""
+
+    kind: Literal["selector", "assignment"]
+    name: str
+    reason: str | None
+    calls: int
+
+
 class KnownFailure(TypedDict):
     """An `[[expected]]` entry of a campaign, as run.json stores it."""
 
@@ -95,6 +104,7 @@ class Verdicts(Findings):
     elections: list[Election]
     recovery: list[Recovery]
     figures: dict[str, float | None]
+    plugin_calls: list[PluginCalls]
     overloaded: list[str]
     cut: list[str]
     notes: list[str]

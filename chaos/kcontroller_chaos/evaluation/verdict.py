@@ -22,6 +22,7 @@ from kcontroller_chaos.evaluation.documents import Operation, Part, Verdicts
 from kcontroller_chaos.evaluation.figures import figures, unmeasured
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.outcome import invariants_verdict, overall_verdict
+from kcontroller_chaos.evaluation.plugin_calls import plugin_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord, elections, fault_records, recoveries
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
@@ -135,6 +136,7 @@ def evaluate_history(
         elections=elected,
         recovery=recovery,
         figures=unmeasured() if run.get("system") else figures(history, recovery),
+        plugin_calls=plugin_calls(history),
         overloaded=[str(event["session"]) for event in history.of(HostOverload)],
         cut=list(history.cut),
         notes=[*_clock_notes(history), *(note for note in idle if note not in parts["invariants"]["detail"])],

@@ -5,6 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._plugins import selector_calls
 from pytest_kcontroller.model.history import SelectorBadAnswer
 
 
@@ -16,9 +17,12 @@ class SelectorResultsValid(Invariant):
 
     def check(self, history: History) -> Verdict:
         invalid = history.of(SelectorBadAnswer)
-        checks = sum(1 for write in writes(history) if is_state(write.path)) + len(invalid)
+        if chosen := selector_calls(history):
+            checks = max(sum(chosen.values()), len(invalid))  # a selector that hangs at start-up is never called
+        else:
+            checks = sum(1 for write in writes(history) if is_state(write.path)) + len(invalid)
         if not invalid:
-            return Verdict.of(checks)
+            return Verdict.of(checks, "no chosen selector was called" if chosen else "")
         first = invalid[0]
         count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
         where = f"{first['topic']}-{first['partition']}, on {first['writer']}"

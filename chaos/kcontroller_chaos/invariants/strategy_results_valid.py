@@ -5,6 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, Verdict, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._plugins import strategy_calls
 from pytest_kcontroller.model.history import StrategyBadAnswer
 
 
@@ -16,9 +17,12 @@ class StrategyResultsValid(Invariant):
 
     def check(self, history: History) -> Verdict:
         invalid = history.of(StrategyBadAnswer)
-        checks = sum(1 for write in writes(history) if is_topic(write.path)) + len(invalid)
+        if chosen := strategy_calls(history):
+            checks = sum(chosen.values())
+        else:
+            checks = sum(1 for write in writes(history) if is_topic(write.path)) + len(invalid)
         if not invalid:
-            return Verdict.of(checks)
+            return Verdict.of(checks, "the chosen strategy was never called" if chosen else "")
         first = invalid[0]
         count = "1 invalid result" if len(invalid) == 1 else f"{len(invalid)} invalid results"
         seen = f"{first['plugin']} gave {count}, so the striped strategy decided; the first: {first['why']}"

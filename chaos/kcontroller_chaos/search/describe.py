@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
-from kcontroller_chaos.evaluation.documents import Verdicts
+from kcontroller_chaos.evaluation.documents import PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.outcome import reported_verdict
+from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import shell_command
 
 GENERATED_ID_PREFIX = "drawn-"
+ALL_RUNS = " in all runs"
 MISSING_FAILURE = "expected failure did not occur"
 
 
@@ -57,10 +59,22 @@ def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = Fal
         if verbose:
             lines += _coverage_lines(run, details)
     if verbose or only_run:
+        lines += plugin_lines(details.get("plugin_calls", ()) if details else ())
         lines += [f"{MISSING_FAILURE}: {text}" for text in run.missing_failures]
     if run.verdict != Outcome.HELD and details:
         lines.append(f"to reproduce: {replay_command(run)}")
     return [printable_lines(line) for line in lines]
+
+
+def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[str]:
+    """Yields a line such as `selector mine (offline): 12 calls` for each plugin. `scope` follows the count."""
+    for entry in entries:
+        name, calls = entry["name"], entry["calls"]
+        subject = f"selector {name} ({entry['reason']})" if entry["reason"] else f"assignment strategy {name}"
+        count = f"{calls:,} call{'' if calls == 1 else 's'}{scope}"
+        if not calls:
+            count = f"{Outcome.NEVER_EXERCISED}, 0 calls{scope}"
+        yield printable_lines(f"{subject}: {count}")
 
 
 def _by_importance(run: RunSummary) -> list[InvariantEntry]:
@@ -153,7 +167,9 @@ def never_exercised(runs: Sequence[RunSummary]) -> list[str]:
 
 
 def batch_lines(runs: Sequence[RunSummary]) -> Iterator[str]:
-    """Summarises several runs: invariants never exercised, expected failures that did not occur, and failure causes."""
+    """Summarises several runs: plugin calls, invariants never exercised, missing expected failures, and causes."""
+    calls = (entry for run in runs if run.details for entry in run.details.get("plugin_calls", ()))
+    yield from plugin_lines(total_calls(calls), ALL_RUNS)
     if names := never_exercised(runs):
         yield f"never exercised in any run: {', '.join(names)}"
     for text, count in Counter(text for run in runs for text in run.missing_failures).items():

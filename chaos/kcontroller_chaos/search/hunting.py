@@ -11,7 +11,9 @@ from dataclasses import dataclass, field, replace
 from kcontroller_chaos import backends
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import untested_reason
+from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
+from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -47,6 +49,8 @@ class Hunt:
     """How often the mutant's code ran in all runs, for each function (seam) that it replaces."""
     mutant_reached: int = 0
     """The number of runs in which the mutant's code ran."""
+    plugin_calls: list[PluginCalls] = field(default_factory=list)
+    """How often each chosen selector and strategy was called in all runs."""
     _seeds: set[int] = field(default_factory=set, init=False, repr=False)
 
     @property
@@ -111,6 +115,8 @@ class Hunt:
         self.simulated_us += run.simulated_us
         self.mutant_calls.update(run.mutant_calls)
         self.mutant_reached += any(run.mutant_calls.values())
+        if run.details:
+            self.plugin_calls = total_calls((*self.plugin_calls, *run.details["plugin_calls"]))
         if run.details and (reason := untested_reason(run.details)):
             self.counts[NOTHING_TESTED] += 1
             first, count = self.untested.get(without_numbers(reason), (reason, 0))

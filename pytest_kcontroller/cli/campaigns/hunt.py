@@ -103,6 +103,7 @@ def _speed(hunt: Hunt, seconds: float) -> str:
 
 def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
     from kcontroller_chaos.catalogue.loading import MUTANTS
+    from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
     from kcontroller_chaos.search.hunting import MAX_FAILURES
     from pytest_kcontroller.plugin.manager import load_plugins
 
@@ -112,6 +113,8 @@ def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
             screen.print("  -> if a generated fault can prevent a fault in the file, give that one if_possible = true")
     for reason, count in sorted(hunt.untested.values(), key=lambda pair: -pair[1])[:MAX_REASONS]:
         screen.print(f"nothing tested in {count} of {hunt.runs} runs: {printable_lines(reason)}")
+    for line in plugin_lines(hunt.plugin_calls, ALL_RUNS):
+        screen.print(line)
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
         calls = ", ".join(f"{seam} {hunt.mutant_calls[seam]}" for seam, _ in mutant.replacements)
         fates = {
@@ -154,6 +157,7 @@ def _document(hunt: Hunt) -> dict[str, Any]:
         "untested": [{"text": reason, "runs": count} for reason, count in hunt.untested.values()],
         "runs": [run_document(run) for run in hunt.kept],
         "mutant": mutant if hunt.spec.mutant else None,
+        "plugin_calls": hunt.plugin_calls,
         "next_seed": hunt.next_seed,
         "more": _continue_command(hunt),
     }

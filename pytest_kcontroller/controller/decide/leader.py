@@ -31,7 +31,7 @@ from pytest_kcontroller.model.election import (
     PartitionView,
     default_recipients,
 )
-from pytest_kcontroller.model.history import Record, SelectorBadAnswer
+from pytest_kcontroller.model.history import Record, SelectorBadAnswer, SelectorCalled, SelectorNoLeader
 from pytest_kcontroller.model.selection import partition_view, rejection_reason
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.values import value
@@ -126,6 +126,7 @@ class Elections:
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
             self._select_remaining(batch, selector, selections)
+            self._record_calls(selector, reason, len(selections))
         else:
             if states and self._timed_out.get(selector.name) != context.epoch:
                 selections = self._select_with_timeout(batch, selector)
@@ -137,6 +138,34 @@ class Elections:
             (tp, None if selection.choice is None else _elected(context, tp, state, selection.choice, reason, table))
             for (tp, state), selection in zip(states.items(), selections, strict=True)
         ]
+
+    def record_leaderless(self, context: Context, states: Mapping[TopicPartition, LeaderAndIsr]) -> None:
+        """Takes the partitions that an `offline` election left unchanged, and records those that have a clean leader."""
+        reason = ElectionReason.OFFLINE
+        selector, default = self._chosen[reason], self._defaults[reason]
+        if type(selector) is type(default):
+            return
+        table, missed = context.table({}), list[tuple[TopicPartition, int]]()
+        for tp, state in states.items():
+            brokers = context.table_of(tp, table)
+            view = partition_view(tp, context.assignments[tp], state, brokers, reason, controller_epoch=context.epoch)
+            if not brokers.live(state.leader) and (choice := default.select(view, reason)) is not None:
+                missed.append((tp, choice.leader))
+        if missed:
+            tp, candidate = missed[0]
+            self._record(
+                SelectorNoLeader(
+                    plugin=selector.name,
+                    topic=tp.topic,
+                    partition=tp.partition,
+                    candidate=candidate,
+                    affected=len(missed),
+                )
+            )
+
+    def _record_calls(self, selector: LeaderSelector, reason: ElectionReason, calls: int) -> None:
+        if calls:
+            self._record(SelectorCalled(plugin=selector.name, reason=reason.value, calls=calls))
 
     def _select_with_timeout(self, batch: _ElectionBatch, selector: LeaderSelector) -> list[_Selection]:
         """Runs a plugin's selector with a timeout. Returns its results up to the partition on which it timed out."""
@@ -150,6 +179,8 @@ class Elections:
             except CallTimeoutError as timeout:
                 selections = selections[:]  # the abandoned call may still append to the original list
                 timeout_reason = f"{timeout}; the selector is disabled for this term"
+            calls = min(len(selections) + 1, len(batch.states))  # includes the call that timed out, if one did
+            self._record_calls(selector, batch.reason, calls)
         if timeout_reason is not None:
             self._timed_out[selector.name] = batch.context.epoch
         for tp, why in zip(batch.states, [*(selection.why for selection in selections), timeout_reason], strict=False):

@@ -155,6 +155,7 @@ class PartitionMachine:
         assert to.election is not None
         recipients: dict[TopicPartition, tuple[int, ...]] = {}
         unelected: Failures = {}
+        declined: States = {}
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
             unclean, unreadable = await self._unclean(states, to)
@@ -165,6 +166,7 @@ class PartitionMachine:
                 for tp, election in self._elections.elect(self._context, dict(chunk), to.election, unclean, counts):
                     unelected.pop(tp, None)
                     if election is None:
+                        declined[tp] = states[tp]
                         unelected[tp], leaderless[tp] = FailureReason.NO_LEADER, states[tp]
                     elif tp not in unreadable:
                         elected[tp], recipients[tp] = election.state, election.recipients
@@ -176,7 +178,13 @@ class PartitionMachine:
             self._on_elected(dict(written), to.election.value)
             for tp, state in written:
                 batch.leader_and_isr(recipients[tp], tp, state, is_new=False)
-        return unelected | changed.failed
+        failures = unelected | changed.failed
+        if to.election is ElectionReason.OFFLINE:
+            # Only the last attempt counts: the selector may have declined a stale state and accepted the reread one.
+            async for chunk in Chunks(declined.items()):
+                final = {tp: state for tp, state in chunk if failures.get(tp) is FailureReason.NO_LEADER}
+                self._elections.record_leaderless(self._context, final)
+        return failures
 
     async def _unclean(
         self, states: States, to: PartitionTransition

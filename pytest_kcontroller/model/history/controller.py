@@ -227,3 +227,28 @@ class SelectorBadAnswer(HistoryEvent):
     topic: Topic
     partition: Partition
     why: Why
+
+
+@event
+class SelectorCalled(HistoryEvent):
+    """The controller called a leader selector for a batch of partitions. Calls of the fallback are not counted."""
+
+    kind = "selector.called"
+    rank = Rank.HIDDEN
+    text = "called the selector {plugin} ({reason}); calls: {calls}"
+    plugin: Annotated[str, About("the name of the selector")]
+    reason: Annotated[str, About("the election reason")]
+    calls: Annotated[int, About("the number of calls, one per partition")]
+
+
+@event
+class SelectorNoLeader(HistoryEvent):
+    """The `offline` selector left partitions without a leader although they had a live in-sync replica."""
+
+    kind = "selector.no-leader"
+    text = "the selector {plugin} chose no leader for {topic}-{partition}, although broker {candidate} could lead"
+    plugin: Annotated[str, About("the name of the selector")]
+    topic: Topic
+    partition: Partition
+    candidate: Annotated[int, About("the broker that the built-in selector would have elected")]
+    affected: Annotated[int, About("the number of such partitions in this batch; the event names the first")]

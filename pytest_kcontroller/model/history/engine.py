@@ -145,6 +145,28 @@ def describe_clock_step(step_us: Any) -> str:
 
 
 @event
+class PluginChosen(EngineEvent):
+    """The cluster uses a leader selector or an assignment strategy other than the default."""
+
+    kind = "plugin.chosen"
+    rank = Rank.HIDDEN
+    text = "the cluster uses the plugin {plugin}"
+    plugin: Annotated[str, About("the name of the selector or strategy")]
+    reason: Annotated[str | None, About("the election reason of a selector; null for a strategy")]
+
+
+@event
+class StrategyCalled(EngineEvent):
+    """The engine or a node called an assignment strategy other than the default."""
+
+    kind = "strategy.called"
+    rank = Rank.HIDDEN
+    text = "called the assignment strategy {plugin} for the topic {topic}"
+    plugin: Annotated[str, About("the name of the strategy")]
+    topic: Topic
+
+
+@event
 class StrategyBadAnswer(EngineEvent):
     """An assignment strategy failed or returned an invalid result, so the built-in strategy was used."""
 

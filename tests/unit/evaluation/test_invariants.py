@@ -93,6 +93,10 @@ BAD = [
     ("reassignments-end-in-target", {**TREE, "t_us": 100, "partitions": [{**LED, "replicas": [2, 1]}]}),
     ("reassignments-end-in-target", {**TREE, "t_us": 100, "partitions": [{**LED, "isr": [1, 2, 3]}]}),
     ("reassignments-end-in-target", {**TREE, "t_us": 100, "requested": {"t-0": [1, 2]}}),
+    (
+        "offline-selector-elects",
+        node(6, "selector.no-leader", plugin="mine", topic="t", partition=0, candidate=2, affected=1),
+    ),
     ("selectors-answer", INVALID_RESULT),
     ("one-controller-after-healing", engine("node.status", node=2, active=True, session="0xa")),
     ("nodes-stay-up", engine("process.exited", node=2, status=3) | {"t_us": -1}),
