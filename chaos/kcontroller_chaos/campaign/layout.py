@@ -16,7 +16,10 @@ from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 
 MAX_LAYOUT_BYTES = 16 * MIB
 FORMATS = "use the output of `kafka-topics.sh --describe`, or one JSON document of `kafka-reassign-partitions.sh`"
-SAME_COUNT = "give all partitions of a topic the same number, as Kafka requires of a new topic"
+SAME_COUNT = (
+    "give all partitions of a topic the same number, as Kafka requires of a new topic. If a reassignment is in"
+    " progress, describe the topic after it, or with --bootstrap-server instead of --zookeeper"
+)
 
 _NUMBER = r"[0-9]{1,10}"
 _IDS = rf"{_NUMBER}(?:, ?{_NUMBER})*"

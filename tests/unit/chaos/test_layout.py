@@ -16,12 +16,11 @@ from pytest_kcontroller.errors import UsageError
 HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
 CAMPAIGN = HEAD + '[cluster]\nlayout = "layout.txt"\n'
 ORDERS = Layout((7, 1001, 1002), {"orders": ((1002, 7), (7, 1001))})
-ROWS = (
-    "\tTopic: orders\tPartition: 0\tLeader: 7\tReplicas: 1002,7\tIsr: 7{end}\n"
-    "\tTopic: orders\tPartition: 1\tLeader: {none}\tReplicas: 7,1001\tIsr: {end}\n"
-)
-ID = "TopicId: q1Sh-9_ISia_zwGINzRvyQ"
-CONFIGS = "Configs: segment.bytes=1073741824,leader.replication.throttled.replicas=0:1002,0:7"
+CAPTURED = Path(__file__).parents[2] / "data" / "layouts"
+
+
+def orders_in(file: Path) -> str:
+    return "".join(line for line in file.read_text().splitlines(keepends=True) if "orders" in line)
 
 
 def reassignment(*partitions: tuple[object, object, object]) -> str:
@@ -34,18 +33,14 @@ def row(topic: str = "t", partition: int = 0, replicas: str = "1") -> str:
 
 
 FORMATS = {
-    "0.8.0": ROWS.format(none=-1, end="").lower().replace("\ttopic", "topic"),
-    "0.8.1": "Topic:orders\tPartitionCount:2\tReplicationFactor:2\tConfigs:\n" + ROWS.format(none=-1, end=""),
-    "2.4": f"Topic: orders\tPartitionCount: 2\tReplicationFactor: 2\t{CONFIGS}\n"
-    + ROWS.format(none="none", end="\tMarkedForDeletion: true"),
-    "3.9": f"Topic: orders\t{ID}\tPartitionCount: 2\tReplicationFactor: 2\t{CONFIGS}\n"
-    + ROWS.format(none="none", end="\tAdding Replicas: \tRemoving Replicas: \tElr: 1001\tLastKnownElr: N/A"),
+    **{file.stem: orders_in(file) for file in sorted(CAPTURED.glob("*.txt"))},
+    "lower-case": orders_in(CAPTURED / "0.10.2.2-zookeeper.txt").partition("\n")[2].lower(),
     "json": reassignment(("orders", 1, [7, 1001]), ("orders", 0, [1002, 7])),
 }
 PASTED = (
     "me@kafka-1:~$ bin/kafka-topics.sh --bootstrap-server :9092 --describe | grep Topic:\n"
     "[2024-05-01 10:00:00,000] WARN Connection to node -1 could not be established.\n\n"
-    + FORMATS["3.9"].expandtabs()
+    + FORMATS["3.9.1-bootstrap-server"].expandtabs()
     + "me@kafka-1:~$ "
 )
 
@@ -61,6 +56,19 @@ def written(folder: Path, layout: str, campaign: str = CAMPAIGN) -> Path:
 def test_every_format_gives_the_same_layout(tmp_path: Path, text: str, encoding: str, newline: str) -> None:
     (tmp_path / "layout").write_text(text, encoding=encoding, newline=newline)
     assert read_layout(tmp_path / "layout") == ORDERS
+
+
+@pytest.mark.parametrize(
+    ("name", "topics"),
+    [
+        ("0.10.2.2-zookeeper", {"moving": ((7, 1001, 1002),), "deleted": ((7, 1001),)}),
+        ("2.8.2-zookeeper", {"moving": ((7, 1001, 1002),), "deleted": ((7, 1001),)}),
+        ("3.9.1-bootstrap-server", {"moving": ((7, 1001),)}),
+    ],
+)
+def test_output_of_kafka_releases(name: str, topics: dict[str, tuple[tuple[int, ...], ...]]) -> None:
+    expected = Layout(ORDERS.brokers, {**ORDERS.topics, "offline": ((7,),), **topics})
+    assert read_layout(CAPTURED / f"{name}.txt") == expected
 
 
 def test_a_reassignment_in_progress_counts_as_completed(tmp_path: Path) -> None:
@@ -79,6 +87,7 @@ def test_a_reassignment_in_progress_counts_as_completed(tmp_path: Path) -> None:
         (row() + "Topic: u PartitionCount: 1\n", "partition 0 of the topic 'u' is missing"),
         (row() + row(replicas="2"), "layout.txt:2: t-0 is listed twice"),
         (row() + row(partition=1, replicas="1,2"), "different numbers of replicas"),
+        (row(replicas="3,1,2") + row(partition=1, replicas="1,2"), "If a reassignment is in progress"),
         (row(replicas="1,1"), "layout.txt:1: replicas of t-0: [1, 1] names a node twice"),
         (row(replicas="2147483648"), "2147483648 is not"),
         (row('a"b'), "layout.txt:1: 'a\"b' is not a valid topic name"),
