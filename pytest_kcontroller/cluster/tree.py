@@ -366,6 +366,8 @@ def _check_metadata(tree: Tree, metadata: Mapping[int, object]) -> str | None:
             return f"node {node} does not report its metadata"
         if metadata[node] != metadata[known[0]]:
             return f"nodes {known[0]} and {node} have different metadata"
+        if node != known[0]:
+            continue  # equal to the first node's metadata, which matches ZooKeeper
         for key, expected, actual in metadata_pairs(tree.event().fields(), metadata[node]):
             if actual != expected:
                 return f"the metadata of node {node} for {key} is {actual}, but ZooKeeper has {expected}"
