@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import zip_longest
@@ -121,13 +122,18 @@ def _unexplained(run: Mapping[str, Any]) -> str:
         return "a simulation repeats exactly: unless the code has changed, this is a bug in kcontroller"
     text = "a simulation repeats exactly: unless the code has changed, a plugin is not deterministic"
     choices = [*run["selectors"].values(), *([] if run["assignment"] == "striped" else [run["assignment"]])]
-    commands = dict.fromkeys(_check_command(_name(choice), run["plugins"]) for choice in choices)
+    commands = dict.fromkeys(_check_command(choice, run["plugins"]) for choice in choices)
     return f"{text}. Check with: {'; '.join(commands)}" if commands else text
 
 
-def _check_command(name: str, modules: Iterable[str]) -> str:
-    options = [part for module in modules for part in ("--plugin", module)]
-    return shlex.join(["kcontroller", "plugins", "check", name, *options])
+def _check_command(choice: str | Mapping[str, Any], modules: Iterable[str]) -> str:
+    words = ["kcontroller", "plugins", "check", _name(choice)]
+    for module in modules:
+        words += ["--plugin", module]
+    for key, value in () if isinstance(choice, str) else choice.items():
+        if key != "name":
+            words += ["--option", f"{key}={json.dumps(value)}"]
+    return shlex.join(words)
 
 
 def _name(choice: str | Mapping[str, Any]) -> str:

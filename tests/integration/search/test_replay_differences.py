@@ -47,6 +47,9 @@ pick, thresholds = min, None
 class Moody:
     name = "moody"
 
+    def __init__(self, mood):
+        self.mood = mood
+
     def select(self, partition, reason):
         global thresholds
         thresholds = gc.get_threshold()
@@ -73,7 +76,7 @@ def original(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Path | None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.syspath_prepend(folder)
         spec = RunSpec.from_file(folder / "c.toml", backend="sim", out=folder, plugins=[MODULE])
-        yield run(replace(spec, selectors={"offline": "moody"})).directory
+        yield run(replace(spec, selectors={"offline": {"name": "moody", "mood": 1}})).directory
     del sys.modules[MODULE]
 
 
@@ -105,7 +108,8 @@ def test_another_leader_is_reported_with_its_selector(stored: StoredRun, monkeyp
     assert re.search(
         rf"orders-\d at [\d.]+ s has leader 3 {election}; in the original: leader 0 {election}", difference
     )
-    assert cause.endswith(f"is not deterministic. Check with: kcontroller plugins check moody --plugin {MODULE}")
+    assert "a plugin is not deterministic" in cause
+    assert cause.endswith(f"Check with: kcontroller plugins check moody --plugin {MODULE} --option mood=1")
 
 
 def test_another_selector_explains_a_difference(stored: StoredRun) -> None:
