@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
+from heapq import merge
+from operator import itemgetter
 
 from kcontroller_chaos.evaluation.documents import Recovery
+from kcontroller_chaos.evaluation.placement import Placement
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import ProcessExited, RunEnded, RunStarted
+
+_LEADERLESS = "leaderless_partition_s"
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,7 +27,7 @@ class Figure:
 
 
 FIGURES = (
-    Figure("leaderless_partition_s", "time without a leader", "partition-seconds"),
+    Figure(_LEADERLESS, "time without a leader", "partition-seconds"),
     Figure("recovery_ms", "recovery time", "ms"),
     Figure("leader_moves", "leader moves", "moves"),
     Figure("leader_imbalance", "leader imbalance", "leaders"),
@@ -39,5 +46,65 @@ def unmeasured() -> Figures:
 
 
 def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
+    """Measures a run from `run.started` to `run.ended`, or to its last event if it did not finish."""
+    result = unmeasured()
+    if history.log_error is not None or not history.of(RunStarted):
+        return result
+    placement = Placement()
+    weighted, measured_us = defaultdict[str, float](float), Counter[str]()
+    for duration_us in _replay(history, placement):
+        for name, level in _levels(placement):
+            weighted[name] += level * duration_us
+            measured_us[name] += duration_us
+    for name, total in weighted.items():
+        result[name] = round(total / (1e6 if name == _LEADERLESS else measured_us[name]), 6)
+    if weighted:
+        result |= {"leader_moves": placement.leader_moves, "replicas_moved": placement.replicas_moved}
+    return result | {"recovery_ms": _longest_recovery_ms(recovery)}
+
+
+def _replay(history: History, placement: Placement) -> Iterator[int]:
+    """Applies the run's transactions and process exits to `placement`. Yields how long each of its states lasted."""
+    now_us = int(history.of(RunStarted)[0]["t_us"])
+    end_us = int((history.of(RunEnded) or history.events)[-1]["t_us"])
+    # `merge` keeps the transactions in zxid order, even where a clock change has made their times go backwards.
+    for event in merge(history.txns, history.of(ProcessExited), key=itemgetter("t_us")):
+        if event["t_us"] > end_us:
+            break  # the harness is stopping the cluster
+        if event["t_us"] > now_us:
+            yield event["t_us"] - now_us
+            now_us = event["t_us"]
+        if event["kind"] == ProcessExited.kind:
+            placement.exited(event["node"])
+        else:
+            placement.apply(event)
+    if end_us > now_us:
+        yield end_us - now_us
+
+
+def _levels(placement: Placement) -> Iterator[tuple[str, float]]:
+    """Yields the current value of each time-weighted figure that is defined now."""
+    if not placement.partitions:
+        return
+    live = placement.live
+    yield _LEADERLESS, placement.partitions - sum(placement.leaders[broker] for broker in live)
+    if not live:
+        return
+    for name, counts in (("leader_imbalance", placement.leaders), ("replica_imbalance", placement.replicas)):
+        yield name, _excess([counts[broker] for broker in live])
+        by_rack: dict[str, int] = {}
+        for broker, rack in live.items():
+            if rack is not None:
+                by_rack[rack] = by_rack.get(rack, 0) + counts[broker]
+        if by_rack:
+            yield f"rack_{name}", _excess(by_rack.values())
+
+
+def _excess(counts: Collection[int]) -> float:
+    return max(counts) - sum(counts) / len(counts)
+
+
+def _longest_recovery_ms(recovery: Sequence[Recovery]) -> float | None:
+    """Returns None if the end of a recovery was not seen, because that recovery may have been the longest."""
     times_us = [t_us for entry in recovery if (t_us := entry["recovery_us"]) is not None]
-    return unmeasured() | {"recovery_ms": max(times_us) / 1000 if times_us else None}
+    return max(times_us) / 1000 if times_us and all(entry["recovered"] != "no" for entry in recovery) else None
