@@ -24,6 +24,7 @@ def run_document(run: RunSummary) -> dict[str, Any]:
         "error": run.error or None,
         "parts": run.parts,
         "transactions": run.details.get("transactions") if run.details else None,
+        "figures": run.details.get("figures") if run.details else None,
         "violated": [{key: entry.get(key) for key in _VIOLATION_KEYS} for entry in violated],
         "never_exercised": run.never_exercised,
         "expected": run.expected,

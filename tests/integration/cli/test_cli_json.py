@@ -42,11 +42,13 @@ def test_schema_is_valid() -> None:
 
 
 def test_campaign_run_describes_each_run(first_failure: tuple[Path, dict[str, Any]]) -> None:
-    _, value = first_failure
+    folder, value = first_failure
     assert (value["status"], value["planned"], value["stopped"]) == (1, 5, "--fail-fast")
     (run,) = value["runs"]
     assert (run["verdict"], run["parts"]["injected"]["count"], run["parts"]["operations"]["of"]) == ("violated", 3, 1)
     assert "no-stale-epoch-write" in [entry["name"] for entry in run["violated"]]
+    assert run["figures"] == json.loads((folder / run["directory"] / "verdicts.json").read_text())["figures"]
+    assert run["figures"]["leader_moves"] > 0
     (failing,) = value["failing"]
     assert (failing["seeds"], f"--seeds {run['seed']} --backend sim --mutant KAFKA-6082" in failing["again"]) == (
         [1],
