@@ -48,7 +48,7 @@ def test_campaign_run_describes_each_run(first_failure: tuple[Path, dict[str, An
     assert (run["verdict"], run["parts"]["injected"]["count"], run["parts"]["operations"]["of"]) == ("violated", 3, 1)
     assert "no-stale-epoch-write" in [entry["name"] for entry in run["violated"]]
     assert run["figures"] == json.loads((folder / run["directory"] / "verdicts.json").read_text())["figures"]
-    assert run["figures"]["leader_moves"] > 0
+    assert run["figures"]["leaderless_partition_s"] > 0, "the held controller delays the leaders of a new topic"
     (failing,) = value["failing"]
     assert (failing["seeds"], f"--seeds {run['seed']} --backend sim --mutant KAFKA-6082" in failing["again"]) == (
         [1],
