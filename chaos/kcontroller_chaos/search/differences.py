@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
-from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -99,16 +98,16 @@ def _leader(row: Event, run: Mapping[str, Any]) -> str:
 
 
 def _event_difference(old: History, new: History) -> str:
-    for original, event in zip_longest(old.events, new.events):
-        if original is None or event is None:
-            where = "only in the replay" if original is None else "only in the original"
-            return f"the first event that differs: {_event(original or event)}, {where}"
+    for original, event in zip(old.events, new.events, strict=False):
         if original != event:
             if _event(original) != _event(event):
                 return f"the first event that differs: {_event(event)}; in the original: {_event(original)}"
             key = next(key for key in {**event, **original} if event.get(key, ...) != original.get(key, ...))
             value, old_value = short_repr(event.get(key)), short_repr(original.get(key))
             return f"the first event that differs: {_event(event)} has {key} {value}; in the original: {old_value}"
+    for longer, shorter, name in ((old, new, "original"), (new, old, "replay")):
+        if extra := longer.events[len(shorter.events) :]:
+            return f"the first event that differs: {_event(extra[0])}, only in the {name}"
     return ""
 
 
@@ -117,10 +116,10 @@ def _event(event: Event) -> str:
 
 
 def _unexplained(run: Mapping[str, Any]) -> str:
-    """Explains a difference between runs with equal inputs. An edit of uncommitted code is not recorded."""
+    """Explains a difference between runs with equal inputs. run.json misses edits that keep the version and the commit."""
     if not run["plugin_versions"]:
-        return "a simulation repeats exactly: unless the code has changed, this is a bug in kcontroller"
-    text = "a simulation repeats exactly: unless the code has changed, a plugin is not deterministic"
+        return "a simulation repeats exactly: either kcontroller's code has changed since the run, or it has a bug"
+    text = "a simulation repeats exactly: unless code has changed since the run, a plugin is not deterministic"
     choices = [*run["selectors"].values(), *([] if run["assignment"] == "striped" else [run["assignment"]])]
     commands = dict.fromkeys(_check_command(choice, run["plugins"]) for choice in choices)
     return f"{text}. Check with: {'; '.join(commands)}" if commands else text
