@@ -63,12 +63,10 @@ NOT_EXERCISED = (  # these need admin actions or several log directories, which 
     *("deleted-by-every-replica", "deleted-topics-are-gone", "reassignments-end-in-target"),
     *("relieved-stay-out-of-isr", "removed-replicas-are-gone"),
 )
-ANSWERED, DEAD = "answers-are-true", "dead-leave-isr-at-failover"
+SMOKE_ONLY = ("answers-are-true", "dead-leave-isr-at-failover", "offline-selector-elects")
 
 
-@pytest.mark.parametrize(
-    ("name", "also_idle"), [("smoke", ()), ("zombie", (ANSWERED, DEAD)), ("links", (ANSWERED, DEAD))]
-)
+@pytest.mark.parametrize(("name", "also_idle"), [("smoke", ()), ("zombie", SMOKE_ONLY), ("links", SMOKE_ONLY)])
 def test_example_campaigns_hold_in_simulation(tmp_path: Path, name: str, also_idle: tuple[str, ...]) -> None:
     idle = sorted((*NOT_EXERCISED, *also_idle))
     done = run_campaign(tmp_path, CAMPAIGNS / f"{name}.toml", "--seeds", "1..20")
