@@ -77,6 +77,7 @@ nav:
       - Run campaigns in CI: guides/campaigns.md
       - Test your own service: guides/service.md
       - Split brain and fencing: leaders.md
+      - Compare plugins and settings: comparing.md
       - Hunt for bugs in simulation: hunting.md
       - Run campaigns from Python: python-campaigns.md
   - Reference:

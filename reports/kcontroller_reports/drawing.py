@@ -115,6 +115,10 @@ class FaultStyles:
         return _HATCHES[self._number.get(kind, 0) % len(_HATCHES)]
 
 
+def kind_colour(number: int) -> str:
+    return _PLACEHOLDERS[f"kind-{number % KIND_COLOURS}"]
+
+
 def node_colour(node: int | None) -> str:
     return LINE if node is None else _PLACEHOLDERS[f"node-{node % NODE_COLOURS}"]
 

@@ -7,7 +7,7 @@ Text from runs is escaped, so that it cannot become markup, a link or a new line
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from kcontroller_reports.formatting import seconds
@@ -24,23 +24,24 @@ _LINK = re.compile(r"(?i)(:)(?=//)|(?<=www)(\.)")
 _RESERVED_FOR_NOTES = 2_000
 
 
-def report_md(summary: Summary, overview: Overview, limit: int = LIMIT) -> str:
+def report_md(summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "") -> str:
     """Returns at most `limit` bytes: the verdict, failures, recovery times and details, each as far as it fits."""
     writer = _Writer(limit - _RESERVED_FOR_NOTES)
     writer.add(_head(overview))
+    writer.part("comparison sections", "", [comparisons] if comparisons else [])
     writer.part("failures", "## Failures\n\n", (_failure(failure) for failure in overview.failures))
     if any(lines.rows for lines in overview.recovery):
         writer.add(f"## Recovery\n\nA recovery {RECOVERY_ENDS}.\n")
     for lines in overview.recovery:
-        head = _setup_heading(lines.setup) + _row(_RECOVERY) + _RECOVERY_LINE
+        head = _setup_heading(lines.setup) + table_row(_RECOVERY) + _RECOVERY_LINE
         writer.part("fault kinds", head, (_recovery(row) for row in lines.rows))
     if overview.no_end_note:
         writer.add(f"\n{overview.no_end_note}\n")
     for setup in summary.setups:
-        head = _details_heading("Invariants", setup) + _row(_INVARIANT) + _INVARIANT_LINE
+        head = _details_heading("Invariants", setup) + table_row(_INVARIANT) + _INVARIANT_LINE
         rows = [row for row in summary.invariants if row.setup == setup.name]
         writer.part("invariants", head, (_invariant(row) for row in rows), "\n</details>\n")
-    head = "\n<details><summary>Runs</summary>\n\n" + _row(_RUN) + _RUN_LINE
+    head = "\n<details><summary>Runs</summary>\n\n" + table_row(_RUN) + _RUN_LINE
     runs = sorted(summary.runs, key=lambda run: OUTCOMES.index(run.outcome))
     writer.part("runs", head, (_run(run) for run in runs), "\n</details>\n")
     head = "\n<details><summary>Input problems</summary>\n\n"
@@ -56,12 +57,21 @@ def _details_heading(title: str, setup: Setup) -> str:
     return f"\n<details><summary>{title}{f' with {escape(setup.label)}' if setup.label else ''}</summary>\n\n"
 
 
-def append_summary(file_path: Path, summary: Summary, overview: Overview) -> None:
+def append_summary(file_path: Path, summary: Summary, overview: Overview, comparisons: str = "") -> None:
     """Appends report.md to the file, within GitHub's limit for its total size. Raises OSError."""
+    _append(file_path, lambda limit: report_md(summary, overview, limit, comparisons))
+
+
+def append_comparisons(file_path: Path, comparisons: str) -> None:
+    """Like `append_summary`, for a report without runs."""
+    _append(file_path, lambda limit: comparisons if len(comparisons.encode()) <= limit else "")
+
+
+def _append(file_path: Path, text_within: Callable[[int], str]) -> None:
     used = file_path.stat().st_size if file_path.exists() else 0
     if used + 2 * _RESERVED_FOR_NOTES < LIMIT:
         with file_path.open("a", encoding="utf-8") as file:
-            file.write("\n" * (used > 0) + report_md(summary, overview, LIMIT - used - 1))
+            file.write("\n" * (used > 0) + text_within(LIMIT - used - 1))
 
 
 class _Writer:
@@ -105,19 +115,25 @@ def escape(text: object, max_length: int = _MAX_LENGTH) -> str:
     return _LINK.sub(lambda match: f"\\{match.group()}", shown)
 
 
-def _code(text: str) -> str:
+def code_block(text: str) -> str:
     """Returns a code block whose fence is longer than any in the text."""
     fence = "`" * max(3, 1 + max((len(run) for run in re.findall("`+", text)), default=0))
     return f"{fence}sh\n{printable(text)}\n{fence}\n"
 
 
-def _row(cells: Iterable[object]) -> str:
+def table_row(cells: Iterable[object]) -> str:
     return "| " + " | ".join(str(cell) for cell in cells) + " |\n"
 
 
 def _head(overview: Overview) -> str:
     head, *rows = overview.setups or ((),)
-    table = _row(head) + "|---" + "|--:" * (len(head) - 1) + "|\n" + "".join(_row(map(escape, row)) for row in rows)
+    table = (
+        table_row(head)
+        + "|---"
+        + "|--:" * (len(head) - 1)
+        + "|\n"
+        + "".join(table_row(map(escape, row)) for row in rows)
+    )
     return (
         f"# {escape(overview.title)}: {', '.join(text for _, text in overview.verdicts)}\n\n"
         + " · ".join(escape(part) for part in overview.header)
@@ -133,7 +149,7 @@ def _head(overview: Overview) -> str:
 def _failure(failure: FailureLines) -> str:
     title = f"{failure.number}. **{escape(failure.title)}** ({failure.verdict})\n"
     details = "".join(f"   - {escape(detail)}\n" for detail in failure.details)
-    command = "".join(f"   {line}\n" for line in _code(failure.command).splitlines()) if failure.command else ""
+    command = "".join(f"   {line}\n" for line in code_block(failure.command).splitlines()) if failure.command else ""
     return f"{title}{details}\n{command}\n"
 
 
@@ -147,12 +163,12 @@ _RUN, _RUN_LINE = (
 
 
 def _recovery(row: RecoveryLine) -> str:
-    return _row([escape(row.fault), row.n, row.p50, row.p95, row.p99, row.largest, row.note])
+    return table_row([escape(row.fault), row.n, row.p50, row.p95, row.p99, row.largest, row.note])
 
 
 def _invariant(row: Invariant) -> str:
     counts = [row.runs, row.held, row.violated, row.unknown, row.never, row.checks]
-    return _row([escape(row.invariant), escape(row.kind or ""), *counts])
+    return table_row([escape(row.invariant), escape(row.kind or ""), *counts])
 
 
 def _run(run: Run) -> str:
@@ -161,4 +177,4 @@ def _run(run: Run) -> str:
     reasons = [escape(f"known: {run.known}")] if run.known else []
     reasons += [escape(text) for text in (run.reason, run.notes) if text]
     where = "<br>".join([escape(run.directory), *reasons])
-    return _row([run.outcome, escape(run.campaign), seed, *parts, seconds(run.duration_us), where])
+    return table_row([run.outcome, escape(run.campaign), seed, *parts, seconds(run.duration_us), where])

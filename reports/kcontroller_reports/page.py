@@ -9,21 +9,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
-from jinja2 import Environment, PackageLoader, StrictUndefined
-from markupsafe import Markup
-
+from kcontroller_chaos.comparison.result import Comparison
+from kcontroller_reports.comparisons import comparisons_html
 from kcontroller_reports.descriptions import describe, descriptions
 from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
 from kcontroller_reports.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
-from kcontroller_reports.formatting import capitalize_first, milliseconds, pluralize, run_time, seconds, shorten
+from kcontroller_reports.formatting import pluralize
 from kcontroller_reports.overview import RECOVERY_ENDS, Overview, RecoveryLines
 from kcontroller_reports.plots import nearest_rank, recovery_svg
 from kcontroller_reports.run_details import SHOWN_FAILING_RUNS, build_run_details
 from kcontroller_reports.summary import DIFFERENCES, OUTCOMES, FaultFailure, FaultKind, Invariant, Run, Setup, Summary
 from kcontroller_reports.tables import PARTS, VERDICTS
-from pytest_kcontroller.model.text import printable
+from kcontroller_reports.templating import render
 
 #: Row limits that keep the page readable and small enough for a phone. The Parquet tables have every row.
 SHOWN_RUNS, SHOWN_SPANS, SHOWN_LINES, SHOWN_REMARKS = 500, 120, 100, 50
@@ -53,28 +51,13 @@ class SetupFigures:
     failures: tuple[FaultFailure, ...]
 
 
-def page_html(summary: Summary, overview: Overview) -> str:
+def page_html(summary: Summary, overview: Overview, comparisons: Sequence[Comparison] = ()) -> str:
     """Renders the page. This reads the timeline of each run that is shown."""
     kinds = FaultStyles([row.fault.partition(":")[0] for row in summary.fault_kinds])
     selected = build_run_details(summary, overview, kinds)
-    environment = Environment(
-        loader=PackageLoader("kcontroller_reports"),
-        autoescape=True,
-        undefined=StrictUndefined,
-        finalize=_finalize,
-        trim_blocks=True,
-        lstrip_blocks=True,
-        keep_trailing_newline=True,
-    )
-    environment.filters |= {
-        "seconds": seconds,
-        "ms": milliseconds,
-        "run_time": run_time,
-        "svg": Markup,
-        "shorten": shorten,
-    }
-    environment.filters["sentence"] = capitalize_first
-    return environment.get_template("report.html.j2").render(
+    return render(
+        "report.html.j2",
+        comparisons=comparisons_html(comparisons),
         title=f"{overview.title}: " + ", ".join(text for _, text in overview.verdicts),
         overview=overview,
         summary=summary,
@@ -128,11 +111,6 @@ def _figures(summary: Summary, overview: Overview, setup: Setup, kinds: FaultSty
 def node_hues(count: int) -> list[int]:
     """Returns hues in degrees, with consecutive ones far apart."""
     return [round(205 + 137.5 * number) % 360 for number in range(count)]
-
-
-def _finalize(value: Any) -> Any:
-    """Makes every string that a template prints printable, unless it is already markup."""
-    return printable(value) if isinstance(value, str) and not isinstance(value, Markup) else value
 
 
 def _groups(summary: Summary) -> list[tuple[str, list[Run]]]:

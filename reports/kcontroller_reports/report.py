@@ -5,12 +5,15 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 from pyspark.sql import DataFrame, SparkSession
 
+from kcontroller_chaos.comparison.result import Comparison
+from kcontroller_reports.comparisons import comparisons_md, comparisons_page
 from kcontroller_reports.formatting import pluralize
 from kcontroller_reports.junit import junit_xml
 from kcontroller_reports.markdown import report_md
@@ -74,12 +77,44 @@ def write_report(
     out: Path,
     remarks: Sequence[str] = (),
     progress: Callable[[str], None] = lambda _: None,
+    comparisons: Sequence[Comparison] = (),
 ) -> Report:
     """Reads the runs at `places` (at least one) and writes the report to `out`.
 
-    `remarks` from the scan are included in the report. `progress` is called at the start of each step. An older report
-    is replaced only when the new one is complete. Raises UsageError as `check_output` does.
+    `remarks` and `comparisons` from the scan are included in the report. `progress` is called at the start of each
+    step. An older report is replaced only when the new one is complete. Raises UsageError as `check_output` does.
     """
+    with _replacing(out) as new:
+        progress(f"reading {pluralize(len(places), 'run')}")
+        inputs = new.parent / "inputs.jsonl"
+        write_inputs(places, inputs)
+        rows = read_runs(spark, inputs).transform(without_duplicates).persist()
+        run_remarks = _remarks(rows)
+        tables = build_tables(rows.where("copy_of is null"))
+        summary = summarize(tables, (*remarks, *run_remarks))
+        overview = build_overview(summary)
+        progress("drawing the page")
+        (new / PAGE).write_text(page_html(summary, overview, comparisons), encoding="utf-8")
+        markdown = report_md(summary, overview, comparisons=comparisons_md(comparisons))
+        (new / MARKDOWN).write_text(markdown, encoding="utf-8")
+        (new / JUNIT).write_bytes(junit_xml(summary))
+        (new / SUMMARY).write_text(summary_json(summary, overview), encoding="utf-8")
+        progress("writing the tables")
+        _write_tables(tables, new / TABLES)
+        rows.unpersist()
+    return Report(page=out / PAGE, summary=summary, overview=overview, remarks=run_remarks)
+
+
+def write_comparisons(comparisons: Sequence[Comparison], out: Path) -> None:
+    """Writes a report without runs, which consists of the page and the Markdown. Raises as `write_report`."""
+    with _replacing(out) as new:
+        (new / PAGE).write_text(comparisons_page(comparisons), encoding="utf-8")
+        (new / MARKDOWN).write_text(comparisons_md(comparisons), encoding="utf-8")
+
+
+@contextmanager
+def _replacing(out: Path) -> Iterator[Path]:
+    """Yields an empty directory that replaces `out` if the block succeeds. Its parent is for temporary files."""
     check_output(out)
     destination = out.absolute()
     destination.parent.mkdir(parents=True, exist_ok=True)
@@ -89,26 +124,10 @@ def write_report(
     try:
         new = unfinished / "report"
         new.mkdir(mode=0o755)
-        progress(f"reading {pluralize(len(places), 'run')}")
-        inputs = unfinished / "inputs.jsonl"
-        write_inputs(places, inputs)
-        rows = read_runs(spark, inputs).transform(without_duplicates).persist()
-        run_remarks = _remarks(rows)
-        tables = build_tables(rows.where("copy_of is null"))
-        summary = summarize(tables, (*remarks, *run_remarks))
-        overview = build_overview(summary)
-        progress("drawing the page")
-        (new / PAGE).write_text(page_html(summary, overview), encoding="utf-8")
-        (new / MARKDOWN).write_text(report_md(summary, overview), encoding="utf-8")
-        (new / JUNIT).write_bytes(junit_xml(summary))
-        (new / SUMMARY).write_text(summary_json(summary, overview), encoding="utf-8")
-        progress("writing the tables")
-        _write_tables(tables, new / TABLES)
-        rows.unpersist()
+        yield new
         _replace(destination, new, unfinished / "older")
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
-    return Report(page=out / PAGE, summary=summary, overview=overview, remarks=run_remarks)
 
 
 def _remarks(rows: DataFrame) -> tuple[str, ...]:
@@ -145,7 +164,7 @@ def _replace(out: Path, new: Path, older: Path) -> None:
         older.mkdir()
         parts = sorted(_PARTS)
         moves = [(out / name, older / name) for name in parts if (out / name).exists()]
-        moves += [(new / name, out / name) for name in parts]
+        moves += [(new / name, out / name) for name in parts if (new / name).exists()]
     started: list[tuple[Path, Path]] = []
     try:
         for source, target in moves:

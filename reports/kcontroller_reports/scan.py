@@ -1,4 +1,4 @@
-"""Finds run directories, which are the directories that contain a `run.json` (docs/formats.md)."""
+"""Finds run directories, which are the directories that contain a `run.json` (docs/formats.md), and comparisons."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from kcontroller_chaos.comparison import storage
+from kcontroller_chaos.comparison.result import Comparison
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.upgrade import NewerSchemaError, is_legacy_history
 from kcontroller_reports.formatting import pluralize
@@ -32,6 +34,7 @@ class ScanResult:
 
     places: tuple[RunLocation, ...]
     remarks: tuple[str, ...]
+    comparisons: tuple[Comparison, ...] = ()
 
 
 def check_directories(directories: Iterable[Path]) -> None:
@@ -51,11 +54,14 @@ def find_runs(directories: Iterable[Path]) -> ScanResult:
     """Finds runs in the directories, recursively. Problems inside them become remarks. Raises as `check_directories`."""
     places: dict[str, RunLocation] = {}
     remarks: list[str] = []
+    compared: dict[Path, Path] = {}
     tops = list(directories)
     check_directories(tops)
     for top in tops:
-        folders = _run_directories(top, remarks)
-        if not folders:
+        files: list[Path] = []
+        folders = _run_directories(top, remarks, files)
+        compared |= {file.parent.resolve(): file for file in files}
+        if not folders and not files:
             remarks.append(f"{top}: contains no runs (no run.json at any depth)")
         for folder in folders:
             path = str(folder.resolve())
@@ -65,11 +71,20 @@ def find_runs(directories: Iterable[Path]) -> ScanResult:
             problems, read_error = _check_history(folder / "history")
             remarks.extend(problems)
             places[path] = RunLocation(path=path, shown=str(folder), read_error=read_error)
-    return ScanResult(places=tuple(places[path] for path in sorted(places)), remarks=tuple(remarks))
+    comparisons = []
+    for _, file in sorted(compared.items()):
+        try:
+            comparisons.append(storage.read_comparison(file))
+        except UsageError as error:
+            remarks.append(f"{file}: {error.what}; skipped")
+    return ScanResult(tuple(places[path] for path in sorted(places)), tuple(remarks), tuple(comparisons))
 
 
-def _run_directories(top: Path, remarks: list[str]) -> list[Path]:
-    """Visits each directory once. Follows links last, so a run keeps its real name, and never to a parent of `top`."""
+def _run_directories(top: Path, remarks: list[str], comparisons: list[Path]) -> list[Path]:
+    """Visits each directory once. Follows links last, so a run keeps its real name, and never to a parent of `top`.
+
+    Appends each comparison.json on the way to `comparisons`.
+    """
     result: list[Path] = []
     root, seen = Path(os.path.realpath(top)), set[str]()
     starts = [str(top)]
@@ -87,6 +102,8 @@ def _run_directories(top: Path, remarks: list[str]) -> list[Path]:
                 continue
             seen.add(real)
             subdirs.sort()
+            if storage.FILE in files:
+                comparisons.append(Path(folder, storage.FILE))
             if "run.json" in files:
                 result.append(Path(folder))
                 subdirs.clear()  # runs are not nested

@@ -20,7 +20,9 @@ from pytest_kcontroller.fixtures.options import OPTIONS
 
 MAX_HELP = 160
 """A table shows only the first clause of a longer help text."""
-COMMANDS = ("up", "campaign run", "hunt", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc")
+COMMANDS = (
+    "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
+)  # fmt: skip
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "inspect"): [
         (KCluster, "", "controller controller_epoch nodes racks"),

@@ -36,7 +36,7 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     }
     document["faults"] = faults
     document["workload"] = workload
-    return "".join(f"{line}\n" for line in [f"# {about}", *_sections(document)])
+    return "".join(f"{line}\n" for line in [f"# {about}", *document_lines(document)])
 
 
 def _without_jitter(actions: Sequence[Action], campaign: Campaign) -> list[Action]:
@@ -74,7 +74,8 @@ def _at_s(at_us: int, duration_s: float) -> float:
     return min(at_us / 1e6, duration_s)
 
 
-def _sections(document: Mapping[str, Any]) -> Iterator[str]:
+def document_lines(document: Mapping[str, Any]) -> Iterator[str]:
+    """Yields a parsed campaign as TOML."""
     for name, value in document.items():
         for head, table in (
             [(f"[{name}]", value)] if isinstance(value, dict) else [(f"[[{name}]]", item) for item in value]

@@ -1,9 +1,11 @@
-"""Runs, replays, hunts and shrinks campaigns from Python.
+"""Runs, replays, hunts, shrinks and compares campaigns from Python.
 
-A `RunSpec` describes one run, an `Executor` executes it, and a `RunSummary` holds the result. `run`, `replay`, `hunt`
-and `shrink` are synchronous, print nothing, and use one worker process unless you pass an executor.
+A `RunSpec` describes one run, an `Executor` executes it, and a `RunSummary` holds the result. `run`, `replay`, `hunt`,
+`shrink` and `compare` are synchronous, print nothing, and use one worker process unless you pass an executor.
 """
 
+from kcontroller_chaos.comparison.result import Comparison, ExcludedRun, FigureComparison
+from kcontroller_chaos.search.comparing import compare
 from kcontroller_chaos.search.executor import Executor, LocalExecutor, run
 from kcontroller_chaos.search.hunting import Hunt, hunt
 from kcontroller_chaos.search.in_process import InProcessExecutor
@@ -13,7 +15,10 @@ from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule
 
 __all__ = [
     "Attempt",
+    "Comparison",
+    "ExcludedRun",
     "Executor",
+    "FigureComparison",
     "Hunt",
     "InProcessExecutor",
     "LocalExecutor",
@@ -22,6 +27,7 @@ __all__ = [
     "Shrink",
     "StoredRun",
     "StoredSchedule",
+    "compare",
     "hunt",
     "replay",
     "run",

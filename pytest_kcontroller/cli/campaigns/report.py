@@ -6,7 +6,7 @@ import argparse
 import os
 import sys
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +16,7 @@ from pytest_kcontroller.errors import ExitCode, MissingExtraError
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 if TYPE_CHECKING:
+    from kcontroller_chaos.comparison.result import Comparison
     from kcontroller_reports.report import Report
 
 HELP = "build a report from many runs: HTML, Markdown, JUnit, JSON, Parquet (uses Spark)"
@@ -23,7 +24,11 @@ HELP = "build a report from many runs: HTML, Markdown, JUnit, JSON, Parquet (use
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
-        "directories", nargs="+", type=Path, metavar="DIR", help="directories to search recursively for runs"
+        "directories",
+        nargs="+",
+        type=Path,
+        metavar="DIR",
+        help="directories to search recursively for runs and comparisons",
     )
     parser.add_argument(
         "-o",
@@ -71,31 +76,54 @@ def _build(args: argparse.Namespace, document: dict[str, Any]) -> int:
     found = find_runs(args.directories)
     _warn(found.remarks, document)
     runs = document["runs"] = len(found.places)
+    if found.comparisons and not runs:
+        _report_comparisons(args, found.comparisons, document)
+        return ExitCode.OK
     if not runs:
         print("there is nothing to report: no run directory (one with a run.json) was found", file=sys.stderr)
         return ExitCode.NOTHING_RAN
     _progress(f"{runs} run{'' if runs == 1 else 's'} found; starting Spark, which takes a while")
     with spark_session(runs=runs, tell=_progress) as spark:
-        report = write_report(spark, found.places, args.out, found.remarks, _progress)
+        report = write_report(spark, found.places, args.out, found.remarks, _progress, found.comparisons)
     _warn(report.remarks, document)
-    _print_overview(args, report, document)
+    _print_overview(args, report, found.comparisons, document)
     return ExitCode.OK
 
 
-def _print_overview(args: argparse.Namespace, report: Report, document: dict[str, Any]) -> None:
-    from kcontroller_reports.markdown import append_summary
-    from kcontroller_reports.overview import overview_text
-    from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
+def _report_comparisons(args: argparse.Namespace, comparisons: Sequence[Comparison], document: dict[str, Any]) -> None:
+    from kcontroller_reports.comparisons import comparisons_md
+    from kcontroller_reports.markdown import append_comparisons
+    from kcontroller_reports.report import MARKDOWN, PAGE, write_comparisons
 
-    print(overview_text(report.overview))
+    write_comparisons(comparisons, args.out)
+    _append_to_step_summary(lambda file: append_comparisons(file, comparisons_md(comparisons)))
+    print(f"for GitHub: {args.out / MARKDOWN}\nreport: {args.out / PAGE}")
+    document["files"] = {"page": str(args.out / PAGE), "markdown": str(args.out / MARKDOWN)}
+
+
+def _append_to_step_summary(append: Callable[[Path], None]) -> None:
     if github := os.environ.get("GITHUB_STEP_SUMMARY"):
         try:
-            append_summary(Path(github), report.summary, report.overview)
+            append(Path(github))
         except OSError as error:
             print(
                 f"{github}: cannot be written ({error.strerror}); report.md is not in the step summary",
                 file=sys.stderr,
             )
+
+
+def _print_overview(
+    args: argparse.Namespace, report: Report, comparisons: Sequence[Comparison], document: dict[str, Any]
+) -> None:
+    from kcontroller_reports.comparisons import comparisons_md
+    from kcontroller_reports.markdown import append_summary
+    from kcontroller_reports.overview import overview_text
+    from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
+
+    print(overview_text(report.overview))
+    _append_to_step_summary(
+        lambda file: append_summary(file, report.summary, report.overview, comparisons_md(comparisons))
+    )
     for name, purpose in ((MARKDOWN, "for GitHub"), (JUNIT, "for CI"), (SUMMARY, "for tools"), (TABLES, "every row")):
         print(f"{purpose}: {args.out / name}")
     print(f"report: {args.out / PAGE}")

@@ -1,0 +1,151 @@
+"""Comparing: runs two variants on the same seeds, and pairs their figures."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.comparison.result import NOTHING_TESTED, Comparison, ExcludedRun
+from kcontroller_chaos.comparison.wording import assignments
+from kcontroller_chaos.evaluation.coverage import untested_reason
+from kcontroller_chaos.evaluation.figures import FIGURES
+from kcontroller_chaos.evaluation.recovery import SKIPPED
+from kcontroller_chaos.search import describe
+from kcontroller_chaos.search.compared_variants import variant_spec
+from kcontroller_chaos.search.executor import Executor, or_default
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment
+from pytest_kcontroller.errors import KControllerError, UsageError
+
+DEFAULT_SEEDS = range(1, 51)
+
+
+@dataclass(slots=True)
+class _Variant:
+    """A variant, and what the comparison needs from its runs. Whole summaries would take too much memory."""
+
+    name: str
+    settings: dict[str, Any]
+    spec: RunSpec
+    targets: dict[int, frozenset[tuple[str, int | None]]] = field(default_factory=dict)
+    """For each finished seed: the faults and the nodes that they affected."""
+    figures: dict[int, Mapping[str, float | None]] = field(default_factory=dict)
+    """For each seed that held."""
+    calls: Counter[str] = field(default_factory=Counter)
+    known_failures: int = 0
+
+    def add(self, run: RunSummary) -> None:
+        details: Mapping[str, Any] = run.details or {}
+        faults = details.get("faults", ())
+        self.targets[run.spec.seed] = frozenset((one["id"], one["node"]) for one in faults if one["status"] != SKIPPED)
+        for plugin in details.get("plugin_calls", ()):
+            reason = f" for {plugin['reason']} elections" if plugin["reason"] else ""
+            self.calls[f"{plugin['name']}{reason}"] += plugin["calls"]
+        if run.unexpected == Outcome.HELD:
+            self.figures[run.spec.seed] = details.get("figures", {})
+            self.known_failures += run.verdict != Outcome.HELD
+
+
+def compare(
+    spec: RunSpec,
+    a: Mapping[str, Any],
+    b: Mapping[str, Any],
+    seeds: Iterable[int] = DEFAULT_SEEDS,
+    *,
+    keep: bool = False,
+    executor: Executor | None = None,
+    on_run: Callable[[RunSummary], object] = lambda run: None,
+) -> Comparison:
+    """Runs the spec with the settings `a` and with the settings `b`, once for each seed, and compares their figures.
+
+    The keys are `selectors.REASON`, `assignment` and `config.NAME`. The runs use the spec's backend, and simulated runs
+    get a directory only with `keep`. `on_run` is called for each finished run. A violation is a result, not an
+    exception. Raises UsageError before anything runs if a setting is invalid or the extra `compare` is missing.
+    """
+    from kcontroller_chaos.comparison.statistics import compare_figures
+
+    spec = replace(spec, keep=keep or not spec.simulated)
+    seeds = tuple(sorted({replace(spec, seed=seed).seed for seed in seeds}))  # RunSpec validates each seed
+    if not seeds:
+        raise UsageError("there are no seeds to compare", hint="pass some, such as range(1, 51)")
+    spec.check()
+    with environment(spec.env):
+        campaign = spec.load_campaign()
+    first, second = (
+        _Variant(name, dict(settings), variant_spec(spec, campaign, settings, f"variant {name}"))
+        for name, settings in (("A", a), ("B", b))
+    )
+    excluded = []
+    with or_default(executor) as chosen, closing(chosen.run(_specs(first, second, seeds))) as runs:
+        for run in runs:
+            variant = _variant_of(run, first, second)
+            variant.add(run)
+            if run.unexpected != Outcome.HELD:
+                excluded.append(_excluded(run, variant, _command(run, variant, spec, a, b)))
+            on_run(run)
+    if missing := 2 * len(seeds) - len(first.targets) - len(second.targets):
+        raise KControllerError(f"the executor returned no result for {missing} of {2 * len(seeds)} runs")
+    held = [seed for seed in seeds if seed in first.figures and seed in second.figures]
+    return Comparison(
+        campaign=campaign.name,
+        backend=spec.backend,
+        a=first.settings,
+        b=second.settings,
+        seeds=seeds,
+        diverged=tuple(seed for seed in held if first.targets[seed] != second.targets[seed]),
+        excluded=tuple(sorted(excluded, key=lambda run: (run.seed, run.variant))),
+        figures=compare_figures([(figure, _pairs(figure.name, first, second, held)) for figure in FIGURES]),
+        notes=(*_notes(first, second, held), *_notes(second, first, held)),
+    )
+
+
+def _specs(a: _Variant, b: _Variant, seeds: tuple[int, ...]) -> Iterator[RunSpec]:
+    """Simulates one variant after the other, so that a worker parses the campaign only twice.
+
+    Real runs take turns (A B B A), so that a change in the machine's load affects both variants alike.
+    """
+    if a.spec.simulated:
+        return (replace(variant.spec, seed=seed) for variant in (a, b) for seed in seeds)
+    return (replace(one.spec, seed=seed) for n, seed in enumerate(seeds) for one in ((b, a) if n % 2 else (a, b)))
+
+
+def _variant_of(run: RunSummary, a: _Variant, b: _Variant) -> _Variant:
+    """Results arrive in any order. If both variants have the same spec, the first result of a seed counts as A's."""
+    is_a = run.spec.to_json() == replace(a.spec, seed=run.spec.seed).to_json()
+    return a if is_a and run.spec.seed not in a.targets else b
+
+
+def _excluded(run: RunSummary, variant: _Variant, command: str) -> ExcludedRun:
+    verdict = NOTHING_TESTED if run.details and untested_reason(run.details) else str(run.unexpected)
+    cause = describe.failure_cause(run)
+    return ExcludedRun(seed=run.spec.seed, variant=variant.name, verdict=verdict, cause=cause, command=command)
+
+
+def _command(run: RunSummary, variant: _Variant, base: RunSpec, a: Mapping[str, Any], b: Mapping[str, Any]) -> str:
+    """Returns the command that reproduces a run. `campaign run` takes neither Kafka settings nor plugin options."""
+    if run.directory is not None:
+        return describe.replay_command(run)
+    if variant.spec.campaign == base.campaign and all(isinstance(value, str) for value in variant.settings.values()):
+        return describe.run_command(run.spec)
+    options = [word for flag, one in (("--a", a), ("--b", b)) for text in assignments(one) for word in (flag, text)]
+    options += ["--seeds", str(run.spec.seed), "--keep", *describe.flags(base)]
+    return describe.command_line(base, "kcontroller", "compare", base.file, *options)
+
+
+def _pairs(name: str, a: _Variant, b: _Variant, seeds: list[int]) -> dict[int, tuple[float, float]]:
+    values = ((seed, a.figures[seed].get(name), b.figures[seed].get(name)) for seed in seeds)
+    return {seed: (in_a, in_b) for seed, in_a, in_b in values if in_a is not None and in_b is not None}
+
+
+def _notes(variant: _Variant, other: _Variant, seeds: list[int]) -> Iterator[str]:
+    for plugin in sorted(name for name, calls in variant.calls.items() if not calls):
+        yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
+    if variant.known_failures:
+        yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
+    for figure in FIGURES:
+        values = ((variant.figures[seed].get(figure.name), other.figures[seed].get(figure.name)) for seed in seeds)
+        if count := sum(own is None and others is not None for own, others in values):
+            yield f"{figure.label}: {variant.name} has no value in {count} of {len(seeds)} pairs, which are left out."

@@ -1,0 +1,121 @@
+"""`kcontroller compare FILE --a KEY=VALUE --b KEY=VALUE`: runs two variants on the same seeds and compares them."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.output.json_output import run_documented
+from pytest_kcontroller.cli.output.screen import Screen
+from pytest_kcontroller.cli.output.text import columns
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import printable_lines
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import Comparison, RunSpec, RunSummary
+
+HELP = "compare two selectors, strategies or settings on the same schedules"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument
+    add("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
+    for name in "ab":
+        text = f"a setting of variant {name.upper()}: selectors.REASON, assignment or config.NAME; may be repeated"
+        add(f"--{name}", action="append", default=[], metavar="KEY=VALUE", help=text)
+    add("--seeds", default="1..50", metavar="A..B", help="seeds to run in both variants (default: %(default)s)")
+    text = "how to run the cluster (default: %(default)s)"
+    add("--backend", choices=backends.NAMES, default=backends.simulated().name, help=text)
+    add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: all cores)")
+    text = "write comparison.json to this directory, for `kcontroller report`; an earlier one is replaced"
+    add("-o", "--out", type=arguments.nonempty_path, metavar="DIR", help=text)
+    add("--keep", action="store_true", help="write a directory for each simulated run too, in DIR or in runs")
+    arguments.add_json(parser)
+    arguments.add_overrides(parser)
+    arguments.add_epilog(
+        parser,
+        examples=[
+            "kcontroller compare builtin:smoke --a selectors.offline=offline --b selectors.offline=least-loaded",
+            "kcontroller compare builtin:smoke --b config.controlled.shutdown.enable=false --seeds 1..20 --out compared",
+        ],
+        statuses="0 compared, whichever variant is better; 1 a run violated an invariant, 2 invalid file or option,\n"
+        "4 a run could not be evaluated or no pair tested anything, 6 environment error, 130 Ctrl-C",
+    )
+
+
+def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.campaign.seeds import parse_seeds
+    from kcontroller_chaos.comparison import storage
+    from kcontroller_chaos.search import LocalExecutor, RunSpec, compare
+
+    a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
+    if not a and not b:
+        raise UsageError("there is nothing to compare", hint="set a variant, as in --b selectors.offline=least-loaded")
+    try:
+        seeds = parse_seeds(args.seeds)
+    except ValueError as error:
+        raise UsageError(str(error), where="--seeds") from None
+    options = arguments.overrides(args) | {"out": args.out or Path("runs")}
+    spec = RunSpec.from_file(args.file, backend=args.backend, **options)
+    jobs = _jobs(args, spec)
+    if args.out:
+        storage.prepare_directory(args.out)
+    screen, finished = Screen(sys.stdout), 0
+    document: dict[str, Any] = {"comparison": None}
+
+    def count(_: RunSummary) -> None:
+        nonlocal finished
+        finished += 1
+
+    def work() -> int:
+        progress = screen.progress(lambda: f"{spec.campaign_name}: {finished} of {2 * len(seeds)} runs", in_logs=True)
+        with LocalExecutor(jobs) as workers, progress:
+            comparison = compare(spec, a, b, seeds, keep=args.keep, executor=workers, on_run=count)
+        document["comparison"] = storage.to_document(comparison)
+        _print(comparison, screen)
+        if args.out:
+            storage.write_comparison(comparison, args.out)
+            screen.print(f"comparison: {args.out / storage.FILE}")
+        return comparison.exit_code
+
+    return run_documented("compare", args.json, work, lambda: document)
+
+
+def _settings(pairs: list[str], option: str) -> dict[str, Any]:
+    settings: dict[str, Any] = {}
+    for pair in pairs:
+        key, value = arguments.key_value(pair, option, hint="for example selectors.offline=least-loaded")
+        if key in settings:
+            raise UsageError(f"{key} is set twice", where=option, hint="give each key once for each variant")
+        settings[key] = value
+    return settings
+
+
+def _jobs(args: argparse.Namespace, spec: RunSpec) -> int:
+    from pytest_kcontroller.runtime.platforms import usable_cpus
+
+    arguments.check_minimums(args, jobs=1)
+    if spec.simulated:
+        return int(args.jobs or usable_cpus())
+    if args.jobs not in (None, 1):
+        raise UsageError("parallel real clusters would distort each other's times", where="--jobs", hint="remove it")
+    return 1
+
+
+def _print(comparison: Comparison, screen: Screen) -> None:
+    from kcontroller_chaos.comparison import wording
+
+    for line in (*wording.variant_lines(comparison), f"{comparison.campaign}: {wording.pairs_line(comparison)}"):
+        screen.print(printable_lines(line))
+    if warning := wording.warning(comparison):
+        screen.print(screen.coloured(warning, "violated"))
+    if comparison.figures:
+        screen.print("\n".join(["", *columns([wording.COLUMNS, *wording.rows(comparison)]), ""]))
+    for note in wording.notes(comparison):
+        screen.print(printable_lines(note))
+    for text, command in wording.exclusions(comparison):
+        screen.print(printable_lines(text), [printable_lines(f"to reproduce: {command}")])

@@ -1,0 +1,97 @@
+"""The report's sections for the comparison.json files that `kcontroller compare --out` wrote. They need no Spark."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from collections.abc import Sequence
+
+from markupsafe import Markup
+from matplotlib.axes import Axes
+from matplotlib.ticker import MaxNLocator
+
+from kcontroller_chaos.comparison import wording
+from kcontroller_chaos.comparison.result import Comparison, FigureComparison
+from kcontroller_reports import drawing
+from kcontroller_reports.markdown import code_block, escape, table_row
+from kcontroller_reports.templating import render
+from pytest_kcontroller.model.text import printable
+
+#: The most causes of exclusion that one comparison lists. comparison.json has all of them.
+SHOWN_EXCLUSIONS = 20
+_BAR_CELLS = 10
+
+
+def comparisons_html(comparisons: Sequence[Comparison]) -> Markup:
+    """Returns the sections as part of a page."""
+    return Markup(_render("comparisons.html.j2", comparisons))
+
+
+def comparisons_page(comparisons: Sequence[Comparison]) -> str:
+    """Returns report.html for a report without runs."""
+    return _render("comparisons_page.html.j2", comparisons)
+
+
+def _render(template: str, comparisons: Sequence[Comparison]) -> str:
+    helpers = {"wording": wording, "differing": _differing, "plot": pairs_svg}
+    return render(template, comparisons=comparisons, shown=SHOWN_EXCLUSIONS, **helpers)
+
+
+def _differing(comparison: Comparison) -> list[FigureComparison]:
+    """Returns the figures that are worth a plot, beginning with those that have a clear difference."""
+    return sorted((one for one in comparison.figures if one.wins or one.losses), key=lambda one: one.better is None)
+
+
+def pairs_svg(figure: FigureComparison) -> str:
+    """Plots each pair at its values in A and B. The area of a dot grows with the number of equal pairs."""
+    with drawing.figure(3.3, 3.1, left=0.65, top=0.15) as axes:
+        low, high = min(*figure.a, *figure.b), max(*figure.a, *figure.b)
+        margin = (high - low) / 8 or 1
+        limits = (low - margin, high + margin)
+        axes.plot(limits, limits, color=drawing.SOFT, linewidth=0.7, linestyle="--")
+        counts = Counter(zip(figure.a, figure.b, strict=True))
+        largest = max(*counts.values(), 10)
+        sizes = [12 + 160 * count / largest for count in counts.values()]
+        a, b = zip(*counts, strict=True)
+        axes.scatter(a, b, s=sizes, color=drawing.kind_colour(1), edgecolors=drawing.TEXT, linewidths=0.4, alpha=0.8)
+        _label(axes, figure, limits)
+        return drawing.svg(axes, label=f"{wording.title(figure)} of each pair: B against A")
+
+
+def _label(axes: Axes, figure: FigureComparison, limits: tuple[float, float]) -> None:
+    unit = f" ({printable(figure.unit)})" if figure.unit else ""
+    axes.set(xlim=limits, ylim=limits, xlabel=f"A{unit}", ylabel=f"B{unit}")
+    integers = all(value == math.floor(value) for value in (*figure.a, *figure.b))
+    for axis in (axes.xaxis, axes.yaxis):
+        axis.set_major_locator(MaxNLocator(5, integer=integers))
+    axes.ticklabel_format(useOffset=False)
+    above, below = "AB" if figure.lower_is_better else "BA"
+    axes.text(0.03, 0.98, f"{above} wins", transform=axes.transAxes, color=drawing.SOFT, ha="left", va="top")
+    axes.text(0.98, 0.03, f"{below} wins", transform=axes.transAxes, color=drawing.SOFT, ha="right", va="bottom")
+
+
+def comparisons_md(comparisons: Sequence[Comparison]) -> str:
+    """Returns the sections for report.md. GitHub shows no embedded image, so the plot consists of characters."""
+    return "".join(map(_markdown, comparisons))
+
+
+def _markdown(comparison: Comparison) -> str:
+    parts = [f"## Comparison: {escape(comparison.campaign)}\n"]
+    if warning := wording.warning(comparison):
+        parts.append(f"**{escape(warning)}**\n")
+    lines = (*wording.variant_lines(comparison), wording.pairs_line(comparison))
+    parts.append("".join(f"- {escape(line)}\n" for line in lines))
+    if comparison.figures:
+        head = table_row((*wording.COLUMNS, "pairs")) + "|---" + "|--:" * 5 + "|---|---|\n"
+        rows = zip(wording.rows(comparison), comparison.figures, strict=True)
+        parts.append(head + "".join(table_row((*map(escape, cells), _bar(figure))) for cells, figure in rows))
+        parts.append("Share of the pairs: █ B wins, ░ ties, ▒ A wins. report.html plots each pair.\n")
+    parts += [f"{escape(note)}\n" for note in wording.notes(comparison)]
+    for text, command in wording.exclusions(comparison)[:SHOWN_EXCLUSIONS]:
+        parts.append(f"{escape(text)}\n\n{code_block(command)}")
+    return "".join(f"{part}\n" for part in parts)
+
+
+def _bar(figure: FigureComparison) -> str:
+    wins, losses = (round(_BAR_CELLS * count / len(figure.seeds)) for count in (figure.wins, figure.losses))
+    return f"`{('█' * wins + '░' * (_BAR_CELLS - wins - losses) + '▒' * losses)[:_BAR_CELLS]}`"

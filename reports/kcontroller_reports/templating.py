@@ -1,0 +1,36 @@
+"""Renders the page's templates. Every string that a template prints is made printable and escaped."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from jinja2 import Environment, PackageLoader, StrictUndefined
+from markupsafe import Markup
+
+from kcontroller_reports.formatting import capitalize_first, milliseconds, run_time, seconds, shorten
+from pytest_kcontroller.model.text import printable
+
+
+def render(template: str, /, **values: Any) -> str:
+    environment = Environment(
+        loader=PackageLoader("kcontroller_reports"),
+        autoescape=True,
+        undefined=StrictUndefined,
+        finalize=_finalize,
+        trim_blocks=True,
+        lstrip_blocks=True,
+        keep_trailing_newline=True,
+    )
+    environment.filters |= {
+        "seconds": seconds,
+        "ms": milliseconds,
+        "run_time": run_time,
+        "svg": Markup,
+        "shorten": shorten,
+    }
+    environment.filters["sentence"] = capitalize_first
+    return environment.get_template(template).render(**values)
+
+
+def _finalize(value: Any) -> Any:
+    return printable(value) if isinstance(value, str) and not isinstance(value, Markup) else value
