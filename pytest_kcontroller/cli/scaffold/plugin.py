@@ -22,11 +22,13 @@ KINDS = {
         "noun": "leader selector",
         "contract": "LeaderSelectorContract",
         "setting": 'selectors = {{ offline = "{name}" }}',
+        "variants": "--a selectors.offline=offline --b selectors.offline={name}",
     },
     "strategy": {
         "noun": "assignment strategy",
         "contract": "AssignmentStrategyContract",
         "setting": 'assignment = "{name}"',
+        "variants": "--a assignment=striped --b assignment={name}",
     },
 }
 """Each kind's values for the templates. `setting` chooses the plugin in a campaign's `[cluster]`."""
@@ -93,6 +95,7 @@ def _files(name: str, kind: str) -> dict[str, str]:
         "module": module,
         "cls": "".join(word.capitalize() for word in words),
         "plugins": KINDS[kind]["setting"].format(name=name),
+        "variants": KINDS[kind]["variants"].format(name=name),
         "version": __version__,
     }
     templates = {
