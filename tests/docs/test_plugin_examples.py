@@ -43,9 +43,14 @@ def without_duration(line: str) -> str:
     return re.sub(r" in [\d.]+ ?s( \(.*\))?|\d{8}T\d{6}", "", line)
 
 
+def without_figures(text: str) -> str:
+    """Masks the numbers and the alignment of a comparison, which any change to the simulator's timing moves."""
+    return " ".join(re.sub(r"\d[\d.]*", "N", text).split())
+
+
 @pytest.mark.slow
-def test_the_guide_leads_from_a_new_plugin_to_a_campaign(docs_project: Callable[..., Any]) -> None:
-    new, generated, failing, fixed, campaign = [block for block in blocks(GUIDE) if block.language == "console"]
+def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callable[..., Any]) -> None:
+    new, generated, failing, fixed, campaign, comparison = [block for block in blocks(GUIDE) if block.language == "console"]
     bug, fix = [block for block in blocks(GUIDE) if block.language == "python"]
     project = docs_project([])
     site = project.path  # on PYTHONPATH
@@ -60,6 +65,10 @@ def test_the_guide_leads_from_a_new_plugin_to_a_campaign(docs_project: Callable[
 
     install(project.path, site)
     run_as_shown(project, campaign)
+    command, *shown = comparison.text.splitlines()
+    ran = project.kcontroller(*command.split()[2:])
+    assert ran.returncode == 0, ran.stdout + ran.stderr
+    assert without_figures("\n".join(shown)) in without_figures(ran.stdout)
     (hunt,) = [command for command in commands("kcontroller", GUIDE) if command.words[1] == "hunt"]
     ran = project.kcontroller(*hunt.words[1:], "--max-runs", "2")
     assert ran.returncode == 0, ran.stdout + ran.stderr
