@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import tempfile
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -107,14 +107,14 @@ def write_report(
 
 def write_comparisons(comparisons: Sequence[Comparison], out: Path) -> None:
     """Writes a report without runs, which consists of the page and the Markdown. Raises as `write_report`."""
-    with _replacing(out) as new:
+    with _replacing(out, (PAGE, MARKDOWN)) as new:
         (new / PAGE).write_text(comparisons_page(comparisons), encoding="utf-8")
         (new / MARKDOWN).write_text(comparisons_md(comparisons), encoding="utf-8")
 
 
 @contextmanager
-def _replacing(out: Path) -> Iterator[Path]:
-    """Yields an empty directory that replaces `out` if the block succeeds. Its parent is for temporary files."""
+def _replacing(out: Path, written: Collection[str] = _PARTS) -> Iterator[Path]:
+    """Yields a directory for the parts `written`, which replace `out` if the block succeeds. Its parent is temporary."""
     check_output(out)
     destination = out.absolute()
     destination.parent.mkdir(parents=True, exist_ok=True)
@@ -125,7 +125,7 @@ def _replacing(out: Path) -> Iterator[Path]:
         new = unfinished / "report"
         new.mkdir(mode=0o755)
         yield new
-        _replace(destination, new, unfinished / "older")
+        _replace(destination, new, unfinished / "older", written)
     finally:
         shutil.rmtree(unfinished, ignore_errors=True)
 
@@ -153,7 +153,7 @@ def _write_tables(tables: Tables, folder: Path) -> None:
         shutil.rmtree(parts)
 
 
-def _replace(out: Path, new: Path, older: Path) -> None:
+def _replace(out: Path, new: Path, older: Path, written: Collection[str] = _PARTS) -> None:
     """Moves the report in `new` to `out`, and the old one to `older`. A failure or interrupt restores the old one.
 
     An existing directory is kept and only its contents move, because it may be the current directory, a mount point, or
@@ -164,7 +164,7 @@ def _replace(out: Path, new: Path, older: Path) -> None:
         older.mkdir()
         parts = sorted(_PARTS)
         moves = [(out / name, older / name) for name in parts if (out / name).exists()]
-        moves += [(new / name, out / name) for name in parts if (new / name).exists()]
+        moves += [(new / name, out / name) for name in sorted(written)]
     started: list[tuple[Path, Path]] = []
     try:
         for source, target in moves:

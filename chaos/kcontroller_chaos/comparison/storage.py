@@ -69,6 +69,8 @@ def _parse(hint: Any, value: Any, key: str) -> Any:
         return hint(**{name: _parse(field, value.get(name), f"{key}.{name}") for name, field in fields})
     if origin is tuple and isinstance(value, list) and (args[-1] is ... or len(value) == len(args)):
         return tuple(_parse(args[0], item, f"{key}[{index}]") for index, item in enumerate(value))
-    if (type(value) in (int, float) and abs(value) <= sys.float_info.max) if hint is float else type(value) is origin:
+    if hint is float and isinstance(value, int | float) and abs(value) <= sys.float_info.max:  # not NaN or infinite
+        return value
+    if hint is not float and type(value) is origin:
         return value
     raise ValueError(key)

@@ -59,7 +59,7 @@ def run(args: argparse.Namespace) -> int:
         seeds = parse_seeds(args.seeds)
     except ValueError as error:
         raise UsageError(str(error), where="--seeds") from None
-    options = arguments.overrides(args) | {"out": args.out or Path("runs")}
+    options: dict[str, Any] = arguments.overrides(args) | {"out": args.out or Path("runs")}
     spec = RunSpec.from_file(args.file, backend=args.backend, **options)
     jobs = _jobs(args, spec)
     if args.out:

@@ -198,9 +198,11 @@ def test_the_report_shows_the_comparison(with_runs: bool, balanced: Comparison, 
     (project / "damaged/comparison.json").write_text("{")
     if with_runs:
         assert run_kcontroller("campaign", "run", "c.toml", "--backend", "sim", cwd=project).returncode == 0
+    (project / "report/tables").mkdir(parents=True)  # of an older report
     env = {**os.environ, "GITHUB_STEP_SUMMARY": str(project / "step.md")}
     ran = run_kcontroller("report", ".", cwd=project, env=env)
     assert ran.returncode == 0 and "damaged/comparison.json: cannot be read" in ran.stderr, ran.stderr
+    assert (project / "report/tables").exists() == with_runs
     markdown = (project / "report/report.md").read_text()
     assert (project / "step.md").read_text() == markdown
     page = browser.new_page()
