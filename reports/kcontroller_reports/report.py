@@ -13,16 +13,18 @@ from pathlib import Path
 from pyspark.sql import DataFrame, SparkSession
 
 from kcontroller_chaos.comparison.result import Comparison
-from kcontroller_reports.comparisons import comparisons_md, comparisons_page
+from kcontroller_reports.aggregates.summary import Summary, summarize
+from kcontroller_reports.columns import verdict
 from kcontroller_reports.formatting import pluralize
-from kcontroller_reports.junit import junit_xml
-from kcontroller_reports.markdown import report_md
-from kcontroller_reports.overview import Overview, build_overview
-from kcontroller_reports.page import page_html
-from kcontroller_reports.scan import RunLocation
-from kcontroller_reports.summary import Summary, summarize
-from kcontroller_reports.summary_json import summary_json
-from kcontroller_reports.tables import Tables, build_tables, read_runs, verdict, without_duplicates, write_inputs
+from kcontroller_reports.inputs.read import read_runs, write_inputs
+from kcontroller_reports.inputs.scan import RunLocation
+from kcontroller_reports.output.comparisons import comparisons_md, comparisons_page
+from kcontroller_reports.output.junit import junit_xml
+from kcontroller_reports.output.markdown import report_md
+from kcontroller_reports.output.overview import Overview, build_overview
+from kcontroller_reports.output.page import page_html
+from kcontroller_reports.output.summary_json import summary_json
+from kcontroller_reports.tables import Tables, build_tables, without_duplicates
 from pytest_kcontroller.errors import UsageError
 
 #: The files of a report. A directory that holds anything else is never replaced.

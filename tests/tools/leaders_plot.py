@@ -12,10 +12,10 @@ import sys
 from pathlib import Path
 
 import kcontroller_reports
-from kcontroller_reports.drawing import NODE_COLOURS, FaultStyles
-from kcontroller_reports.page import node_hues
-from kcontroller_reports.plots import WIDE, View, timeline_svg
-from kcontroller_reports.timelines import read_timeline
+from kcontroller_reports.output.drawing import NODE_COLOURS, FaultStyles
+from kcontroller_reports.output.page import node_hues
+from kcontroller_reports.output.plots import WIDE, View, timeline_svg
+from kcontroller_reports.output.timelines import read_timeline
 
 STYLE = Path(kcontroller_reports.__file__).parent / "templates/style.css"
 

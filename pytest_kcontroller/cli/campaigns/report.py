@@ -57,8 +57,8 @@ def run(args: argparse.Namespace) -> int:
         import pyspark  # noqa: F401
     except ImportError as missing:
         raise MissingExtraError("kcontroller report", "reports") from missing
+    from kcontroller_reports.inputs.scan import check_directories
     from kcontroller_reports.report import check_output
-    from kcontroller_reports.scan import check_directories
 
     check_directories(args.directories)
     check_output(args.out)
@@ -68,9 +68,9 @@ def run(args: argparse.Namespace) -> int:
 
 def _build(args: argparse.Namespace, document: dict[str, Any]) -> int:
     """Writes the report, and fills in the `--json` document as it goes."""
+    from kcontroller_reports.inputs.scan import find_runs
     from kcontroller_reports.report import write_report
-    from kcontroller_reports.scan import find_runs
-    from kcontroller_reports.session import spark_session
+    from kcontroller_reports.spark.session import spark_session
 
     _progress("looking for runs")
     found = find_runs(args.directories)
@@ -91,8 +91,8 @@ def _build(args: argparse.Namespace, document: dict[str, Any]) -> int:
 
 
 def _report_comparisons(args: argparse.Namespace, comparisons: Sequence[Comparison], document: dict[str, Any]) -> None:
-    from kcontroller_reports.comparisons import comparisons_md
-    from kcontroller_reports.markdown import append_comparisons
+    from kcontroller_reports.output.comparisons import comparisons_md
+    from kcontroller_reports.output.markdown import append_comparisons
     from kcontroller_reports.report import MARKDOWN, PAGE, write_comparisons
 
     write_comparisons(comparisons, args.out)
@@ -115,9 +115,9 @@ def _append_to_step_summary(append: Callable[[Path], None]) -> None:
 def _print_overview(
     args: argparse.Namespace, report: Report, comparisons: Sequence[Comparison], document: dict[str, Any]
 ) -> None:
-    from kcontroller_reports.comparisons import comparisons_md
-    from kcontroller_reports.markdown import append_summary
-    from kcontroller_reports.overview import overview_text
+    from kcontroller_reports.output.comparisons import comparisons_md
+    from kcontroller_reports.output.markdown import append_summary
+    from kcontroller_reports.output.overview import overview_text
     from kcontroller_reports.report import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES
 
     print(overview_text(report.overview))

@@ -11,7 +11,7 @@ import pytest
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.validation import event_problem
-from kcontroller_reports.scan import find_runs
+from kcontroller_reports.inputs.scan import find_runs
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history.event import field_names, kinds

@@ -12,8 +12,8 @@ from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.history import read_history
 from kcontroller_chaos.history.rundir import RunDirectory, read_document
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError
-from kcontroller_reports.scan import find_runs
-from kcontroller_reports.timelines import read_timeline
+from kcontroller_reports.inputs.scan import find_runs
+from kcontroller_reports.output.timelines import read_timeline
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.cluster.khistory import KHistory

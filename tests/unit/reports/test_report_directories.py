@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_reports.inputs.scan import find_runs
 from kcontroller_reports.report import _replace, check_output
-from kcontroller_reports.scan import find_runs
 from pytest_kcontroller.errors import UsageError
 
 PARTS = ("junit.xml", "report.html", "report.md", "summary.json")

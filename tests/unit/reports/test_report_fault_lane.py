@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from kcontroller_chaos.catalogue import load_catalogue
-from kcontroller_reports.drawing import FaultStyles, figure, svg
-from kcontroller_reports.plots import FaultLayout
-from kcontroller_reports.timelines import Fault
+from kcontroller_reports.output.drawing import FaultStyles, figure, svg
+from kcontroller_reports.output.plots import FaultLayout
+from kcontroller_reports.output.timelines import Fault
 
 LETTER_IN = 0.068
 """The average width of a letter, in inches."""

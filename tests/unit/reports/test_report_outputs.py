@@ -14,15 +14,15 @@ from xml.etree import ElementTree
 import jsonschema
 import pytest
 
-from kcontroller_reports.failures import Consequence, Failure
+from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
 from kcontroller_reports.formatting import milliseconds, seconds, shorten
-from kcontroller_reports.junit import junit_xml
-from kcontroller_reports.markdown import LIMIT, append_summary, escape, report_md
-from kcontroller_reports.overview import build_overview, dates, overview_text
-from kcontroller_reports.page import page_html
-from kcontroller_reports.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
-from kcontroller_reports.summary_json import summary_json
-from kcontroller_reports.timelines import MAX_SPANS, Timeline, read_timeline
+from kcontroller_reports.output.junit import junit_xml
+from kcontroller_reports.output.markdown import LIMIT, append_summary, escape, report_md
+from kcontroller_reports.output.overview import build_overview, dates, overview_text
+from kcontroller_reports.output.page import page_html
+from kcontroller_reports.output.summary_json import summary_json
+from kcontroller_reports.output.timelines import MAX_SPANS, Timeline, read_timeline
 from pytest_kcontroller.model.text import printable
 
 HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from kcontroller_reports.scan import find_runs
+from kcontroller_reports.inputs.scan import find_runs
 from pytest_kcontroller.errors import UsageError
 
 EVENT = '{"writer":"engine","seq":0,"t_us":5,"kind":"run.started"}\n'

@@ -12,7 +12,7 @@ from py4j.clientserver import ClientServerConnection, JavaParameters, PythonPara
 from py4j.java_gateway import GatewayProperty  # type: ignore[import-untyped]
 from py4j.protocol import Py4JError  # type: ignore[import-untyped]
 
-from kcontroller_reports.session import _check_free_space, _quiet_py4j, _translate_spark_errors
+from kcontroller_reports.spark.session import _check_free_space, _quiet_py4j, _translate_spark_errors
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 
 

@@ -11,17 +11,27 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos.comparison.result import Comparison
-from kcontroller_reports.comparisons import comparisons_html
-from kcontroller_reports.descriptions import describe, descriptions
-from kcontroller_reports.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
-from kcontroller_reports.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
+from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
+from kcontroller_reports.aggregates.summary import (
+    DIFFERENCES,
+    OUTCOMES,
+    FaultFailure,
+    FaultKind,
+    Invariant,
+    Run,
+    Setup,
+    Summary,
+)
+from kcontroller_reports.columns import VERDICTS
 from kcontroller_reports.formatting import pluralize
-from kcontroller_reports.overview import RECOVERY_ENDS, Overview, RecoveryLines
-from kcontroller_reports.plots import nearest_rank, recovery_svg
-from kcontroller_reports.run_details import SHOWN_FAILING_RUNS, build_run_details
-from kcontroller_reports.summary import DIFFERENCES, OUTCOMES, FaultFailure, FaultKind, Invariant, Run, Setup, Summary
-from kcontroller_reports.tables import PARTS, VERDICTS
-from kcontroller_reports.templating import render
+from kcontroller_reports.output.comparisons import comparisons_html
+from kcontroller_reports.output.descriptions import describe, descriptions
+from kcontroller_reports.output.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
+from kcontroller_reports.output.overview import RECOVERY_ENDS, Overview, RecoveryLines
+from kcontroller_reports.output.plots import nearest_rank, recovery_svg
+from kcontroller_reports.output.run_details import SHOWN_FAILING_RUNS, build_run_details
+from kcontroller_reports.output.templating import render
+from kcontroller_reports.tables import PARTS
 
 #: Row limits that keep the page readable and small enough for a phone. The Parquet tables have every row.
 SHOWN_RUNS, SHOWN_SPANS, SHOWN_LINES, SHOWN_REMARKS = 500, 120, 100, 50

@@ -9,8 +9,9 @@ from pyspark.sql import Column, DataFrame, Row, Window
 from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.figures import fault_name, without_numbers
-from kcontroller_reports.tables import PARTS, VERDICTS, Tables
+from kcontroller_reports.aggregates.figures import fault_name, without_numbers
+from kcontroller_reports.columns import VERDICTS
+from kcontroller_reports.tables import PARTS, Tables
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,8 +12,8 @@ from pathlib import PurePath
 from xml.etree import ElementTree
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.overview import replay_command
-from kcontroller_reports.summary import Run, Summary
+from kcontroller_reports.aggregates.summary import Run, Summary
+from kcontroller_reports.output.overview import replay_command
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 

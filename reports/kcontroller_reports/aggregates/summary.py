@@ -14,8 +14,14 @@ from pyspark.sql import functions as F
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from kcontroller_reports.failures import Failure, failures
-from kcontroller_reports.figures import fault_failure_rows, fault_kind_rows, fault_name, invariant_rows, recovery_rows
+from kcontroller_reports.aggregates.failures import Failure, failures
+from kcontroller_reports.aggregates.figures import (
+    fault_failure_rows,
+    fault_kind_rows,
+    fault_name,
+    invariant_rows,
+    recovery_rows,
+)
 from kcontroller_reports.tables import PARTS, Tables
 
 #: The number of failures that are shown in full. The tables have all of them.

@@ -12,9 +12,9 @@ from matplotlib.ticker import MaxNLocator
 
 from kcontroller_chaos.comparison import wording
 from kcontroller_chaos.comparison.result import Comparison, FigureComparison
-from kcontroller_reports import drawing
-from kcontroller_reports.markdown import code_block, escape, table_row
-from kcontroller_reports.templating import render
+from kcontroller_reports.output import drawing
+from kcontroller_reports.output.markdown import code_block, escape, table_row
+from kcontroller_reports.output.templating import render
 from pytest_kcontroller.model.text import printable
 
 #: The most causes of exclusion that one comparison lists. comparison.json has all of them.

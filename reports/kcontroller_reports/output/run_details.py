@@ -9,12 +9,12 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.drawing import FaultStyles
-from kcontroller_reports.failures import Consequence, Failure
-from kcontroller_reports.overview import FailureLines, Overview
-from kcontroller_reports.plots import NARROW, WIDE, View, timeline_svg
-from kcontroller_reports.summary import OUTCOMES, SHOWN_FAILURES, Fault, Run, Summary
-from kcontroller_reports.timelines import Timeline, Window, WindowEvent, read_timeline
+from kcontroller_reports.aggregates.failures import Consequence, Failure
+from kcontroller_reports.aggregates.summary import OUTCOMES, SHOWN_FAILURES, Fault, Run, Summary
+from kcontroller_reports.output.drawing import FaultStyles
+from kcontroller_reports.output.overview import FailureLines, Overview
+from kcontroller_reports.output.plots import NARROW, WIDE, View, timeline_svg
+from kcontroller_reports.output.timelines import Timeline, Window, WindowEvent, read_timeline
 from pytest_kcontroller.model.text import format_item
 
 #: More plots would make the page slow to open.

@@ -12,9 +12,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.failures import Failure
+from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Summary
 from kcontroller_reports.formatting import pluralize, seconds
-from kcontroller_reports.summary import OUTCOMES, Recovery, Summary
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 RECOVERY_ENDS = "ends when the new state is in ZooKeeper and the leader has responded to LeaderAndIsr"

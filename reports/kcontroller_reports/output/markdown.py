@@ -10,9 +10,9 @@ import re
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
+from kcontroller_reports.aggregates.summary import OUTCOMES, Invariant, Run, Setup, Summary
 from kcontroller_reports.formatting import seconds
-from kcontroller_reports.overview import RECOVERY_ENDS, FailureLines, Overview, RecoveryLine
-from kcontroller_reports.summary import OUTCOMES, Invariant, Run, Setup, Summary
+from kcontroller_reports.output.overview import RECOVERY_ENDS, FailureLines, Overview, RecoveryLine
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 

@@ -10,7 +10,7 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.kind import docstring_summary
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants import KINDS
-from kcontroller_reports.summary import Summary
+from kcontroller_reports.aggregates.summary import Summary
 
 
 @dataclass(frozen=True, slots=True)

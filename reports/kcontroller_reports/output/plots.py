@@ -13,9 +13,20 @@ from matplotlib.patches import Rectangle
 from matplotlib.ticker import MaxNLocator
 
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from kcontroller_reports.drawing import LINE, PAGE, SOFT, TEXT, VIOLATED, ZOMBIE, FaultStyles, figure, node_colour, svg
 from kcontroller_reports.formatting import shorten
-from kcontroller_reports.timelines import Fault, Session, Span, Timeline, Window
+from kcontroller_reports.output.drawing import (
+    LINE,
+    PAGE,
+    SOFT,
+    TEXT,
+    VIOLATED,
+    ZOMBIE,
+    FaultStyles,
+    figure,
+    node_colour,
+    svg,
+)
+from kcontroller_reports.output.timelines import Fault, Session, Span, Timeline, Window
 
 _ROW = 0.215  # inches
 _LETTER = 0.068  # inches, average width

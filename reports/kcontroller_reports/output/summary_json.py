@@ -7,9 +7,9 @@ import math
 from dataclasses import asdict
 from typing import Any
 
-from kcontroller_reports.overview import Overview
-from kcontroller_reports.summary import OUTCOMES, Recovery, Run, Summary
-from kcontroller_reports.tables import VERDICTS
+from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Run, Summary
+from kcontroller_reports.columns import VERDICTS
+from kcontroller_reports.output.overview import Overview
 
 SCHEMA_VERSION = 1
 

@@ -1,0 +1,1 @@
+"""Aggregates the tables into the bounded values that a report shows."""

@@ -1,0 +1,1 @@
+"""Finds runs and reads them into one DataFrame of run rows."""

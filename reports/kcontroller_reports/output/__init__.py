@@ -1,0 +1,1 @@
+"""The files of a report, and its text for the terminal."""

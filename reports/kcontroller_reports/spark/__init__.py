@@ -1,0 +1,1 @@
+"""Spark itself: the session, Hadoop file systems, and the executor that distributes seeds."""
