@@ -26,10 +26,11 @@ def variant_lines(comparison: Comparison) -> list[str]:
 
 def pairs_line(comparison: Comparison) -> str:
     total, pairs = len(comparison.seeds), comparison.pairs
-    return (
-        f"{pairs} of {total} pair{'' if total == 1 else 's'} compared on {comparison.backend}, {total - pairs} excluded; "
-        f"{len(comparison.diverged)} diverged (a fault affected different nodes)"
+    diverged = f"{len(comparison.diverged)} diverged" + (
+        " (a fault affected different nodes)" if comparison.diverged else ""
     )
+    compared = f"{pairs} of {total} pair{'' if total == 1 else 's'} compared on {comparison.backend}"
+    return f"{compared}, {total - pairs} excluded; {diverged}"
 
 
 def warning(comparison: Comparison) -> str:
@@ -40,7 +41,7 @@ def warning(comparison: Comparison) -> str:
 
 
 def title(figure: FigureComparison) -> str:
-    return f"{figure.label} ({figure.unit})" if figure.unit else figure.label
+    return f"{figure.label} ({figure.unit})" if figure.unit not in figure.label else figure.label
 
 
 def conclusion(comparison: Comparison, figure: FigureComparison) -> str:
@@ -100,7 +101,11 @@ def notes(comparison: Comparison) -> list[str]:
     """Returns the remarks that follow the figures."""
     figures, lines = comparison.figures, list(comparison.notes)
     if any(figure.interval is None for figure in figures):
-        lines.append("Too few pairs cannot show a difference: run more seeds.")
+        lines.append(
+            "Too few pairs can show neither a difference nor equality: run at least 10 seeds, and preferably 50."
+        )
+    if partial := [figure.label for figure in figures if len(figure.seeds) < comparison.pairs]:
+        lines.append(f"Only the pairs in which both runs measured it count for: {', '.join(partial)}.")
     if any(figure.interval is not None for figure in figures):
-        lines.append(f"The intervals allow for the number of figures compared ({len(figures)}).")
+        lines.append(f"The intervals are adjusted for multiple comparisons ({len(figures)}).")
     return lines
