@@ -8,7 +8,17 @@ from __future__ import annotations
 
 from typing import Final
 
-from pyspark.sql.types import ArrayType, BooleanType, DataType, LongType, MapType, StringType, StructField, StructType
+from pyspark.sql.types import (
+    ArrayType,
+    BooleanType,
+    DataType,
+    DoubleType,
+    LongType,
+    MapType,
+    StringType,
+    StructField,
+    StructType,
+)
 
 
 def _struct(**types: DataType) -> StructType:
@@ -49,6 +59,7 @@ RUN_JSON: Final = _struct(
     schema=_NUMBER,
     seed=_NUMBER,
     campaign=_struct(**_strings("name", "file", "sha256")),
+    schedule=_struct(sha256=_TEXT),
     kafka_compat=ArrayType(_TEXT),
     system=_struct(command=ArrayType(_TEXT), image=_TEXT),
     **dict.fromkeys(("selectors", "plugin_versions", "versions", "host"), MapType(_TEXT, _TEXT)),
@@ -61,17 +72,35 @@ VERDICTS_JSON: Final = _struct(
     schema=_NUMBER,
     ended=BooleanType(),
     parts=_struct(**dict.fromkeys(PARTS, _struct(verdict=_TEXT, detail=_TEXT, count=_NUMBER, of=_NUMBER))),
-    faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS)),
+    faults=ArrayType(_struct(id=_TEXT, **FAULT_FIELDS, state=ArrayType(_TEXT))),
     invariants=ArrayType(_struct(name=_TEXT, **_INVARIANT)),
     elections=ArrayType(_struct(**_ELECTION)),
     recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **RECOVERY_FIELDS)),
+    figures=MapType(_TEXT, DoubleType()),
     **dict.fromkeys(("overloaded", "expected", "notes"), ArrayType(_TEXT)),
     **_strings("overall", "unexpected", DAMAGED),
 )
 
+#: One line of a shard summary (docs/ci.md).
+SUMMARY_LINE: Final = _struct(format=_NUMBER, run=RUN_JSON, verdicts=VERDICTS_JSON, **_strings("directory", DAMAGED))
+
 #: The first columns of every table: they identify the row's run and its setup (backend, mutant, commit, ...).
 _KEY = {"campaign": _TEXT, "seed": _NUMBER, **_strings("run", "directory", "setup")}
 RUN_KEY: Final = _struct(**_KEY)
+
+#: One row per copy of a run, with run.json as `info` and verdicts.json as `result`. `source` identifies the directory
+#: or shard summary and its state. `location` is the run directory's absolute path or URL, and is null for a packed run.
+#: `remarks` are complete messages about the run's history.
+RUN_ROWS: Final = _struct(
+    **_KEY,
+    damage=_TEXT,
+    has_result=BooleanType(),
+    read_error=_TEXT,
+    info=RUN_JSON,
+    result=VERDICTS_JSON,
+    **_strings("source", "location"),
+    remarks=ArrayType(_TEXT),
+)
 
 RUNS: Final = _struct(
     **_KEY,

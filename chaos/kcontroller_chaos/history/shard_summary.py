@@ -1,0 +1,96 @@
+"""Shard summaries: gzipped JSON lines that stand for the directories of passing runs (docs/ci.md)."""
+
+from __future__ import annotations
+
+import gzip
+import json
+import zlib
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Self
+
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.text import json_or_none
+
+FORMAT = 1
+SUFFIX = ".runs.jsonl.gz"
+
+
+@dataclass(frozen=True, slots=True)
+class PackedRun:
+    """One line. `directory` is unique in the file, such as `CAMPAIGN/RUN`. The others are run.json and verdicts.json."""
+
+    directory: str
+    run: Mapping[str, Any]
+    verdicts: Mapping[str, Any]
+
+
+class CorruptSummaryError(UsageError):
+    """A shard summary cannot be decompressed to its end, so an unknown number of runs is missing."""
+
+    def __init__(self, file: str) -> None:
+        what = "this shard summary is truncated, corrupt or unreadable"
+        super().__init__(what, where=file, hint="copy it again, or remove it to go on without its runs")
+
+
+def has_passed(verdicts: Mapping[str, Any]) -> bool:
+    """Whether a verdicts.json in the current format belongs to a run that finished and held."""
+    return verdicts.get("overall") == verdicts.get("unexpected") == "held" and verdicts.get("ended") is True
+
+
+class SummaryWriter:
+    """Streams runs into the file `path`, whose name ends in SUFFIX. The same runs give the same bytes.
+
+    The file appears when the block ends, even by an exception, unless it has no runs. Raises OSError.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.count = 0
+        self._part = path.with_name(f"{path.name}.part")
+
+    def __enter__(self) -> Self:
+        self._file = self._part.open("wb")
+        self._lines = gzip.GzipFile(filename="", mode="wb", compresslevel=6, fileobj=self._file, mtime=0)
+        return self
+
+    def add(self, directory: str, run: Mapping[str, Any], verdicts: Mapping[str, Any]) -> None:
+        """Appends a run. The arguments are the fields of `PackedRun`."""
+        line = {"format": FORMAT, "directory": directory, "run": run, "verdicts": verdicts}
+        self._lines.write(json.dumps(line, separators=(",", ":")).encode() + b"\n")
+        self.count += 1
+
+    def __exit__(self, *raised: object) -> None:
+        try:
+            with self._file:
+                self._lines.close()
+            if self.count:
+                self._part.replace(self.path)
+        finally:
+            self._part.unlink(missing_ok=True)
+
+
+def read_summary(path: Path) -> Iterator[PackedRun]:
+    """Yields the runs of a shard summary. Raises UsageError for a damaged file or line, and for a newer format."""
+    number = 0
+    try:
+        with gzip.open(path) as lines:
+            for number, line in enumerate(lines, start=1):
+                if line.strip():
+                    yield _parse(line, f"{path}:{number}")
+    except (OSError, EOFError, zlib.error):
+        raise CorruptSummaryError(str(path)) from None
+    if not number:
+        raise CorruptSummaryError(str(path))
+
+
+def _parse(line: bytes, where: str) -> PackedRun:
+    match json_or_none(line):
+        case {"format": int(number)} if number > FORMAT:
+            what = f"has format {number}, but this version reads only up to format {FORMAT}"
+            raise UsageError(what, where=where, hint="upgrade pytest-kcontroller")
+        case {"format": 1, "directory": str(directory), "run": dict(run), "verdicts": dict(verdicts)}:
+            return PackedRun(directory, run, verdicts)
+        case _:
+            raise UsageError("this line is not a packed run", where=where, hint="restore the file, or remove the line")
