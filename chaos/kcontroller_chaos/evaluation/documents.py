@@ -7,7 +7,7 @@ Times are microseconds since the start of the run. A `to_us` of None means until
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Literal, TypedDict, cast
+from typing import Any, Literal, NotRequired, TypedDict, cast
 
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
@@ -36,6 +36,7 @@ class FaultSpan(TypedDict):
 class FaultEntry(FaultSpan):
     target: str | None
     evidence: dict[str, Any] | None
+    state: NotRequired[list[str] | None]
 
 
 class Operation(TypedDict):

@@ -74,10 +74,7 @@ def _replay(history: History, placement: Placement) -> Iterator[int]:
         if event["t_us"] > now_us:
             yield event["t_us"] - now_us
             now_us = event["t_us"]
-        if event["kind"] == ProcessExited.kind:
-            placement.exited(event["node"])
-        else:
-            placement.apply(event)
+        placement.apply(event)
     if end_us > now_us:
         yield end_us - now_us
 

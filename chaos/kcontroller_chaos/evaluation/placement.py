@@ -1,4 +1,4 @@
-"""Replays ZooKeeper's log to track which brokers are live, and how many leaders and replicas each has.
+"""Replays ZooKeeper's log to track the controller, the live brokers, and how many leaders and replicas each has.
 
 Any client may have written the znodes, so data that the controller could not read is ignored.
 """
@@ -6,13 +6,16 @@ Any client may have written the znodes, so data that the controller could not re
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass
 
-from kcontroller_chaos.checking import WRITES, accepted, is_topic
+from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic
 from kcontroller_chaos.history.read import Event
+from pytest_kcontroller.model.history import ProcessExited
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.zookeeper.znodes import (
     BROKER_IDS,
+    CONTROLLER,
     DELETE_TOPICS,
     CorruptZnodeError,
     broker_of,
@@ -25,11 +28,13 @@ _NO_LEADER = -1
 
 
 @dataclass(slots=True)
-class _Partition:
+class Partition:
     replicas: tuple[int, ...]
     leader: int = _NO_LEADER
     last_leader: int = _NO_LEADER
     """The latest leader other than -1."""
+    isr: tuple[int, ...] = ()
+    reassigning: bool = False
 
 
 class Placement:
@@ -38,28 +43,53 @@ class Placement:
     def __init__(self) -> None:
         self.live: dict[int, str | None] = {}
         """The rack of each broker that is registered and whose process has not exited since it registered."""
+        self.controller: int | None = None
+        """The broker that holds /controller, unless its process has exited."""
+        self._controller_session = ""
         self.partitions = 0
         self.leaders = Counter[int]()
         """Broker -> the number of state znodes that name it as the leader, whether or not it is live."""
         self.replicas = Counter[int]()
         self.leader_moves = 0
         self.replicas_moved = 0
-        self._topics: dict[str, dict[int, _Partition]] = {}
-        self._deleting: set[str] = set()
+        self._topics: dict[str, dict[int, Partition]] = {}
+        self.deleting: set[str] = set()
         self._sessions: dict[int, str] = {}
         """Broker -> the session that created its latest registration."""
 
-    def exited(self, broker: int) -> None:
-        self.live.pop(broker, None)
+    @property
+    def down(self) -> set[int]:
+        """The brokers that have registered before, and are not live."""
+        return self._sessions.keys() - self.live.keys()
 
-    def apply(self, txn: Event) -> None:
+    def each_partition(self) -> Iterator[Partition]:
+        for topic, partitions in self._topics.items():
+            if topic not in self.deleting:
+                yield from partitions.values()
+
+    def apply(self, event: Event) -> None:
+        """Applies a transaction or a process exit."""
+        if event["kind"] == ProcessExited.kind:
+            self.live.pop(event["node"], None)
+            if event["node"] == self.controller:
+                self.controller = None
+        else:
+            self._transaction(event)
+
+    def _transaction(self, txn: Event) -> None:
         if txn["type"] == "close-session":
+            if txn["session"] == self._controller_session:
+                self.controller = None
             self.live = {broker: rack for broker, rack in self.live.items() if self._sessions[broker] != txn["session"]}
         for op in accepted(txn):
             path, written = op["path"], op["type"] in WRITES
             parent, _, name = path.rpartition("/")
             if parent == BROKER_IDS:
                 self._registration(name, op, txn["session"])
+            elif path == CONTROLLER:
+                self.controller = controller_id(op["data"]) if written else None
+                if op["type"] != "set":
+                    self._controller_session = txn["session"]
             elif parent == DELETE_TOPICS:
                 self._mark(name, deleting=written)
             elif is_topic(path):
@@ -81,7 +111,7 @@ class Placement:
 
     def _mark(self, topic: str, *, deleting: bool) -> None:
         self._count(topic, -1)
-        (self._deleting.add if deleting else self._deleting.discard)(topic)
+        (self.deleting.add if deleting else self.deleting.discard)(topic)
         self._count(topic, 1)
 
     def _assign(self, topic: str, data: bytes | None) -> None:
@@ -91,9 +121,10 @@ class Placement:
         except CorruptZnodeError:
             return
         self._count(topic, -1)
-        before, after = self._topics.get(topic, {}), dict[int, _Partition]()
+        before, after = self._topics.get(topic, {}), dict[int, Partition]()
         for number, assignment in assignments.items():
-            partition = after[number] = before.get(number) or _Partition(assignment.replicas)
+            partition = after[number] = before.get(number) or Partition(assignment.replicas)
+            partition.reassigning = bool(assignment.adding or assignment.removing)
             if partition.replicas != assignment.replicas:
                 self.replicas_moved += len(set(assignment.replicas) - set(partition.replicas))
                 partition.replicas = assignment.replicas
@@ -106,12 +137,13 @@ class Placement:
         if tp is None or (partition := self._topics.get(tp.topic, {}).get(tp.partition)) is None:
             return
         try:
-            leader = _NO_LEADER if data is None else decode_state(tp, data, 0).leader
+            state = None if data is None else decode_state(tp, data, 0)
         except CorruptZnodeError:
             return
+        leader, partition.isr = (_NO_LEADER, ()) if state is None else (state.leader, state.isr)
         if leader == partition.leader:
             return
-        if tp.topic not in self._deleting:
+        if tp.topic not in self.deleting:
             self.leaders[partition.leader] -= 1
             self.leaders[leader] += 1
             self.leader_moves += leader >= 0 and partition.last_leader not in (_NO_LEADER, leader)
@@ -121,7 +153,7 @@ class Placement:
 
     def _count(self, topic: str, sign: int) -> None:
         """Adds a topic to the counts, or subtracts it."""
-        if topic in self._deleting:
+        if topic in self.deleting:
             return
         for partition in self._topics.get(topic, {}).values():
             self.partitions += sign

@@ -47,11 +47,11 @@ class FaultRecord:
     """Like `applied_us`, but kept if the armed fault is skipped later: `late_ephemerals` has ended a session by then."""
     problems: list[str] = field(default_factory=list)
 
-    def entry(self) -> FaultEntry:
+    def entry(self, state: list[str] | None) -> FaultEntry:
         return FaultEntry(
             id=self.id, kind=self.kind, mode=self.mode, target=self.target, node=self.node,
             asked_us=self.asked_us, applied_us=self.applied_us, observed_us=self.observed_us, healed_us=self.healed_us,
-            evidence=self.evidence, status=self.status, why="; ".join(self.problems),
+            evidence=self.evidence, status=self.status, why="; ".join(self.problems), state=state,
         )  # fmt: skip
 
 

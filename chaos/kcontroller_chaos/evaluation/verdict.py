@@ -9,6 +9,7 @@ from typing import Any
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Outcome
+from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import (
     OK,
     Plan,
@@ -124,13 +125,14 @@ def evaluate_history(
     converged = ended and set(liveness) == {Outcome.HELD}
     # The harness cannot tell when a user's program has recovered.
     recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
+    states = fault_states(history, faults, elected, program=bool(run.get("system")))
     verdicts = Verdicts(
         schema=SCHEMA,
         overall=Outcome.UNKNOWN,
         ended=ended,
         parts=parts,
         transactions=len(history.txns),
-        faults=[fault.entry() for fault in faults],
+        faults=[fault.entry(states.get((fault.id, fault.node))) for fault in faults],
         operations=admin,
         invariants=entries,
         elections=elected,
