@@ -68,6 +68,31 @@ def overrides(args: argparse.Namespace) -> dict[str, Any]:
     return {"out": args.out, "selectors": selectors, **options}
 
 
+def add_spark_options(parser: argparse.ArgumentParser) -> None:
+    """Adds `--master` and `--conf`. `spark_options` reads them."""
+    text = "Spark master, such as spark://HOST:7077 or local[4] (default: an embedded local session)"
+    parser.add_argument("--master", metavar="URL", help=text)
+    text = "Spark setting, which overrides the built-in one; may be repeated"
+    parser.add_argument("--conf", action="append", default=[], metavar="KEY=VALUE", help=text)
+
+
+def spark_options(args: argparse.Namespace) -> dict[str, Any]:
+    """Returns the arguments `master` and `conf` of `spark_session`. Errors omit the values, which may be secrets."""
+    if args.master == "":
+        raise UsageError("the URL is empty", where="--master", hint="omit the option to use a local session")
+    conf: dict[str, str] = {}
+    for number, pair in enumerate(args.conf, 1):
+        key, equals, value = pair.partition("=")
+        if not equals or not key.startswith("spark."):
+            raise UsageError(
+                f"setting {number} is not KEY=VALUE with a key that starts with `spark.`",
+                where="--conf",
+                hint="for example spark.executor.memory=2g; prefix a Hadoop setting with `spark.hadoop.`",
+            )
+        conf[key] = value
+    return {"master": args.master, "conf": conf}
+
+
 def nonempty_path(text: str) -> Path:
     """An argument type. It rejects the empty string, which usually comes from an unset shell variable."""
     if not text:

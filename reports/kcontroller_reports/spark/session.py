@@ -20,7 +20,7 @@ import subprocess
 import sys
 import tempfile
 import warnings
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Self
@@ -75,7 +75,12 @@ _FOREIGN_SETTINGS = (
 
 @contextmanager
 def spark_session(
-    name: str = "kcontroller report", *, runs: int = 1, tell: Callable[[str], None] = lambda _: None
+    name: str = "kcontroller report",
+    *,
+    master: str | None = None,
+    conf: Mapping[str, str] | None = None,
+    runs: int = 1,
+    tell: Callable[[str], None] = lambda _: None,
 ) -> Iterator[SparkSession]:
     """Yields a local Spark session. On exit, its JVM has ended and its temporary directory is removed.
 
@@ -102,7 +107,9 @@ def spark_session(
         if classes.write_timeout_s and shutil.disk_usage(folder).free < _ARCHIVE_FREE_BYTES:
             classes = ClassData(None, classes.output)
         with _SupervisorPipes(folder) as pipes:
-            settings = {"spark.app.name": name, **_settings(folder, runs)}
+            settings = {"spark.app.name": name, **_settings(folder, runs), **(conf or {})}
+            if master:
+                settings["spark.master"] = master
             spark = _start(SparkSession, folder, java, settings, pipes, classes.options)
             succeeded = False
             try:
