@@ -112,6 +112,7 @@ def trend_rows(facts: DataFrame) -> DataFrame:
             F.expr("max(altered) AS altered"),
             F.expr("sum(given) AS given"),
             F.expr("count(*) AS revisions"),
+            F.expr("max(revision.since_us) AS latest"),
             F.expr(f"collect_list(if(age <= {MAX_REVISIONS}, point, NULL)) AS points"),
         )
         .where("given > 0 AND revisions > 1")
