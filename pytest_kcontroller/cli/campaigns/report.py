@@ -83,7 +83,7 @@ def _build(args: argparse.Namespace, document: dict[str, Any]) -> int:
         print("there is nothing to report: no run directory (one with a run.json) was found", file=sys.stderr)
         return ExitCode.NOTHING_RAN
     _progress(f"{runs} run{'' if runs == 1 else 's'} found; starting Spark, which takes a while")
-    with spark_session(runs=runs, tell=_progress) as spark:
+    with spark_session(tell=_progress) as spark:
         report = write_report(spark, found.places, args.out, found.remarks, _progress, found.comparisons)
     _warn(report.remarks, document)
     _print_overview(args, report, found.comparisons, document)

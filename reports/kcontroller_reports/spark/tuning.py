@@ -1,8 +1,13 @@
-"""SQL settings that depend on the amount of data, which is known only after Spark has started."""
+"""Spark's settings: those for start-up, and those that depend on the number of runs, which is known only later."""
 
 from __future__ import annotations
 
+import os
+from pathlib import Path
 from typing import TYPE_CHECKING
+
+from kcontroller_reports.spark import jvm
+from kcontroller_reports.spark.cluster import is_local
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -12,10 +17,46 @@ RUNS_PER_PARTITION = 2_500
 COMPILE_FROM_RUNS = 2_000
 """With fewer runs, generating code costs more than it saves."""
 
+SQL_SEMANTICS = {"spark.sql.session.timeZone": "UTC", "spark.sql.ansi.enabled": "false"}
+"""The results depend on these, so they replace a cluster's own defaults."""
+
+DEFAULTS = {
+    "spark.ui.showConsoleProgress": "false",
+    "spark.sql.catalogImplementation": "in-memory",
+    "spark.python.sql.dataFrameDebugging.enabled": "false",  # it costs several JVM calls per Column operation
+    "spark.sql.artifact.isolation.enabled": "false",  # generated code would look up each class through the driver
+    "spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
+    "spark.hadoop.ipc.client.connect.max.retries.on.timeouts": "2",  # the default waits 15 minutes for a silent host
+}
+"""For every session."""
+
+
+def start_settings(folder: Path, master: str | None) -> dict[str, str]:
+    """The settings of a session that this process starts, with its temporary files in `folder`."""
+    settings = {
+        **SQL_SEMANTICS,
+        **DEFAULTS,
+        "spark.ui.enabled": "false",
+        "spark.driver.extraJavaOptions": jvm.OPTIONS,
+        "spark.sql.warehouse.dir": (folder / "warehouse").as_uri(),
+        "spark.local.dir": str(folder / "local"),  # a cluster's workers use their own directories
+    }
+    if not is_local(master):
+        return settings
+    return {
+        **settings,
+        "spark.master": "local[*]",
+        "spark.driver.host": "127.0.0.1",
+        "spark.driver.bindAddress": "127.0.0.1",
+        "spark.driver.memory": f"{max(768, 128 * (os.cpu_count() or 1))}m",  # each core runs a task in this heap
+        "spark.sql.sources.parallelPartitionDiscovery.threshold": "100000",  # one process reads them all anyway
+        "spark.shuffle.compress": "false",
+    }
+
 
 def tune(spark: SparkSession, runs: int) -> None:
     """Sets partitions and code generation for queries over about `runs` runs. The user's own settings stay."""
-    given = spark.sparkContext.getConf()
+    given = spark.sparkContext._conf  # the settings at start-up
     for key, value in _for_size(runs, spark.sparkContext.defaultParallelism).items():
         if not given.contains(key):
             spark.conf.set(key, value)

@@ -29,7 +29,7 @@ class GoneError(Py4JError):  # type: ignore[misc]
 def test_spark_error_is_environment_failure(tmp_path: Path, failed: Exception) -> None:
     (tmp_path / "spark.log").write_text("java.lang.OutOfMemoryError\n")
     with (
-        pytest.raises(EnvironmentFailure, match="Spark failed while building the report") as raised,
+        pytest.raises(EnvironmentFailure, match="Spark failed: ") as raised,
         _translate_spark_errors(tmp_path / "spark.log"),
     ):
         raise failed
