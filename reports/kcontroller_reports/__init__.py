@@ -1,4 +1,22 @@
-"""Builds one report from many run directories with Spark, for `kcontroller report`.
+"""Everything that uses Spark: the report over many runs, and the executor that distributes seeds.
 
-This package is internal. Only the files of a report are a stable interface (docs/report.md).
+Only `SparkExecutor` and the files of a report (docs/report.md) are a stable interface.
 """
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from kcontroller_reports.spark.executor import SparkExecutor
+
+__all__ = ["SparkExecutor"]
+
+
+def __getattr__(name: str) -> type:
+    """Imports the executor on first access, because a report does not need the chaos engine."""
+    if name != "SparkExecutor":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from kcontroller_reports.spark.executor import SparkExecutor
+
+    return SparkExecutor

@@ -37,42 +37,23 @@ class RunDirectory:
         History times count from `times`, which defaults to `start`. `facts` are further keys of run.json
         (docs/formats.md).
         """
-        began = utc_timestamp(start.wall_ns)
-        stem = f"{began[:19].replace('-', '').replace(':', '')}-seed-{seed}"
-        base = out / campaign["name"]
+        document = new_run_document(campaign, seed, start, backend=backend, times=times, **facts)
+        run = cls.reserve(out, document)
+        run.campaign.write_text(text, encoding="utf-8")
+        run.write_run(document | {"run": run.path.name})
+        return run
+
+    @classmethod
+    def reserve(cls, out: Path, document: Mapping[str, Any]) -> RunDirectory:
+        """Creates the empty directories for the run with this run.json. A name that is taken gets a numeric suffix."""
+        base = out / document["campaign"]["name"]
         try:
             base.mkdir(parents=True, exist_ok=True)
-            run = cls(_create_unique(base, stem))
+            run = cls(_create_unique(base, document["run"]))
             for part in ("history", "logs", "zookeeper"):
                 (run.path / part).mkdir()
         except OSError as error:
             raise UsageError(f"cannot create a run directory: {error.strerror}", where=str(base)) from None
-        run.campaign.write_text(text, encoding="utf-8")
-        run.write_run(
-            {
-                "schema": SCHEMA,
-                "run": run.path.name,
-                "campaign": dict(campaign),
-                "seed": seed,
-                "backend": backend,
-                "selectors": {},
-                "assignment": "striped",
-                "mutant": None,
-                "noop_fault": None,
-                "plugins": [],
-                "plugin_versions": {},
-                "zookeeper_image": None,
-                "thresholds": {},
-                "expected": [],
-                "versions": {},
-                "commit": None,
-                **facts,
-                "started": began,
-                "ended": None,
-                "verdict": "unknown",
-                "start": (times or start).encode(),
-            }
-        )
         return run
 
     @classmethod
@@ -127,6 +108,36 @@ class RunDirectory:
     @property
     def schedule(self) -> Path:
         return self.path / "schedule.jsonl"
+
+
+def new_run_document(
+    campaign: Mapping[str, Any], seed: int, start: RunStart, *, backend: str, times: RunStart | None, **facts: Any
+) -> dict[str, Any]:
+    """Returns the run.json of a run that has not ended. See `RunDirectory.create` for the arguments."""
+    began = utc_timestamp(start.wall_ns)
+    return {
+        "schema": SCHEMA,
+        "run": f"{began[:19].replace('-', '').replace(':', '')}-seed-{seed}",
+        "campaign": dict(campaign),
+        "seed": seed,
+        "backend": backend,
+        "selectors": {},
+        "assignment": "striped",
+        "mutant": None,
+        "noop_fault": None,
+        "plugins": [],
+        "plugin_versions": {},
+        "zookeeper_image": None,
+        "thresholds": {},
+        "expected": [],
+        "versions": {},
+        "commit": None,
+        **facts,
+        "started": began,
+        "ended": None,
+        "verdict": "unknown",
+        "start": (times or start).encode(),
+    }
 
 
 def probe_path(path: Path, test: Callable[[Path], bool] = Path.exists) -> bool:

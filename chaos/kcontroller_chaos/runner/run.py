@@ -167,7 +167,9 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     schedule = schedule or build_schedule(campaign, seed)
     backend, start = backends.backend(options.backend).load(), RunStart.now()
     clock = RealClock(start)
-    directory = _new_directory(campaign, schedule, settings, options, start)
+    facts = run_facts(campaign, schedule, settings, options, start)
+    directory = RunDirectory.create(options.out, text=campaign.text, **facts)
+    schedule.save(directory.schedule)
     invariants = campaign.invariants
 
     async def work(run: Run) -> None:
@@ -193,16 +195,15 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     return RunResult(directory.path, details["overall"], clock.now_us() / 1e6, details)
 
 
-def _new_directory(
+def run_facts(
     campaign: Campaign, schedule: Schedule, settings: ClusterSettings, options: Options, start: RunStart
-) -> RunDirectory:
-    """Creates the run directory with run.json, the campaign and the schedule."""
+) -> dict[str, Any]:
+    """Returns what run.json records at the start, as the arguments of `new_run_document`."""
     backend = backends.backend(options.backend).load()
-    directory = RunDirectory.create(
-        options.out,
-        {"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256},
-        settings.seed,
-        start,
+    return dict(  # noqa: C408 - these are keyword arguments
+        campaign={"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256},
+        seed=settings.seed,
+        start=start,
         selectors=dict(settings.selectors),
         assignment=settings.assignment,
         kafka_compat=list(settings.kafka_compat),
@@ -214,7 +215,6 @@ def _new_directory(
         zookeeper_image=options.zookeeper_image,
         backend=options.backend,
         times=backend.start_of(start),
-        text=campaign.text,
         schedule=schedule.facts,
         thresholds=asdict(campaign.thresholds),
         invariants=to_entries(campaign.own_invariants),
@@ -222,10 +222,8 @@ def _new_directory(
         versions={"kcontroller": __version__, "python": platform.python_version()}
         | backend.versions(options.zookeeper_image),
         host={"cpus": usable_cpus(), "system": f"{platform.system()} {platform.machine()}"},
-        commit=_commit(),
+        commit=current_commit(),
     )
-    schedule.save(directory.schedule)
-    return directory
 
 
 async def run_schedule(
@@ -237,7 +235,7 @@ async def run_schedule(
 
 
 @cache
-def _commit() -> str | None:
+def current_commit() -> str | None:
     """Returns the git commit of the working directory, or None outside a checkout."""
     try:
         result = subprocess.run(["git", "rev-parse", "HEAD"], capture_output=True, text=True, timeout=5, check=False)

@@ -36,7 +36,7 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     for name, label in (("injected", "faults applied"), ("operations", "operations succeeded")):
         if (part := run.parts.get(name)) and part.get("of"):
             items.append(f"{part['count']} of {part['of']} {label}")
-    return f"{', '.join(items)}  {run.directory}"
+    return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
 
 
 def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = False) -> list[str]:
@@ -184,6 +184,8 @@ def command_line(spec: RunSpec, *words: str) -> str:
 
 
 def replay_command(run: RunSummary) -> str:
+    if run.directory is None:
+        return run_command(run.spec)
     return shell_command(["kcontroller", "replay", str(run.directory)], run.spec.plugins)
 
 

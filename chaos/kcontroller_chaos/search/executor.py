@@ -47,7 +47,8 @@ class LocalExecutor:
     """Executes up to `jobs` runs at a time in worker processes. Use it as a context manager, or call `close`.
 
     Workers start on demand, are reused for simulated runs, and die with this process. A run that raises becomes a
-    UsageError, EnvironmentFailure or KControllerError that names the run.
+    UsageError, EnvironmentFailure or KControllerError that names the run. A run on a real cluster executes alone,
+    because parallel clusters would distort each other's timing.
     """
 
     def __init__(self, jobs: int = 1) -> None:
@@ -73,12 +74,18 @@ class LocalExecutor:
         if any(worker.context != context or worker.process.poll() is not None for worker in self._idle):
             self.close()
         busy: list[_Worker] = []
+        spec: RunSpec | None = None  # read from `specs`, but not started
+        alone = False  # whether the last run that started is on a real cluster
         errors: list[KControllerError] = []
         try:
             while timeout_s is None or elapsed_s() < timeout_s:
-                while not errors and len(busy) < self.jobs and (spec := next(pending, None)) is not None:
+                while not errors and len(busy) < (1 if alone else self.jobs) and (spec := spec or next(pending, None)):
+                    alone = self.jobs > 1 and not spec.simulated
+                    if alone and busy:
+                        break
                     busy.append(self._idle.pop() if self._idle else _Worker(context))
                     busy[-1].submit(spec)
+                    spec = None
                 if not busy:
                     break
                 # Waiting in slices keeps a huge or infinite timeout within what poll() accepts.
@@ -115,6 +122,13 @@ def or_default(executor: Executor | None) -> Iterator[Executor]:
     """Yields `executor`, or a temporary `LocalExecutor` if it is None."""
     with LocalExecutor() as default:
         yield default if executor is None else executor
+
+
+def reproduce_hint(spec: RunSpec) -> str:
+    """Returns the last line of the error of a run that raised, or "" if no command can repeat the run."""
+    if spec.schedule is None and (spec.file in builtin_campaigns() or Path(spec.file).is_file()):
+        return f"\n  -> to reproduce: {run_command(spec)}"
+    return ""
 
 
 def _is_clean(summary: RunSummary) -> bool:
@@ -187,12 +201,7 @@ class _Worker:
             kind, message = KControllerError, f"the worker process exited with status {self.process.wait()}"
             if lines := self._printed().splitlines()[-OUTPUT_LINES:]:
                 message += "\n    ".join(["; last lines of its output:", *lines])
-        hint = (
-            f"\n  -> to reproduce: {run_command(spec)}"
-            if spec.schedule is None and (spec.file in builtin_campaigns() or Path(spec.file).is_file())
-            else ""
-        )
-        return kind(f"{spec.name}: {message}{hint}")
+        return kind(f"{spec.name}: {message}{reproduce_hint(spec)}")
 
     def request_exit(self) -> None:
         if self._spec is None:

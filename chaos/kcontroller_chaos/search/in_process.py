@@ -5,20 +5,19 @@ from __future__ import annotations
 import json
 from collections.abc import Generator, Iterable
 from contextlib import nullcontext
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends.run import Run
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.schedule import Schedule
-from kcontroller_chaos.catalogue.invariants import to_entries
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import build_history
-from kcontroller_chaos.history.rundir import utc_timestamp
-from kcontroller_chaos.runner.run import check, run_once, run_schedule
+from kcontroller_chaos.history.rundir import new_run_document, utc_timestamp
+from kcontroller_chaos.runner.run import check, run_facts, run_once, run_schedule
 from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
@@ -83,16 +82,11 @@ class _InMemoryRunner(_Runner):
         self._settings = check(self.campaign, template)
         self._plugins = load_plugins(template.plugins)
         self._mutant, self._compat_mutants = mutant_of(self._settings), compat_mutants_of(self._settings)
-        self._metadata = {
-            "thresholds": asdict(self.campaign.thresholds),
-            "expected": [asdict(one) for one in self.campaign.expected],
-            "invariants": to_entries(self.campaign.own_invariants),
-        }
 
     def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
         from kcontroller_chaos.backends.sim import Simulation, simulate_within
 
-        campaign, elapsed_s = self.campaign, stopwatch()
+        campaign, start, elapsed_s = self.campaign, RunStart.now(), stopwatch()
 
         async def scenario(run: Run) -> None:
             await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited)
@@ -109,16 +103,19 @@ class _InMemoryRunner(_Runner):
         work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
         # Invariants must see the values that they would read from a file: lists for tuples, and string keys.
         events = json.loads(json.dumps(raw_events))
-        metadata = self._metadata | {"started": utc_timestamp(RunStart.now().wall_ns), "schedule": schedule.facts}
+        metadata = json.loads(json.dumps(new_run_document(**run_facts(campaign, schedule, settings, spec, start))))
         plan = Plan.of([action.entry for action in schedule.actions], metadata)
         details = evaluate_history(build_history(events), plan, campaign.invariants, run=metadata)
+        seconds = elapsed_s()
+        ending = {"ended": utc_timestamp(start.wall_ns + int(seconds * 1e9)), "verdict": details["overall"]}
         return RunSummary(
             spec=spec,
             verdict=Outcome(details["overall"]),
-            seconds=elapsed_s(),
+            seconds=seconds,
             details=details,
             error="" if work else "the simulation failed or timed out",
             simulated_us=work.end_us if work else max((event["t_us"] for event in events), default=0),
             callbacks=work.callbacks if work else 0,
             mutant_calls=next((one["counts"] for one in reversed(events) if one["kind"] == MutantCounts.kind), {}),
+            run_json=metadata | ending,
         )

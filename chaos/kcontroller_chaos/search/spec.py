@@ -167,7 +167,7 @@ class RunSummary:
     seconds: float = 0
     """How long the run took, in real time."""
     directory: Path | None = None
-    """The run directory, or None if the spec has `keep=False`."""
+    """The run directory, or None if the spec has `keep=False` or the run is a row of a shard summary."""
     details: Verdicts | None = field(default=None, repr=False)
     """The contents of verdicts.json. None if the cluster failed before anything was violated."""
     error: str = ""
@@ -180,6 +180,8 @@ class RunSummary:
     """With `keep=False`: how many callbacks the simulator ran."""
     mutant_calls: Mapping[str, int] = field(default_factory=dict)
     """With `keep=False`: how often the mutant's code ran, for each function (seam) that it replaces."""
+    run_json: Mapping[str, Any] | None = field(default=None, repr=False, compare=False)
+    """For a run without a directory: the contents that its run.json would have."""
 
     @classmethod
     def from_json(cls, text: str) -> Self:

@@ -5,13 +5,13 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing
+from contextlib import AbstractContextManager, closing, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
-from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, RunSpec, RunSummary, describe
+from kcontroller_chaos.search import Executor, InProcessExecutor, RunSpec, RunSummary, describe
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.cli.campaigns.documents import cause_document, run_document
 from pytest_kcontroller.cli.output.failures import print_error
@@ -29,7 +29,7 @@ class Batch:
     """A list of runs, the conditions for stopping early, and the results so far."""
 
     specs: Sequence[RunSpec]
-    jobs: int = 1
+    open_executor: Callable[[Screen], AbstractContextManager[Executor]] = lambda _: nullcontext(InProcessExecutor())
     max_seconds: float | None = None
     fail_fast: bool = False
     verbose: bool = False
@@ -64,13 +64,15 @@ class Batch:
 
     def _run_all(self, screen: Screen) -> None:
         try:
-            with LocalExecutor(self.jobs) as workers, screen.progress(lambda: self.progress_line(self._elapsed_s())):
-                executor = InProcessExecutor() if self.jobs == 1 else workers
-                with closing(executor.run(self._until_stopped())) as runs:
-                    for run in runs:
-                        self.runs.append(run)
-                        self._last_finished_s = self._elapsed_s()
-                        self._print_run(screen, run)
+            with (
+                self.open_executor(screen) as executor,
+                screen.progress(lambda: self.progress_line(self._elapsed_s())),
+                closing(executor.run(self._until_stopped())) as runs,
+            ):
+                for run in runs:
+                    self.runs.append(run)
+                    self._last_finished_s = self._elapsed_s()
+                    self._print_run(screen, run)
         finally:
             order = {(spec.file, spec.seed): index for index, spec in enumerate(self.specs)}
             self.runs.sort(key=lambda run: order[run.spec.file, run.spec.seed])

@@ -5,13 +5,14 @@ from __future__ import annotations
 import argparse
 import sys
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.compat.names import current_faults
 from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.campaigns import plan
+from pytest_kcontroller.cli.campaigns import executors, plan
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.scaffold import campaign as new
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
@@ -33,7 +34,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--backend", choices=backends.NAMES, default=backends.DEFAULT, help=text)
     add("--seeds", metavar="A..B", help='seeds to run: "1..50", "3" or "1,4,7" (default: the seeds in the file)')
     add("--shard", default="1/1", metavar="I/N", help="run every Nth run, starting at the Ith, for N parallel CI jobs")
-    add("--jobs", type=int, default=1, metavar="N", help="number of parallel simulated runs (default: %(default)s)")
+    add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: 1; on Spark, all cores)")
+    executors.add_arguments(parser)
     add(
         "--max-seconds",
         type=arguments.seconds,
@@ -73,7 +75,8 @@ def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.search.describe import run_command
     from pytest_kcontroller.cli.campaigns.batch import Batch
 
-    batch = Batch(_specs(args), args.jobs, args.max_seconds, args.fail_fast, args.verbose)
+    open_executor = partial(executors.chosen, args, in_process=True)
+    batch = Batch(_specs(args), open_executor, args.max_seconds, args.fail_fast, args.verbose)
 
     def work() -> int:
         status = batch.execute()
@@ -101,6 +104,7 @@ def _specs(args: argparse.Namespace) -> list[RunSpec]:
     from kcontroller_chaos.search import RunSpec
     from pytest_kcontroller.infra.zookeeper.source import image_of
 
+    executors.check(args, args.backend)
     backend = backends.backend(args.backend)
     image = image_of(backend.zookeeper_kind(args.zookeeper), args.zookeeper_image, option="--zookeeper-image")
     options = {"backend": args.backend, "noop_fault": args.noop_fault, "zookeeper_image": image}
@@ -112,7 +116,7 @@ def _specs(args: argparse.Namespace) -> list[RunSpec]:
     for spec in campaigns:
         spec.check()
     arguments.check_minimums(args, jobs=1)
-    if args.jobs > 1 and not backend.simulated:
+    if args.jobs not in (None, 1) and not backend.simulated:
         hint = f"remove --jobs, use --backend {backends.simulated().name}, or use --shard on several machines"
         raise NotOnThisBackend(f"backend {args.backend!r} runs one seed at a time", hint=hint)
     index, count = parse_shard(args.shard)

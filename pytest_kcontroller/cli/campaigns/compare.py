@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.cli.output.text import columns
@@ -31,6 +32,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     text = "how to run the cluster (default: %(default)s)"
     add("--backend", choices=backends.NAMES, default=backends.simulated().name, help=text)
     add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: all cores)")
+    executors.add_arguments(parser)
     text = "write comparison.json to this directory, for `kcontroller report`; an earlier one is replaced"
     add("-o", "--out", type=arguments.nonempty_path, metavar="DIR", help=text)
     add("--keep", action="store_true", help="write a directory for each simulated run too, in DIR or in runs")
@@ -50,7 +52,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.seeds import parse_seeds
     from kcontroller_chaos.comparison import storage
-    from kcontroller_chaos.search import LocalExecutor, RunSpec, compare
+    from kcontroller_chaos.search import RunSpec, compare
 
     a, b = _settings(args.a, "--a"), _settings(args.b, "--b")
     if not a and not b:
@@ -61,7 +63,9 @@ def run(args: argparse.Namespace) -> int:
         raise UsageError(str(error), where="--seeds") from None
     options: dict[str, Any] = arguments.overrides(args) | {"out": args.out or Path("runs")}
     spec = RunSpec.from_file(args.file, backend=args.backend, **options)
+    executors.check(args, spec.backend)
     jobs = _jobs(args, spec)
+    keep = args.keep or args.executor == executors.SPARK
     if args.out:
         storage.prepare_directory(args.out)
     screen, finished = Screen(sys.stdout), 0
@@ -73,8 +77,8 @@ def run(args: argparse.Namespace) -> int:
 
     def work() -> int:
         progress = screen.progress(lambda: f"{spec.campaign_name}: {finished} of {2 * len(seeds)} runs", in_logs=True)
-        with LocalExecutor(jobs) as workers, progress:
-            comparison = compare(spec, a, b, seeds, keep=args.keep, executor=workers, on_run=count)
+        with executors.chosen(args, screen, local_jobs=jobs, pack=not args.keep) as executor, progress:
+            comparison = compare(spec, a, b, seeds, keep=keep, executor=executor, on_run=count)
         document["comparison"] = storage.to_document(comparison)
         _print(comparison, screen)
         if args.out:

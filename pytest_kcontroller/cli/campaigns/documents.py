@@ -16,7 +16,7 @@ def run_document(run: RunSummary) -> dict[str, Any]:
         "campaign": run.spec.campaign_name,
         "file": run.spec.file,
         "seed": run.spec.seed,
-        "directory": str(run.directory),
+        "directory": run.directory and str(run.directory),
         "verdict": run.verdict,
         "unexpected": run.unexpected,
         "status": run.exit_code,

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.cli.campaigns import executors
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
@@ -28,7 +29,8 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add("--from-seed", type=int, default=1, metavar="N", help="first seed to run (default: %(default)s)")
     add("--max-seconds", type=float, default=60.0, metavar="S", help="stop after S seconds (default: %(default)g)")
     add("--max-runs", type=int, metavar="N", help="stop after N runs")
-    add("--jobs", type=int, default=1, metavar="N", help="number of worker processes (default: %(default)s)")
+    add("--jobs", type=int, metavar="N", help="number of worker processes (default: 1; on Spark, all cores)")
+    executors.add_arguments(parser)
     arguments.add_output(parser)
     arguments.add_overrides(parser)
     arguments.add_epilog(
@@ -55,22 +57,24 @@ def run(args: argparse.Namespace) -> int:
         command = describe.run_command(replace(spec, backend=backends.first_supporting(spec.load_campaign()).name))
         hint = f"hunts only run in simulation; use {command}"
         raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
+    executors.check(args, spec.backend)
     hunt = Hunt(replace(spec, seed=args.from_seed))
     return run_documented("hunt", args.json, lambda: _hunt(hunt, args, Screen(sys.stdout)), lambda: _document(hunt))
 
 
 def _hunt(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> int:
-    from kcontroller_chaos.search import InProcessExecutor, LocalExecutor, describe
+    from kcontroller_chaos.search import InProcessExecutor, describe
     from kcontroller_chaos.search.stopwatch import stopwatch
 
-    name, error, elapsed_s = hunt.spec.campaign_name, None, stopwatch()
+    name, error = hunt.spec.campaign_name, None
     try:
-        progress = screen.progress(lambda: f"{name}: {_speed(hunt, elapsed_s())}", in_logs=True)
-        try:
-            with LocalExecutor(args.jobs) as workers, progress:
-                hunt.search(workers, max_seconds=args.max_seconds, max_runs=args.max_runs)
-        finally:
-            screen.print(_speed(hunt, hunt.seconds))
+        with executors.chosen(args, screen) as executor:
+            elapsed_s = stopwatch()
+            try:
+                with screen.progress(lambda: f"{name}: {_speed(hunt, elapsed_s())}", in_logs=True):
+                    hunt.search(executor, max_seconds=args.max_seconds, max_runs=args.max_runs)
+            finally:
+                screen.print(_speed(hunt, hunt.seconds))
         try:
             for run in hunt.keep_failures(InProcessExecutor()):
                 details = describe.detail_lines(run)

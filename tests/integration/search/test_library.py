@@ -177,6 +177,26 @@ def test_timeout_and_close_abandon_runs_and_read_specs_lazily() -> None:
 
 
 @pytest.mark.slow
+def test_run_on_a_real_cluster_executes_alone() -> None:
+    """The real run is invalid, so it fails as soon as it starts, and nothing starts after a failure."""
+    specs = [replace(TINY, seed=1), replace(TINY, backend="process", keep=True, mutant="KAFKA-0"), replace(TINY, seed=3)]
+    with LocalExecutor(jobs=3) as executor:
+        runs = executor.run(specs)
+        assert next(runs).spec.seed == 1
+        assert len(workers()) == 1
+        with pytest.raises(UsageError, match="KAFKA-0"):
+            next(runs)
+
+
+def test_run_in_memory_has_the_run_json_of_a_stored_run() -> None:
+    in_memory, stored = InProcessExecutor().run([TINY, replace(TINY, keep=True)])
+    assert in_memory.run_json is not None and stored.directory is not None
+    times = dict.fromkeys(("run", "started", "ended"))
+    assert {**in_memory.run_json, **times} == json.loads((stored.directory / "run.json").read_text()) | times
+    assert in_memory.run_json["started"] <= in_memory.run_json["ended"]
+
+
+@pytest.mark.slow
 def test_invalid_spec_is_a_usage_error_from_a_worker() -> None:
     with pytest.raises(UsageError, match=r"tiny seed 1: .*KAFKA-0"):
         search.run(replace(TINY, mutant="KAFKA-0"))

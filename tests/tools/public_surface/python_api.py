@@ -20,7 +20,7 @@ from pathlib import Path
 from pytest_kcontroller.compat import aliases
 
 ROOT = Path(__file__).parents[3]
-OURS = ("pytest_kcontroller", "kcontroller_chaos")
+OURS = ("pytest_kcontroller", "kcontroller_chaos", "kcontroller_reports")
 MODULES = (
     "pytest_kcontroller",
     "pytest_kcontroller.cluster.capabilities",
@@ -41,6 +41,7 @@ MODULES = (
     "kcontroller_chaos.invariants",
     "kcontroller_chaos.search",
     "kcontroller_chaos.znode_invariants",
+    "kcontroller_reports",
 )
 """Public with their `__all__`, or else with every name that they define. So are the direct submodules of `model`."""
 SINGLE = (

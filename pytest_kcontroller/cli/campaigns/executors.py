@@ -1,0 +1,67 @@
+"""The option `--executor` of `hunt`, `compare` and `campaign run`, and the executor that it selects."""
+
+from __future__ import annotations
+
+import argparse
+import importlib.util
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from kcontroller_chaos import backends
+from pytest_kcontroller.cli import arguments
+from pytest_kcontroller.errors import MissingExtraError, NotOnThisBackend, UsageError
+
+if TYPE_CHECKING:
+    from kcontroller_chaos.search import Executor
+    from pytest_kcontroller.cli.output.screen import Screen
+
+LOCAL, SPARK = "local", "spark"
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    text = "where simulated seeds run; spark writes those that held to a shard summary (default: %(default)s)"
+    parser.add_argument("--executor", choices=(LOCAL, SPARK), default=LOCAL, help=text)
+    arguments.add_spark_options(parser)
+
+
+def check(args: argparse.Namespace, backend: str) -> None:
+    """Raises UsageError if the options contradict each other or the backend, or if Spark is not installed."""
+    if args.executor != SPARK:
+        if args.master is not None or args.conf:
+            option = "--conf" if args.master is None else "--master"
+            raise UsageError("applies only to Spark", where=option, hint=f"add --executor {SPARK}")
+        return
+    if not backends.backend(backend).simulated:
+        hint = f"use --backend {backends.simulated().name}, or remove --executor"
+        raise NotOnThisBackend(f"backend {backend!r} cannot run on Spark", where="--executor", hint=hint)
+    arguments.spark_options(args)
+    if importlib.util.find_spec("pyspark") is None:
+        raise MissingExtraError(f"--executor {SPARK}", "reports")
+
+
+@contextmanager
+def chosen(
+    args: argparse.Namespace, screen: Screen, *, local_jobs: int = 1, in_process: bool = False, pack: bool = True
+) -> Iterator[Executor]:
+    """Yields the executor that the options select.
+
+    `local_jobs` is the default of `--jobs` without Spark. With `in_process`, a single job needs no worker process.
+    `pack` is that of `SparkExecutor`.
+    """
+    from kcontroller_chaos.search import InProcessExecutor, LocalExecutor
+
+    if args.executor != SPARK:
+        with LocalExecutor(args.jobs or local_jobs) as workers:
+            yield InProcessExecutor() if in_process and workers.jobs == 1 else workers
+        return
+    from kcontroller_reports.spark.executor import SparkExecutor
+    from kcontroller_reports.spark.session import spark_session
+
+    with spark_session("kcontroller seeds", **arguments.spark_options(args), tell=screen.print) as spark:
+        executor = SparkExecutor(spark, jobs=args.jobs, pack=pack)
+        try:
+            yield executor
+        finally:
+            for path in executor.shard_summaries:
+                screen.print(f"runs that held: {path}")

@@ -1,0 +1,57 @@
+"""Saves the runs that come back from Spark's workers on the driver, as run directories or as rows."""
+
+from __future__ import annotations
+
+import secrets
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import ExitStack
+from dataclasses import replace
+from datetime import UTC, datetime
+from pathlib import Path
+
+from kcontroller_chaos.history.rundir import RunDirectory
+from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter
+from kcontroller_chaos.runner.run import current_commit
+from kcontroller_chaos.search import RunSummary
+from kcontroller_reports.spark.task import is_row, write_files
+from pytest_kcontroller.errors import UsageError
+
+
+class Output:
+    """With `pack`, it writes one shard summary for each `out`. `close` completes them and adds their paths to `written`."""
+
+    def __init__(self, pack: bool, written: list[Path]) -> None:
+        self._pack, self._written = pack, written
+        self._writers: dict[Path, SummaryWriter] = {}
+        self._names = Counter[str]()
+        self._stack = ExitStack()
+
+    def save(self, summary: RunSummary, files: Mapping[str, bytes]) -> RunSummary:
+        """Saves one entry of `task.Result.runs`, and returns the summary for the caller."""
+        run = {**(summary.run_json or {}), "commit": current_commit()}
+        if files:
+            directory = RunDirectory.reserve(summary.spec.out, run)
+            write_files(directory.path, files)
+            directory.write_run(run | {"run": directory.path.name})  # last, because it makes the directory a run
+            return replace(summary, directory=directory.path, run_json=None)
+        if self._pack and is_row(summary):
+            self._names[run["run"]] += 1
+            if (number := self._names[run["run"]]) > 1:  # the same seed in the same second, as in a comparison
+                run["run"] += f"-{number}"
+            self._writer(summary.spec.out).add(f"{run['campaign']['name']}/{run['run']}", run, summary.details or {})
+        return replace(summary, run_json=run)
+
+    def close(self) -> None:
+        self._stack.close()
+        self._written += [writer.path for writer in self._writers.values() if writer.count]
+
+    def _writer(self, out: Path) -> SummaryWriter:
+        if out not in self._writers:
+            name = f"spark-{datetime.now(UTC):%Y%m%dT%H%M%S}-{secrets.token_hex(4)}{SUFFIX}"
+            try:
+                out.mkdir(parents=True, exist_ok=True)
+                self._writers[out] = self._stack.enter_context(SummaryWriter(out / name))
+            except OSError as error:
+                raise UsageError(f"cannot create a shard summary: {error.strerror}", where=str(out)) from None
+        return self._writers[out]
