@@ -61,7 +61,10 @@ class SparkExecutor:
         """See `Executor.run`. It reads about two seconds of work ahead per job. An abandoned run leaves nothing."""
         pending, elapsed_s, size = iter(specs), stopwatch(), 1
         errors: list[KControllerError] = []
-        with closing(Output(self._pack, self.shard_summaries)) as output, closing(_Jobs(self._spark, self._pack)) as jobs:
+        with (
+            closing(Output(self._pack, self.shard_summaries)) as output,
+            closing(_Jobs(self._spark, self._pack)) as jobs,
+        ):
             while timeout_s is None or elapsed_s() < timeout_s:
                 try:
                     capacity = min(self._jobs or jobs.cores(), MAX_JOBS)
@@ -142,7 +145,9 @@ class _Jobs:
         context: Any = self._context
         try:
             scheduler = context._jsc.sc()
-            return max(1, int(scheduler.maxNumConcurrentTasks(scheduler.resourceProfileManager().defaultResourceProfile())))
+            return max(
+                1, int(scheduler.maxNumConcurrentTasks(scheduler.resourceProfileManager().defaultResourceProfile()))
+            )
         except Exception as error:
             raise _spark_failure(error, "count its cores") from error
 

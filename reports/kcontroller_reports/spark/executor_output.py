@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Mapping
 from contextlib import ExitStack
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 from kcontroller_chaos.history.rundir import RunDirectory
@@ -39,16 +38,17 @@ class Output:
             self._names[run["run"]] += 1
             if (number := self._names[run["run"]]) > 1:  # the same seed in the same second, as in a comparison
                 run["run"] += f"-{number}"
-            self._writer(summary.spec.out).add(f"{run['campaign']['name']}/{run['run']}", run, summary.details or {})
+            writer = self._writer(summary.spec.out, stamp=run["run"].partition("-")[0])
+            writer.add(f"{run['campaign']['name']}/{run['run']}", run, summary.details or {})
         return replace(summary, run_json=run)
 
     def close(self) -> None:
         self._stack.close()
         self._written += [writer.path for writer in self._writers.values() if writer.count]
 
-    def _writer(self, out: Path) -> SummaryWriter:
+    def _writer(self, out: Path, stamp: str) -> SummaryWriter:
         if out not in self._writers:
-            name = f"spark-{datetime.now(UTC):%Y%m%dT%H%M%S}-{secrets.token_hex(4)}{SUFFIX}"
+            name = f"spark-{stamp}-{secrets.token_hex(4)}{SUFFIX}"
             try:
                 out.mkdir(parents=True, exist_ok=True)
                 self._writers[out] = self._stack.enter_context(SummaryWriter(out / name))

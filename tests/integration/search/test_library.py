@@ -179,7 +179,11 @@ def test_timeout_and_close_abandon_runs_and_read_specs_lazily() -> None:
 @pytest.mark.slow
 def test_run_on_a_real_cluster_executes_alone() -> None:
     """The real run is invalid, so it fails as soon as it starts, and nothing starts after a failure."""
-    specs = [replace(TINY, seed=1), replace(TINY, backend="process", keep=True, mutant="KAFKA-0"), replace(TINY, seed=3)]
+    specs = [
+        replace(TINY, seed=1),
+        replace(TINY, backend="process", keep=True, mutant="KAFKA-0"),
+        replace(TINY, seed=3),
+    ]
     with LocalExecutor(jobs=3) as executor:
         runs = executor.run(specs)
         assert next(runs).spec.seed == 1
