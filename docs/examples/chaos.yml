@@ -45,11 +45,13 @@ jobs:
           kcontroller campaign run $SIM_CAMPAIGNS --backend sim
           --seeds $SEEDS --shard ${{ matrix.shard }}/4
           --max-seconds $MAX_SECONDS --out runs
+      - run: kcontroller pack runs -o packed # one file for the runs that held
+        if: always()
       - uses: actions/upload-artifact@v7
         if: always() # failing runs matter most
         with:
           name: runs-${{ matrix.shard }}
-          path: runs
+          path: packed
           if-no-files-found: ignore
           retention-days: 14
 

@@ -26,7 +26,7 @@ __all__ = ["exit_status_of", "main"]
 
 GROUPS = {
     "Start here": ("environment", "doctor up"),
-    "Chaos campaigns": ("campaigns", "campaign hunt compare replay shrink report"),
+    "Chaos campaigns": ("campaigns", "campaign hunt compare replay shrink pack report"),
     "Catalogues": ("catalogues", "faults invariants mutants selectors assignments"),
     "Plugin development": ("catalogues", "plugins run-selector"),
     "Single nodes and cleanup": ("environment", "node gc"),

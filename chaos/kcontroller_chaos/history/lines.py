@@ -12,6 +12,7 @@ from kcontroller_chaos.history.validation import event_problem
 from pytest_kcontroller.errors import UsageError
 
 _decode = json.JSONDecoder().raw_decode
+_LINE_START = b'{"writer":"'
 
 
 @dataclass(slots=True)
@@ -40,6 +41,14 @@ def read_lines(path: Path, *, legacy: bool = False) -> HistoryFile:
         else:
             found.events.append(value)
     return found
+
+
+def looks_intact(path: str) -> bool:
+    """Whether every line of a history file starts and ends as a recorder writes it. Nothing is parsed. Raises OSError."""
+    with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - faster
+        data = file.readall()
+    framed = data.startswith(_LINE_START) and data.endswith(b"}\n")
+    return framed and data.count(b"}\n" + _LINE_START) == data.count(b"\n") - 1
 
 
 def _parse(line: bytes) -> Any:

@@ -1,93 +1,142 @@
-"""Reads runs into a DataFrame with one row per copy of a run."""
+"""Finds the sources of runs, and reads them into one DataFrame of run rows (`schemas.RUN_ROWS`)."""
 
 from __future__ import annotations
 
 import json
 from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property, reduce
 from pathlib import Path
 
-from pyspark.sql import Column, DataFrame, SparkSession
+from pyspark.sql import DataFrame, SparkSession
 from pyspark.sql import functions as F
-from pyspark.sql.types import StringType, StructField, StructType
 
-from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
+from kcontroller_chaos.comparison.result import Comparison
+from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_reports import schemas
-from kcontroller_reports.columns import (
-    VERDICTS,
-    duration_us,
-    has_unnamed_entry,
-    setup,
-)
+from kcontroller_reports.columns import VERDICTS, duration_us, has_unnamed_entry, setup
+from kcontroller_reports.formatting import pluralize
+from kcontroller_reports.inputs.findings import MAX_REMARKS, Findings, SummaryFile
+from kcontroller_reports.inputs.frames import small_frame
+from kcontroller_reports.inputs.local import find_local
+from kcontroller_reports.inputs.packed import PARSING, read_packed, reading_errors
+from kcontroller_reports.inputs.remote import find_remote
+from kcontroller_reports.inputs.run_files import read_run
 from kcontroller_reports.inputs.scan import RunLocation
-from pytest_kcontroller.model.text import json_or_none
+from kcontroller_reports.spark.filesystem import Location
 
-_INPUTS = StructType(
-    [
-        StructField(name, StringType())
-        for name in ("path", "directory", "read_error", "run", "run_unread", "verdicts", "verdicts_unread")
-    ]
-)
+__all__ = ["Sources", "find_sources", "read_rows", "reading_errors"]
+
+# Python has upgraded a local run by now. The upgrade of this release needs the run's other files.
+_READ_ERROR = """coalesce(read_error, if(result.schema = 1 and result.ended is null,
+    'a run of release 824345e cannot be read at a URL: use `kcontroller pack` on it before the upload', null))"""
+_BYTES_PER_PACKED_RUN = 1500
+_NAMES = "split(coalesce(location, directory), '/')"
 
 
-def write_inputs(places: Sequence[RunLocation], file: Path) -> None:
-    """Writes one JSON line per run, with its location and the text of its `run.json` and `verdicts.json`.
+@dataclass(frozen=True)
+class Sources:
+    """Run directories and shard summaries that have been found but not read."""
 
-    Spark is slow at reading many small files, but reads this one in a single pass.
+    spark: SparkSession
+    findings: tuple[Findings, ...]
+
+    @property
+    def directories(self) -> int:
+        """The number of run directories."""
+        return sum(found.count for found in self.findings)
+
+    @property
+    def summaries(self) -> tuple[SummaryFile, ...]:
+        return tuple({file.url: file for found in self.findings for file in found.summaries}.values())
+
+    @property
+    def estimated_runs(self) -> int:
+        """About how many runs there are, judging shard summaries by their size."""
+        return self.directories + sum(1 + file.size // _BYTES_PER_PACKED_RUN for file in self.summaries)
+
+    @property
+    def is_empty(self) -> bool:
+        return not self.directories and not self.summaries
+
+    @property
+    def comparisons(self) -> tuple[Comparison, ...]:
+        return tuple(comparison for found in self.findings for comparison in found.comparisons)
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """Describes what could not be used. After MAX_REMARKS, a last remark counts the others."""
+        remarks = [remark for found in self.findings for remark in found.remarks]
+        more = len(remarks[MAX_REMARKS:]) + sum(found.more_remarks for found in self.findings)
+        return (*remarks[:MAX_REMARKS], *([f"and {pluralize(more, 'more problem')} with the inputs"] if more else []))
+
+    @cached_property
+    def ids(self) -> DataFrame:
+        """The column `source`, with a row for each run directory and shard summary."""
+        parts = [found.runs.ids() for found in self.findings if found.count]
+        if self.summaries or not parts:
+            parts.append(_ids(self.spark, self.summaries))
+        return reduce(lambda first, second: first.union(second), parts)
+
+
+def find_sources(spark: SparkSession, locations: Sequence[Location | Path]) -> Sources:
+    """Searches directories and URLs recursively. Raises UsageError if one of them cannot be read.
+
+    Problems further down become remarks.
     """
-    with file.open("w", encoding="ascii") as lines:
-        for place in places:
-            row = {"path": place.path, "directory": place.shown, "read_error": place.read_error}
-            for name in ("run", "verdicts"):
-                row[name], row[f"{name}_unread"] = _text(Path(place.path) / f"{name}.json")
-            lines.write(json.dumps(row) + "\n")
+    given = [Location.of(location) for location in locations]
+    local = find_local(spark, [location.local for location in given if location.local])
+    urls = sorted({location for location in given if not location.local})
+    outermost = [
+        url
+        for url in urls
+        if not any(url.text.startswith(f"{other.text.rstrip('/')}/") for other in urls if other != url)
+    ]
+    return Sources(spark, (local, *(find_remote(spark, url) for url in outermost)))
 
 
-def _text(file: Path) -> tuple[str | None, str | None]:
-    """Returns the file's text in the current format (None if it is missing), and an error if it cannot be read."""
-    try:
-        text = file.read_bytes().decode("utf-8", "replace")
-    except FileNotFoundError:
-        return None, None
-    except OSError as error:
-        return "", f"{file.name} cannot be read ({error.strerror})"
-    document = json_or_none(text)
-    if not isinstance(document, dict):
-        return text, None
-    try:
-        upgraded = upgrade_document(document, file)
-    except NewerSchemaError as newer:
-        return json.dumps({"schema": document["schema"]}), f"{file.name} {newer.what}: {newer.hint}"
-    return text if upgraded is document else json.dumps(upgraded), None
+def read_rows(spark: SparkSession, sources: Sources, *, skip: DataFrame | None = None) -> DataFrame:
+    """Returns one row per copy of a run, except from the sources in the column `source` of `skip`.
+
+    Each evaluation reads the files again, so persist or write the rows first. Do that inside `reading_errors`.
+    """
+    parts = [_parsed(found.runs.texts(skip)) for found in sources.findings if found.count]
+    summaries = sources.summaries
+    if summaries and skip is not None:
+        known = {row[0] for row in skip.join(_ids(spark, summaries), "source", "semi").select("source").collect()}
+        summaries = tuple(file for file in summaries if file.source not in known)
+    if summaries:
+        parts.append(read_packed(spark, summaries))
+    if not parts:
+        return spark.range(0).select(*(F.lit(None).cast(one.dataType).alias(one.name) for one in schemas.RUN_ROWS))
+    rows = reduce(lambda first, second: first.unionByName(second), parts)
+    return rows.transform(with_keys).transform(with_damage).selectExpr(*schemas.RUN_ROWS.fieldNames())
 
 
-def read_runs(spark: SparkSession, inputs: Path) -> DataFrame:
-    """Returns one row per run, with its keys, run.json as `info`, verdicts.json as `result`, and `damage`."""
-    # Spark would otherwise treat the path as a glob, and an escaped glob still cannot contain a colon.
-    texts = spark.read.schema(_INPUTS).option("__globPaths__", False).json(str(inputs.absolute()))
-    return (
-        texts.withColumns(
-            {"info": _document("run", schemas.RUN_JSON), "result": _document("verdicts", schemas.VERDICTS_JSON)}
-        )
-        .withColumn("has_result", F.col("verdicts").isNotNull())
-        .transform(with_keys)
-        .transform(with_damage)
-        .select(*schemas.RUN_KEY.fieldNames(), "damage", "has_result", "read_error", "info", "result")
+def _ids(spark: SparkSession, summaries: Sequence[SummaryFile]) -> DataFrame:
+    return small_frame(spark, ([file.source] for file in summaries), {"source": "string"})
+
+
+def _parsed(texts: DataFrame) -> DataFrame:
+    """Replaces the texts by `info` and `result`. Those are null, or have `schemas.DAMAGED` set, for a damaged file."""
+    info, result = (
+        F.from_json("run", schemas.RUN_JSON, PARSING),
+        F.from_json("verdicts", schemas.VERDICTS_JSON, PARSING),
     )
-
-
-def _document(text: str, schema: StructType) -> Column:
-    """Parses JSON. The result is null for invalid JSON, and has `schemas.DAMAGED` set if it does not fit the schema."""
-    return F.from_json(text, schema, {"mode": "PERMISSIVE", "columnNameOfCorruptRecord": schemas.DAMAGED})
+    return texts.withColumns({"info": info, "result": result}).selectExpr(
+        *("source", "location", "directory", "info", "result", "run_unread", "verdicts_unread", "remarks"),
+        "verdicts is not null as has_result",
+        f"{_READ_ERROR} as read_error",
+    )
 
 
 def with_keys(rows: DataFrame) -> DataFrame:
     """Adds the campaign, run id and seed from run.json. If that is damaged, the directory names are used."""
-    parts = F.split("path", "/")
     return rows.withColumns(
         {
-            "campaign": F.coalesce("info.campaign.name", F.element_at(parts, -2)),
-            "run": F.coalesce("info.run", F.element_at(parts, -1)),
-            "seed": F.col("info.seed"),
+            "campaign": F.expr(f"coalesce(info.campaign.name, try_element_at({_NAMES}, -2), '')"),
+            "run": F.expr(f"coalesce(info.run, element_at({_NAMES}, -1))"),
+            "seed": F.expr("info.seed"),
             "setup": setup(),
         }
     )
@@ -96,24 +145,36 @@ def with_keys(rows: DataFrame) -> DataFrame:
 def with_damage(rows: DataFrame) -> DataFrame:
     """Adds `damage`, which describes problems with a run's files and is null if there are none."""
 
-    def broken(document: str) -> Column:
-        return F.col(document).isNull() | F.col(f"{document}.{schemas.DAMAGED}").isNotNull()
+    def unusable(name: str, document: str) -> str:
+        newer = f"', but this version reads only up to schema {SCHEMA}: upgrade pytest-kcontroller'"
+        return f"""
+            when {name}_unread is not null then {name}_unread
+            when {document}.schema > {SCHEMA} then concat('{name}.json has schema ', {document}.schema, {newer})
+            when {document} is null or {document}.{schemas.DAMAGED} is not null then '{name}.json is damaged'"""
 
-    unrecognised = ~F.coalesce("result.overall", F.lit("")).isin(*VERDICTS)
-    run_damage = (
-        F.when(F.col("run_unread").isNotNull(), F.col("run_unread"))
-        .when(broken("info"), "run.json is damaged")
-        .when(
-            duration_us() < 0,
-            "run.json ends before it starts, as if the clock was set back, so its duration is not counted",
-        )
-    )
-    result_damage = (
-        F.when(F.col("verdicts_unread").isNotNull(), F.col("verdicts_unread"))
-        .when(~F.col("has_result"), "verdicts.json is missing: the run was killed, or is still running")
-        .when(broken("result"), "verdicts.json is damaged")
-        .when(has_unnamed_entry(), "verdicts.json has a fault or an invariant without a name")
-        .when(unrecognised, "verdicts.json has an unrecognised verdict")
-    )
-    damage = F.concat_ws("; ", run_damage, result_damage, F.col("read_error"))
-    return rows.withColumn("damage", F.when(damage != "", damage))
+    verdicts = ", ".join(f"'{verdict}'" for verdict in VERDICTS)
+    damage = f"""case when location is null and read_error is not null then read_error else nullif(concat_ws('; ',
+        case {unusable("run", "info")}
+            when backwards
+            then 'run.json ends before it starts, as if the clock was set back, so its duration is not counted' end,
+        case when not has_result then 'verdicts.json is missing: the run was killed, or is still running'
+            {unusable("verdicts", "result")}
+            when unnamed then 'verdicts.json has a fault or an invariant without a name'
+            when coalesce(result.overall, '') not in ({verdicts}) then 'verdicts.json has an unrecognised verdict' end,
+        read_error), '') end"""
+    checked = rows.withColumns({"backwards": duration_us() < 0, "unnamed": has_unnamed_entry()})
+    return checked.withColumn("damage", F.expr(damage))
+
+
+def write_inputs(places: Sequence[RunLocation], file: Path) -> None:
+    """Writes one JSON line per run, for `read_runs`."""
+    with file.open("w", encoding="ascii") as lines:
+        lines.writelines(json.dumps(read_run("", place.path, place.shown)._asdict()) + "\n" for place in places)
+
+
+def read_runs(spark: SparkSession, inputs: Path) -> DataFrame:
+    """Returns the run rows of a file that `write_inputs` wrote."""
+    names = ("source", "location", "directory", "run", "run_unread", "verdicts", "verdicts_unread", "read_error")
+    schema = ", ".join((*(f"{name} string" for name in names), "remarks array<string>"))
+    texts = spark.read.schema(schema).option("__globPaths__", False).json(str(inputs.absolute()))
+    return _parsed(texts).transform(with_keys).transform(with_damage).selectExpr(*schemas.RUN_ROWS.fieldNames())

@@ -86,3 +86,27 @@ def test_follows_links_and_counts_each_run_once(tmp_path: Path) -> None:
     found = find_runs([top])
     assert [place.shown for place in found.places] == [str(top / "here/run"), str(top / "shard/run")]
     assert found.remarks == ()
+
+
+@pytest.mark.parametrize(
+    ("line", "if_held", "otherwise"),
+    [
+        ("garbage\n", 1, 1),
+        ("\n", 1, 1),
+        ('{"writer":"engine","se', 1, 1),
+        ('{"writer":"engine","se\n' + EVENT, 1, 1),
+        ('{"writer":"a","seq":0,"t_us":1,"kind":"run.failed"}\n', 0, 1),
+    ],
+)
+def test_fields_are_checked_only_if_the_run_did_not_hold(
+    tmp_path: Path, line: str, if_held: int, otherwise: int
+) -> None:
+    history = run_with(tmp_path, engine=EVENT + line)
+    assert len(find_runs([tmp_path]).remarks) == otherwise
+    (history.parent / "verdicts.json").write_text('{"overall":"held","unexpected":"held","ended":true}')
+    assert len(find_runs([tmp_path]).remarks) == if_held
+
+
+def test_summary_that_spark_would_ignore_gets_a_remark(tmp_path: Path) -> None:
+    (tmp_path / "_a.runs.jsonl.gz").touch()
+    assert "Spark cannot read a file whose name starts with . or _" in find_runs([tmp_path]).remarks[0]

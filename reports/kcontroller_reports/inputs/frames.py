@@ -1,0 +1,25 @@
+"""Creates DataFrames from a few rows of the driver, without starting Python on the executors."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Sequence
+from typing import Any
+
+from pyspark.sql import DataFrame, SparkSession
+
+
+def small_frame(spark: SparkSession, rows: Iterable[Sequence[Any]], columns: dict[str, str]) -> DataFrame:
+    """Like `createDataFrame`, which needs a Python worker to unpickle the rows. `columns` maps names to SQL types."""
+    lines = "\n".join(json.dumps(dict(zip(columns, row, strict=True))) for row in rows)
+    jvm: Any = spark._jvm
+    session: Any = spark._jsparkSession
+    context: Any = spark.sparkContext._jsc
+    strings = jvm.java.util.Arrays.asList(jvm.java.util.regex.Pattern.compile("\n").split(lines))
+    dataset = session.createDataset(context.parallelize(strings, 1).rdd(), jvm.org.apache.spark.sql.Encoders.STRING())
+    parsed = DataFrame(dataset.toDF(), spark).selectExpr(f"inline(array(from_json(value, '{ddl(columns)}')))")
+    return parsed if lines else parsed.limit(0)
+
+
+def ddl(columns: dict[str, str]) -> str:
+    return ", ".join(f"{name} {kind}" for name, kind in columns.items())
