@@ -36,7 +36,7 @@ class CorruptSummaryError(UsageError):
 
 def has_passed(verdicts: Mapping[str, Any]) -> bool:
     """Whether a verdicts.json in the current format belongs to a run that finished and held."""
-    return verdicts.get("overall") == verdicts.get("unexpected") == "held" and verdicts.get("ended") is True
+    return verdicts.get("overall") == verdicts.get("unexpected") == "held" and verdicts.get("ended", True) is True
 
 
 class SummaryWriter:

@@ -15,10 +15,9 @@ def small_frame(spark: SparkSession, rows: Iterable[Sequence[Any]], columns: dic
     jvm: Any = spark._jvm
     session: Any = spark._jsparkSession
     context: Any = spark.sparkContext._jsc
-    strings = jvm.java.util.Arrays.asList(jvm.java.util.regex.Pattern.compile("\n").split(lines))
+    strings = jvm.java.util.Collections.list(jvm.java.util.StringTokenizer(lines, "\n"))  # one call, not one per row
     dataset = session.createDataset(context.parallelize(strings, 1).rdd(), jvm.org.apache.spark.sql.Encoders.STRING())
-    parsed = DataFrame(dataset.toDF(), spark).selectExpr(f"inline(array(from_json(value, '{ddl(columns)}')))")
-    return parsed if lines else parsed.limit(0)
+    return DataFrame(dataset.toDF(), spark).selectExpr(f"inline(array(from_json(value, '{ddl(columns)}')))")
 
 
 def ddl(columns: dict[str, str]) -> str:

@@ -43,7 +43,14 @@ class _RemoteRuns:
             new.join(run, "location")
             .join(verdicts, "location", "left")
             .selectExpr(
-                *("source", "location", "location as directory", "run", "verdicts", "array() as remarks"),
+                *(
+                    "source",
+                    "location",
+                    "location as directory",
+                    "run",
+                    "verdicts",
+                    "cast(array() as array<string>) as remarks",
+                ),
                 *(f"string(null) as {name}" for name in ("run_unread", "verdicts_unread", "read_error")),
             )
         )
@@ -92,9 +99,9 @@ def _reject_empty_summaries(files: DataFrame, summaries: tuple[SummaryFile, ...]
     """Spark lists empty files, but gives them no row. An upload that broke off must not pass for a shard without runs."""
     jvm: Any = files.sparkSession._jvm
     frame: Any = files._jdf
-    listed = jvm.java.lang.String.join("\n", jvm.java.util.Arrays.asList(frame.inputFiles()))  # one call, not one each
+    listed = jvm.org.apache.hadoop.util.StringUtils.join(" | ", frame.inputFiles())  # one call, not one per file
     names = {summary.url for summary in summaries}
-    for url in sorted(unquote(line) for line in listed.split("\n") if line.endswith(SUFFIX)):
+    for url in sorted(unquote(line) for line in listed.split(" | ") if line.endswith(SUFFIX)):
         if url not in names and url.replace(":///", ":/", 1) not in names:
             raise CorruptSummaryError(url)
 
