@@ -28,9 +28,13 @@ def worktree(revision: str) -> Iterator[Path]:
             subprocess.run([*git, "remove", "--force", str(tree)], check=True)
 
 
+def environment_of(tree: Path) -> dict[str, str]:
+    """The environment in which Python imports the packages of `tree`."""
+    paths = [str(tree), *(str(tree / name) for name in ("plugins", "chaos", "reports"))]
+    return {**os.environ, "PYTHONPATH": os.pathsep.join(paths)}
+
+
 def measured_in(tree: Path, script: str, *arguments: str) -> Any:
     """Runs `script --json` with the packages of `tree`, and returns its parsed output."""
-    paths = [str(tree), *(str(tree / name) for name in ("plugins", "chaos", "reports"))]
-    env = {**os.environ, "PYTHONPATH": os.pathsep.join(paths)}
     command = [sys.executable, script, "--json", *arguments]
-    return json.loads(subprocess.run(command, env=env, check=True, stdout=subprocess.PIPE).stdout)
+    return json.loads(subprocess.run(command, env=environment_of(tree), check=True, stdout=subprocess.PIPE).stdout)
