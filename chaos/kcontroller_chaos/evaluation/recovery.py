@@ -3,29 +3,25 @@
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any, Generic, TypeVar
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from math import inf
+from typing import Any
 
-from kcontroller_chaos.checking import WRITES, accepted, controller_id, writes
+from kcontroller_chaos.checking import accepted, controller_id, nodes_of_sessions
 from kcontroller_chaos.evaluation.documents import Election, FaultEntry, FaultSpan, Recovery
+from kcontroller_chaos.evaluation.leader_changes import LeaderChange, leader_changes
 from kcontroller_chaos.history.read import Event, History
-from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, LeaderAnswered, LeaderElected
+from pytest_kcontroller.model.history import ControllerFailover, FaultAsked, RunEnded
 from pytest_kcontroller.model.text import int_or_none
-from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
+from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH
 
-NEW_TOPIC = "new"
-"""The election reason of a partition's first leader."""
 SKIPPED = "skipped"
 """The status of an optional fault that found no target or never triggered. It counts as neither applied nor failed."""
 
-T = TypeVar("T")
 FaultKey = tuple[str, int | None]
 """Identifies a fault on one node: fault id and node id."""
-LeaderTerm = tuple[str, int, int]
-"""Identifies one leadership of a partition: topic, partition and leader epoch."""
-LeaderChange = tuple[str, int, int, int]
-"""A LeaderTerm and the run time at which the controller published it."""
 
 
 @dataclass(slots=True)
@@ -105,111 +101,121 @@ def recoveries(
 ) -> list[Recovery]:
     """Returns one entry per observed fault, ordered by the time of its effect.
 
-    A new controller or partition leader is attributed to the latest fault effect before it, in zxid order. Recovery time
-    counts from that effect. If the cluster `converged`, a fault that caused no election had nothing to recover from.
+    A new controller or partition leader is attributed to the fault effect that removed the former one. Recovery time counts
+    from that effect. If the cluster `converged`, a fault that caused no election had nothing to recover from.
     """
-    requests = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
-    begun = [fault for fault in faults if fault.begun_us is not None]
-    known = [(fault, requests[key]) for fault in begun if (key := (fault.id, fault.node)) in requests]
-    effects = sorted(effect for fault, request in known for effect in _effects(history, fault, request))
-    controllers = _by_fault([(election["zxid"], election) for election in elected], effects)
-    leaders = _by_fault(_leader_changes(history), effects)
-    acks_us: dict[LeaderTerm, int] = {}
-    for row in history.rows(LeaderAnswered):
-        acks_us.setdefault(_term(row), int(row["t_us"]))
-    entries: list[Recovery] = []
-    for fault in sorted((fault for fault in begun if fault.observed_us is not None), key=_effect_us):
-        key = fault.id, fault.node
-        new_controllers, new_leaders = controllers.get(key, []), leaders.get(key, [])
-        changes: list[_Change[Any]] = [*new_controllers, *new_leaders]
-        first = min(changes, key=lambda change: change.zxid, default=None)
-        effect_us = _effect_us(fault) if first is None else first.effect.t_us
-        election = new_controllers[-1].value if new_controllers else None
-        latest = {change.value[:2]: change.value for change in new_leaders}  # the last change of each partition
-        entries.append(_recovery(fault, effect_us, election, latest.values(), acks_us, converged=converged))
-    return entries
+    closes = {txn["session"]: txn for txn in history.txns if txn["type"] == "close-session"}
+    effects = sorted(_effects(history, faults, closes))
+    end_us = min((event["t_us"] for event in history.of(RunEnded)), default=inf)  # then the harness stops the nodes
+    repairs = defaultdict[FaultKey, dict[_Effect, _Repairs]](dict)
+
+    def repairs_after(cause: Event, returned_us: int | None = None) -> _Repairs:
+        effect = _effect_behind(cause, effects) if cause["t_us"] <= end_us else None
+        if effect is None:
+            return _Repairs()
+        if returned_us is not None:  # how long a broker stays away is the campaign's choice
+            effect = replace(effect, t_us=returned_us)
+        return repairs[effect.fault].setdefault(effect, _Repairs())
+
+    for index, election in enumerate(elected):
+        cause: Event = {"type": "election", "zxid": election["zxid"], "t_us": election["elected_us"]}
+        if index and (close := closes.get(elected[index - 1]["session"])) and close["zxid"] < election["zxid"]:
+            cause = close
+        ends_us = (later["failover_us"] for later in elected[index:])  # a successor finishes an interrupted failover
+        repairs_after(cause).failovers_us.append(next((t_us for t_us in ends_us if t_us is not None), None))
+    for change in leader_changes(history):
+        repairs_after(change.cause, change.returned_us).leaders.append(change)
+    observed = [fault for fault in faults if fault.begun_us is not None and fault.observed_us is not None]
+    return [
+        _recovery(fault, repairs[fault.id, fault.node], converged=converged)
+        for fault in sorted(observed, key=_effect_us)
+    ]
 
 
-def _recovery(
-    fault: FaultRecord,
-    effect_us: int,
-    election: Election | None,
-    changes: Collection[LeaderChange],
-    acks_us: Mapping[LeaderTerm, int],
-    *,
-    converged: bool,
-) -> Recovery:
-    controller_us = election["failover_us"] if election else None
-    acks = [acks_us.get(change[:3]) for change in changes]
-    answered_us = max((t_us for t_us in acks if t_us is not None), default=None)
-    entry = Recovery(
-        fault=fault.id, kind=fault.kind, mode=fault.mode, start_us=fault.observed_us, effect_us=effect_us,
-        controller_us=controller_us, published_us=max((change[3] for change in changes), default=None),
-        answered_us=answered_us, recovered="no", recovery_us=None,
-    )  # fmt: skip
-    if not changes and not election:
-        entry["recovered"] = "nothing to recover" if converged else "no"
-    elif None not in acks and (not election or controller_us is not None):
-        end_us = max(t_us for t_us in (controller_us, answered_us) if t_us is not None)
-        entry["recovered"], entry["recovery_us"] = "yes", max(0, end_us - effect_us)
-    return entry
+def elapsed_us(entry: Recovery) -> int:
+    """Returns the time until the last step of a recovery that was seen. If its end was not seen, it took longer."""
+    steps_us = (entry["effect_us"], entry["controller_us"], entry["published_us"], entry["answered_us"])
+    return max(t_us for t_us in steps_us if t_us is not None) - entry["effect_us"]
 
 
 @dataclass(frozen=True, slots=True, order=True)
 class _Effect:
-    """One effect of a fault, after transaction `zxid`. Effects with the same zxid sort in the order of their requests."""
+    """One effect of a fault: the transaction `zxid`, or an injection `after` it. Ties sort in the order of the requests."""
 
     zxid: int
+    after: bool
     request_seq: int
     t_us: int
     fault: FaultKey = field(compare=False)
 
 
-@dataclass(frozen=True)
-class _Change(Generic[T]):
-    zxid: int
-    effect: _Effect
-    value: T
+@dataclass(slots=True)
+class _Repairs:
+    """The elections that one effect caused."""
+
+    failovers_us: list[int | None] = field(default_factory=list)
+    leaders: list[LeaderChange] = field(default_factory=list)
+
+    @property
+    def finished(self) -> bool:
+        return None not in self.failovers_us and all(change.answered_us is not None for change in self.leaders)
 
 
-def _effects(history: History, fault: FaultRecord, request: Event) -> Iterator[_Effect]:
-    """Yields a fault's effects: its injection, the transaction in its evidence, and the end of each targeted session."""
-    key, seq, evidence = (fault.id, fault.node), int(request["seq"]), fault.evidence or {}
-    yield _Effect(int(request["zxid"]), seq, (fault.begun_us or 0) if "zxid" in evidence else _effect_us(fault), key)
-    for txn in history.txns:
-        closes = txn["type"] == "close-session" and txn["session"] in request["sessions"]
-        if int(txn["zxid"]) > request["zxid"] and (closes or txn["zxid"] == evidence.get("zxid")):
-            yield _Effect(int(txn["zxid"]), seq, int(txn["t_us"]), key)
+def _recovery(fault: FaultRecord, repairs: Mapping[_Effect, _Repairs], *, converged: bool) -> Recovery:
+    """Returns the longest recovery from any of the fault's effects. A `bounce`, for example, has several."""
+
+    def entry(effect_us: int, caused: _Repairs) -> Recovery:
+        return Recovery(
+            fault=fault.id, kind=fault.kind, mode=fault.mode, start_us=fault.observed_us, effect_us=effect_us,
+            controller_us=_latest(caused.failovers_us),
+            published_us=_latest(change.published_us for change in caused.leaders),
+            answered_us=_latest(change.answered_us for change in caused.leaders), recovered="no", recovery_us=None,
+        )  # fmt: skip
+
+    entries = [entry(effect.t_us, caused) for effect, caused in repairs.items()]
+    longest = max(entries, key=elapsed_us, default=entry(_effect_us(fault), _Repairs()))
+    if not repairs:
+        longest["recovered"] = "nothing to recover" if converged else "no"
+    elif all(caused.finished for caused in repairs.values()):
+        longest["recovered"], longest["recovery_us"] = "yes", elapsed_us(longest)
+    return longest
 
 
-def _by_fault(changes: Iterable[tuple[int, T]], effects: Sequence[_Effect]) -> dict[FaultKey, list[_Change[T]]]:
-    """Attributes each (zxid, leadership change) to the fault that last took effect. Drops changes before any fault."""
-    result: dict[FaultKey, list[_Change[T]]] = {}
-    zxids = [effect.zxid for effect in effects]
-    for zxid, value in changes:
-        if index := bisect_left(zxids, zxid):
-            result.setdefault(effects[index - 1].fault, []).append(_Change(zxid, effects[index - 1], value))
-    return result
+def _latest(times_us: Iterable[int | None]) -> int | None:
+    return max((t_us for t_us in times_us if t_us is not None), default=None)
 
 
-def _leader_changes(history: History) -> list[tuple[int, LeaderChange]]:
-    """Returns each leader change with the zxid of its state write. A new topic's first leader is not a change."""
-    written: dict[LeaderTerm, int] = {}
-    for write in writes(history):
-        if (tp := parse_state_path(write.path)) is None or write.type not in WRITES:
+def _effects(history: History, faults: Sequence[FaultRecord], closes: Mapping[str, Event]) -> Iterator[_Effect]:
+    """Yields each fault's effects: its injection, the transaction in its evidence, and the ends of its nodes' sessions."""
+    requests = {(event["fault"], event.get("node")): event for event in history.of(FaultAsked) if "zxid" in event}
+    nodes, txns = nodes_of_sessions(history), {txn["zxid"]: txn for txn in history.txns}
+    for fault in faults:
+        if fault.begun_us is None or (request := requests.get(key := (fault.id, fault.node))) is None:
             continue
-        state = write.json  # another client may have written anything
-        if isinstance(state, dict) and isinstance(epoch := state.get("leader_epoch"), int):
-            written.setdefault((tp.topic, tp.partition, epoch), write.zxid)
-    changes = ((_term(row), row) for row in history.rows(LeaderElected) if row["reason"] != NEW_TOPIC)
-    return sorted((written[term], (*term, int(row["t_us"]))) for term, row in changes if term in written)
+        seq, zxid = int(request["seq"]), (fault.evidence or {}).get("zxid")
+        yield _Effect(int(request["zxid"]), True, seq, _effect_us(fault) if zxid is None else fault.begun_us, key)
+        caused = [txns[zxid]] if isinstance(zxid, int) and zxid in txns else []
+        for session, txn in closes.items():
+            active = fault.healed_us is not None and txn["t_us"] <= fault.healed_us
+            if session in request["sessions"] or (active and nodes.get(session) in request.get("nodes", ())):
+                caused.append(txn)
+        yield from (
+            _Effect(txn["zxid"], False, seq, txn["t_us"], key) for txn in caused if txn["zxid"] > request["zxid"]
+        )
+
+
+def _effect_behind(cause: Event, effects: Sequence[_Effect]) -> _Effect | None:
+    """Returns the latest effect up to the transaction `cause`, or None if no fault preceded it."""
+    index = bisect_left(effects, (cause["zxid"], True), key=lambda effect: (effect.zxid, effect.after))
+    if not index:
+        return None
+    effect = effects[index - 1]
+    if cause["type"] == "close-session":  # even if the fault did not target this session, as with a ZooKeeper outage
+        return replace(effect, zxid=cause["zxid"], after=False, t_us=cause["t_us"])
+    return effect
 
 
 def _effect_us(fault: FaultRecord) -> int:
     """Returns the time in the fault's evidence or, if there is none, the time at which the fault was applied."""
     t_us = (fault.evidence or {}).get("t_us")
     return int(t_us) if isinstance(t_us, int) else fault.begun_us or 0
-
-
-def _term(row: Event) -> LeaderTerm:
-    return str(row["topic"]), int(row["partition"]), int(row["leader_epoch"])
