@@ -49,6 +49,8 @@ class Backend:
     """True if its nodes can run a user's program."""
     containers: bool = False
     """True if its nodes are containers, which run the same code as processes but start more slowly."""
+    records_elections: bool = True
+    """True if its brokers record their elections in the history, which recovery times need."""
     requirement: str | None = None
     """The name under which `--kc-require` knows the backend's additional prerequisite."""
     version_variables: Mapping[str, str] = field(default_factory=dict)
@@ -90,6 +92,20 @@ class Backend:
             hint += ", or set `image`" if self.containers else ", or remove `image`"
         raise NotOnThisBackend(f"backend {self.name!r} {problem}", where=where, hint=hint)
 
+    def unmeasurable(self, campaign: Campaign) -> list[str]:
+        """Returns the names of the campaign's upper limits whose figures this backend cannot measure."""
+        return [limit.name for limit in campaign.limits if limit.needs_elections and not self.records_elections]
+
+    def check_measures(self, campaign: Campaign) -> None:
+        """Raises NotOnThisBackend if the backend cannot check one of the campaign's upper limits."""
+        if names := self.unmeasurable(campaign):
+            others = " or ".join(each.name for each in BACKENDS if not each.unmeasurable(campaign))
+            raise NotOnThisBackend(
+                f"backend {self.name!r} cannot measure this figure, because its brokers record no elections",
+                where=f"{campaign.file}: `thresholds.{names[0]}`",
+                hint=f"remove the limit, or use backend {others}",
+            )
+
     def check_has(self, needed: Iterable[Capability[object]], *, where: str = "") -> None:
         """Raises NotOnThisBackend for the first missing capability, and names the backends that have it."""
         for capability in needed:
@@ -122,6 +138,7 @@ BACKENDS = (
         module="kcontroller_chaos.backends.kafka",
         needs=("java", "kafka", "zookeeper", "proxies", "loopback", "descriptors", "temporary", *PLUGINS),
         capabilities=support.KAFKA_LOCAL,
+        records_elections=False,
         requirement="kafka",
         version_variables={"kafka": RELEASE_VARIABLE},
     ),
@@ -167,7 +184,7 @@ def supporting(campaign: Campaign) -> tuple[Backend, ...]:
     return tuple(
         each
         for each in with_capabilities(campaign.needs)
-        if program is None or each.runs_programs(in_image=bool(program.image))
+        if (program is None or each.runs_programs(in_image=bool(program.image))) and not each.unmeasurable(campaign)
     )
 
 

@@ -16,6 +16,7 @@ from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSp
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, is_group
 from kcontroller_chaos.catalogue import Catalogue
+from kcontroller_chaos.catalogue.limits import limits_in
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import (
     EVENTS,
@@ -116,7 +117,7 @@ def check_topic_names(topics: Sequence[Row], workload: Sequence[Row]) -> None:
 
 
 def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
-    """Rejects a threshold that the file can never reach. A generator may produce any number of actions."""
+    """Rejects a threshold that the file can never reach or measure. A generator may produce any number of actions."""
     (minimum,), generator = rows["thresholds"], rows["generator"][0] if rows["generator"] else {}
     actions = [row for row in rows["workload"] if row["does"] is not None]
     for key, noun, planned, generated in (
@@ -127,6 +128,9 @@ def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
         if not generated and minimum[key] > max(1, len(planned)):
             what = f"{minimum[key]} is more than the {len(planned)} {noun} of the file"
             raise InvalidEntryError("thresholds", 0, key, what, "lower it, or no run can pass")
+    if rows["system"] and (limit := next(iter(limits_in(minimum)), None)):
+        what = "a run with [system] cannot measure this figure"
+        raise InvalidEntryError("thresholds", 0, limit.name, what, "remove it, and use `within_s` in [[invariants]]")
 
 
 def check_reserved_ids(rows: Mapping[str, list[Row]]) -> None:

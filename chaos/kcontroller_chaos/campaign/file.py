@@ -5,7 +5,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import asdict, dataclass, field, replace
 from functools import cached_property
 from itertools import islice
 from pathlib import Path
@@ -28,6 +28,7 @@ from kcontroller_chaos.campaign.specs import (
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
+from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
@@ -69,6 +70,11 @@ class Campaign:
     def invariants(self) -> tuple[Invariant, ...]:
         """The catalogue's invariants and the file's `[[invariants]]`."""
         return (*self.catalogue.invariants, *self.own_invariants)
+
+    @property
+    def limits(self) -> tuple[Limit, ...]:
+        """The upper limits that `[thresholds]` sets."""
+        return tuple(limits_in(asdict(self.thresholds)))
 
     @property
     def awaited(self) -> tuple[ZnodeInvariant, ...]:
@@ -180,6 +186,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
     checks.check_thresholds(rows)
     checks.check_reserved_ids(rows)
     own = _own_invariants(rows["invariants"])
+    limits = [limit.name for limit in limits_in(rows["thresholds"][0])]
     for index, row in enumerate(rows["workload"]):
         checks.check_start_time("workload", index, row.get("at_s"), duration_s)
     return Campaign(
@@ -196,7 +203,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         generator=_generator(rows, duration_s, at, programs=programs),
         thresholds=Thresholds(**rows["thresholds"][0]),
         own_invariants=own,
-        expected=_expected(rows["expected"], [invariant.name for invariant in (*catalogue.invariants, *own)]),
+        expected=_expected(rows["expected"], [*(one.name for one in (*catalogue.invariants, *own)), *limits]),
         text=text,
         catalogue=catalogue,
     )
@@ -256,6 +263,8 @@ def _generator(
 def _expected(rows: list[Row], invariants: Sequence[str]) -> tuple[Expected, ...]:
     for index, row in enumerate(rows):
         if (name := row["invariant"]) not in invariants:
+            if any(name == limit.name for limit in LIMITS):
+                raise InvalidEntryError("expected", index, "invariant", f"{name} is not set", "set it in [thresholds]")
             raise InvalidEntryError("expected", index, "invariant", f"{name!r} is not known", nearest(name, invariants))
         if not row["reason"].strip():
             raise InvalidEntryError("expected", index, "reason", "the reason is empty", "give one, such as an issue id")

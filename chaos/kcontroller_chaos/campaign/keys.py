@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.catalogue import Catalogue, actions, invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, merged
+from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.catalogue.placement import AT_S_HELP, DAY_S, FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
@@ -197,11 +198,12 @@ def invariants_section() -> Section:
 
 THRESHOLDS = Section(
     "thresholds",
-    "minimum activity for a run to pass; with less, its verdict is unknown",
+    "minimum activity for a run to pass, and upper limits on its figures",
     (
         Key("faults_applied", "integer", "faults that must be applied, if any are planned", 1, minimum=0),
         Key("operations_ok", "integer", "admin actions that must succeed, if any are planned", 1, minimum=0),
         Key("invariants_exercised", "integer", "[[invariants]] entries that must be exercised", 1, minimum=0),
+        *(limit.key for limit in LIMITS),
     ),
 )
 """The `[thresholds]` section. Setting the first two keys to 0 allows a file without faults or workload."""

@@ -92,11 +92,13 @@ class GeneratorSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Thresholds:
-    """The minimum activity for a run to pass."""
+    """The minimum activity for a run to pass, and the upper limits of `catalogue.limits`."""
 
     faults_applied: int = 1
     operations_ok: int = 1
     invariants_exercised: int = 1
+    max_recovery_ms: float | None = None
+    max_leaderless_partition_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

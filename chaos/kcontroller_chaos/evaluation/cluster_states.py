@@ -76,7 +76,7 @@ def _states(placement: Placement, in_failover: bool) -> list[str]:
         "no controller": placement.controller is None,
         "controller failover": placement.controller is not None and in_failover,
         "broker down": bool(placement.down),
-        "offline partitions": any(partition.leader not in live for partition in partitions),
+        "offline partitions": placement.leaderless > 0,
         "under-replicated": any(not live & set(partition.isr) >= set(partition.replicas) for partition in partitions),
         "reassigning": any(partition.reassigning for partition in partitions),
         "deleting a topic": bool(placement.deleting),

@@ -63,6 +63,16 @@ def figures(history: History, recovery: Sequence[Recovery]) -> Figures:
     return result | {"recovery_ms": _longest_recovery_ms(recovery)}
 
 
+def leaderless_exceeded_us(history: History, limit_s: float) -> int | None:
+    """Returns the run time at which the time without a leader passed `limit_s`, or None if it never did."""
+    placement, now_us, left_us = Placement(), int(history.of(RunStarted)[0]["t_us"]), round(limit_s * 1e6)
+    for duration_us in _replay(history, placement):
+        if (count := placement.leaderless) * duration_us > left_us:
+            return now_us + left_us // count
+        now_us, left_us = now_us + duration_us, left_us - count * duration_us
+    return None
+
+
 def _replay(history: History, placement: Placement) -> Iterator[int]:
     """Applies the run's transactions and process exits to `placement`. Yields how long each of its states lasted."""
     now_us = int(history.of(RunStarted)[0]["t_us"])
@@ -84,7 +94,7 @@ def _levels(placement: Placement) -> Iterator[tuple[str, float]]:
     if not placement.partitions:
         return
     live = placement.live
-    yield _LEADERLESS, placement.partitions - sum(placement.leaders[broker] for broker in live)
+    yield _LEADERLESS, placement.leaderless
     if not live:
         return
     for name, counts in (("leader_imbalance", placement.leaders), ("replica_imbalance", placement.replicas)):

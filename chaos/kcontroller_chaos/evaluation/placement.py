@@ -62,6 +62,11 @@ class Placement:
         """The brokers that have registered before, and are not live."""
         return self._sessions.keys() - self.live.keys()
 
+    @property
+    def leaderless(self) -> int:
+        """The number of partitions without a live leader."""
+        return self.partitions - sum(self.leaders[broker] for broker in self.live)
+
     def each_partition(self) -> Iterator[Partition]:
         for topic, partitions in self._topics.items():
             if topic not in self.deleting:
@@ -124,7 +129,7 @@ class Placement:
         before, after = self._topics.get(topic, {}), dict[int, Partition]()
         for number, assignment in assignments.items():
             partition = after[number] = before.get(number) or Partition(assignment.replicas)
-            partition.reassigning = bool(assignment.adding or assignment.removing)
+            partition.reassigning = assignment.reassigning
             if partition.replicas != assignment.replicas:
                 self.replicas_moved += len(set(assignment.replicas) - set(partition.replicas))
                 partition.replicas = assignment.replicas

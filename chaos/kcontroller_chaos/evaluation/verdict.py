@@ -8,6 +8,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
+from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.cluster_states import fault_states
 from kcontroller_chaos.evaluation.coverage import (
@@ -22,6 +23,7 @@ from kcontroller_chaos.evaluation.coverage import (
 from kcontroller_chaos.evaluation.documents import Operation, Part, Verdicts
 from kcontroller_chaos.evaluation.figures import figures, unmeasured
 from kcontroller_chaos.evaluation.known_failures import mark_known
+from kcontroller_chaos.evaluation.limits import Measurements, check_limits
 from kcontroller_chaos.evaluation.outcome import invariants_verdict, overall_verdict
 from kcontroller_chaos.evaluation.plugin_calls import plugin_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord, elections, fault_records, recoveries
@@ -74,7 +76,7 @@ def select_recorded(directory: RunDirectory, available: Sequence[Invariant]) -> 
     recorded = directory.recorded_invariants()
     if recorded is None:
         return tuple(available)
-    if missing := sorted(set(recorded) - {invariant.name for invariant in available}):
+    if missing := sorted(set(recorded) - {one.name for one in available} - {limit.name for limit in LIMITS}):
         message = f"the run was checked with invariants that are not available: {', '.join(missing)}"
         hint = "install the plugin that provides them, or remove verdicts.json to use the available ones"
         raise UsageError(message, where=str(directory.path / "verdicts.json"), hint=hint)
@@ -99,7 +101,7 @@ def evaluate_history(
     """Returns the content of verdicts.json.
 
     Without a `plan`, no fault or operation counts as missing. `invariants` defaults to the built-in ones. `run` is run.json,
-    which has the campaign's `[[expected]]` and `[[invariants]]`.
+    which has the campaign's `[[expected]]`, `[[invariants]]` and `[thresholds]`.
     """
     run, faults, admin, elected = run or {}, fault_records(history), operations(history), elections(history)
     errors = [str(event["error"]) for event in history.of(RunFailed)]
@@ -108,10 +110,19 @@ def evaluate_history(
     for entry in entries:
         if unstarted:
             entry.update({"verdict": Outcome.NEVER_EXERCISED, "seen": "the system did not start"})
-        entry["began_us"] = violation_start_us(history, entry)
     ended = bool(history.of(RunEnded) or errors) or history.tree is not None
+    liveness = [e["verdict"] for e in entries if e["kind"] == LIVENESS and e["verdict"] != Outcome.NEVER_EXERCISED]
+    converged = ended and set(liveness) == {Outcome.HELD}
+    # The harness cannot tell when a user's program has recovered.
+    recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
+    measured = unmeasured() if run.get("system") else figures(history, recovery)
+    limits = check_limits(run, Measurements(history, measured, recovery))
+    entries = sorted((*entries, *limits), key=lambda entry: entry["name"])
+    for entry in entries:
+        entry["began_us"] = violation_start_us(history, entry)
     requested = [] if unstarted else _requested_invariants(run)
     idle = unexercised_notes(entries, {name for names in requested for name in names})
+    idle += [] if unstarted else unexercised_notes(limits, [entry["name"] for entry in limits])
     shortfall = "" if plan is None else invariant_shortfall(entries, requested, plan)
     applied = [fault for fault in faults if fault.applied_us is not None]
     parts = {
@@ -121,10 +132,6 @@ def evaluate_history(
         "invariants": _invariants_part(entries, len(history.txns), "; ".join((shortfall, *idle)) if shortfall else ""),
         "healed": _fault_part(faults, applied, lambda fault: fault.healed_us, ("not-healed",)),
     }
-    liveness = [e["verdict"] for e in entries if e["kind"] == LIVENESS and e["verdict"] != Outcome.NEVER_EXERCISED]
-    converged = ended and set(liveness) == {Outcome.HELD}
-    # The harness cannot tell when a user's program has recovered.
-    recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
     states = fault_states(history, faults, elected, program=bool(run.get("system")))
     verdicts = Verdicts(
         schema=SCHEMA,
@@ -137,7 +144,7 @@ def evaluate_history(
         invariants=entries,
         elections=elected,
         recovery=recovery,
-        figures=unmeasured() if run.get("system") else figures(history, recovery),
+        figures=measured,
         plugin_calls=plugin_calls(history),
         overloaded=[str(event["session"]) for event in history.of(HostOverload)],
         cut=list(history.cut),

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Self
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.campaign.keys import THRESHOLDS
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.outcome import reported_verdict
@@ -193,9 +194,10 @@ def _recorded_env(metadata: Mapping[str, Any], file: Path) -> dict[str, str]:
     return env
 
 
-def _recorded_thresholds(defaults: dict[str, int], recorded: object, file: Path) -> dict[str, int]:
+def _recorded_thresholds(defaults: dict[str, Any], recorded: object, file: Path) -> dict[str, Any]:
     values = defaults | recorded if isinstance(recorded, dict) else {}
-    if values.keys() != defaults.keys() or any(type(value) is not int for value in values.values()):
+    changed = (key for key in THRESHOLDS.keys if values[key.name] is not key.default)
+    if values.keys() != defaults.keys() or any(key.check(values[key.name]) for key in changed):
         raise UsageError(f"`thresholds` has the invalid value {json.dumps(recorded)}", where=str(file))
     return values
 

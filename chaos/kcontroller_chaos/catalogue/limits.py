@@ -1,0 +1,43 @@
+"""The upper limits that `[thresholds]` accepts.
+
+To add one, add a row to `LIMITS` and a field to `Thresholds`. `evaluation.limits` compares it with its figure.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from kcontroller_chaos.catalogue.key import Key
+
+
+@dataclass(frozen=True, slots=True)
+class Limit:
+    """An upper limit on one of the `figures` of verdicts.json."""
+
+    figure: str
+    subject: str
+    unit: str
+    needs_elections: bool = False
+    """Whether the figure comes from the elections that built-in nodes record."""
+
+    @property
+    def name(self) -> str:
+        """The key in `[thresholds]`, and the name of the invariant that checks it."""
+        return f"max_{self.figure}"
+
+    @property
+    def key(self) -> Key:
+        return Key(self.name, "number", f"upper limit on {self.subject}", unit=self.unit, minimum=0)
+
+
+LIMITS = (
+    Limit("recovery_ms", "the recovery time of each fault", "ms", needs_elections=True),
+    Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s"),
+)
+
+
+def limits_in(thresholds: Mapping[str, Any]) -> dict[Limit, Any]:
+    """Returns the limits that are set, with their values."""
+    return {limit: value for limit in LIMITS if (value := thresholds.get(limit.name)) is not None}

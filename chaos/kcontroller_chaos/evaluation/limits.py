@@ -1,0 +1,85 @@
+"""Checks a run's figures against the upper limits of its `[thresholds]`. Each limit that is set is an invariant."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from kcontroller_chaos.catalogue.limits import Limit, limits_in
+from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Verdict
+from kcontroller_chaos.evaluation.documents import Recovery
+from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us
+from kcontroller_chaos.evaluation.recovery import elapsed_us
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.history import RunEnded, RunStarted
+
+_EXCEEDED_US: Mapping[str, Callable[[History, float], int | None]] = {"leaderless_partition_s": leaderless_exceeded_us}
+"""Figure -> a function that finds when the figure passed a value."""
+
+
+@dataclass(frozen=True, slots=True)
+class Measurements:
+    history: History
+    figures: Figures
+    recovery: Sequence[Recovery]
+
+
+def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[InvariantEntry]:
+    """Returns an entry for each limit in `run`, which is run.json. Raises UsageError if a limit is invalid.
+
+    The entries are of the kind liveness, so that an overloaded host gives the run the verdict `environment`.
+    """
+    entries: list[InvariantEntry] = []
+    for limit, maximum in limits_in(run.get("thresholds") or {}).items():
+        if problem := limit.key.check(maximum):
+            raise UsageError(problem[0], where=f"`thresholds.{limit.name}`", hint=problem[1])
+        if run.get("system"):
+            verdict = Verdict.unknown("a [system] run has no figures")
+        elif not measured.history.of(RunStarted):
+            verdict = Verdict.of(0, "the cluster did not start")
+        elif measured.history.log_error is not None:
+            verdict = Verdict.unknown("ZooKeeper's log is unreadable")
+        else:
+            verdict = (_check_recoveries if limit.figure == "recovery_ms" else _check_figure)(limit, maximum, measured)
+        entries.append(verdict.entry(limit.name, LIVENESS, f"at most {_amount(maximum, limit)} for {limit.subject}"))
+    return entries
+
+
+def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
+    value = measured.figures[limit.figure]
+    if value is None:
+        return Verdict.of(0, f"the run has no value for {limit.figure}")
+    if value <= maximum:
+        return Verdict.of(1) if measured.history.of(RunEnded) else Verdict.unknown("the run did not finish")
+    witness: dict[str, Any] = {"figure": limit.figure, "value": value, "limit": maximum}
+    if (exceeded_us := _EXCEEDED_US.get(limit.figure)) is not None:
+        witness["t_us"] = exceeded_us(measured.history, maximum)
+    seen = f"{limit.figure} is {_amount(value, limit)}; the limit is {_amount(maximum, limit)}"
+    return Verdict.violated(1, seen=seen, where=f"figures.{limit.figure}", witness=witness)
+
+
+def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
+    """Checks each recovery. The figure would not do, because it is null as soon as one recovery has no end."""
+    recoveries = [entry for entry in measured.recovery if entry["recovered"] != "nothing to recover"]
+    slowest = max(recoveries, key=elapsed_us, default=None)
+    if slowest is not None and (value := elapsed_us(slowest) / 1000) > maximum:
+        took = f"{'' if slowest['recovered'] == 'yes' else 'at least '}{_amount(value, limit)}"
+        return Verdict.violated(
+            len(recoveries),
+            seen=f"the recovery from {_label(slowest)} took {took}; the limit is {_amount(maximum, limit)}",
+            where=f"fault {slowest['fault']}",
+            witness={"fault": slowest["fault"], "value": value, "limit": maximum, "t_us": slowest["effect_us"]},
+        )
+    if endless := [_label(entry) for entry in recoveries if entry["recovered"] == "no"]:
+        return Verdict.unknown(f"the end of the recovery from {', '.join(endless)} was not seen")
+    return Verdict.of(len(recoveries), "no fault caused an election")
+
+
+def _label(entry: Recovery) -> str:
+    return f"{entry['fault']} ({entry['kind']}{':' + entry['mode'] if entry['mode'] else ''})"
+
+
+def _amount(value: float, limit: Limit) -> str:
+    return f"{value:.12g} {limit.unit}"
