@@ -90,6 +90,7 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
     """
     backend = backends.backend(options.backend)
     backend.check_has(campaign.needs, where=str(campaign.file))
+    backend.check_measures(campaign)
     if campaign.program is not None:
         backend.check_runs_programs(in_image=bool(campaign.program.image), where=f"{campaign.file}: `system`")
         _check_program_options(options, source)

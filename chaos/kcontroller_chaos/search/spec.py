@@ -62,7 +62,7 @@ class RunSpec(Options):
     """Replaces the schedule that the seed would generate."""
     invariants: tuple[str, ...] | None = field(default=None, repr=False)
     """Limits the built-in and plugin invariants to these names. The campaign's `[[invariants]]` always apply."""
-    thresholds: Mapping[str, int] | None = None
+    thresholds: Mapping[str, Any] | None = None
     """Replaces the campaign's `[thresholds]`."""
     program_directory: str = ""
     """Replaces `directory` of the campaign's `[system]`."""
