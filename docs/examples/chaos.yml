@@ -84,6 +84,7 @@ jobs:
     if: always()
     runs-on: ubuntu-latest
     timeout-minutes: 15
+    concurrency: chaos-store # two jobs at once would each save a store without the other's runs
     steps:
       - uses: actions/checkout@v6 # for the wheel
       - uses: actions/setup-python@v6
@@ -94,8 +95,13 @@ jobs:
         with:
           pattern: runs-*
           path: shards
+      - uses: actions/cache@v5 # restores the newest store, and saves it under a new key when the job succeeds
+        with:
+          path: store
+          key: chaos-store-${{ github.run_id }}-${{ github.run_attempt }}
+          restore-keys: chaos-store-
       # The verdict table goes into the step summary; junit.xml, report.md and summary.json are beside report.html.
-      - run: kcontroller report shards -o report
+      - run: kcontroller report shards --store store -o report
       - uses: actions/upload-artifact@v7
         if: always()
         with:

@@ -56,6 +56,9 @@ def run_job(job, workspace, artifacts):
         elif action == "actions/download-artifact":
             for name in fnmatch.filter(artifacts, inputs["pattern"]):
                 shutil.copytree(artifacts[name], workspace / inputs["path"] / name)
+        elif action == "actions/cache":  # the first night, so there is nothing to restore
+            assert inputs["key"].startswith(inputs["restore-keys"])
+            artifacts["cache"] = workspace / inputs["path"]
         elif action != "actions/setup-python":
             command = ["bash", "-ec", step["run"].replace("${{ matrix.shard }}", "1")]
             done = subprocess.run(
@@ -75,6 +78,8 @@ def test_every_shell_step_runs_as_written(tmp_path):
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testcase").get("name") == "test_zookeeper"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
     assert sorted(case.get("classname") for case in cases) == ["explore", "smoke"]
+    assert list(artifacts["runs-1"].glob("*.runs.jsonl.gz"))
+    assert list(artifacts["cache"].rglob("*.parquet"))
     assert "held" in (tmp_path / "report/summary.md").read_text()
 
 
