@@ -9,8 +9,6 @@ from typing import Any
 
 import pytest
 
-pytest.importorskip("pyspark", reason="needs the extra [reports]")
-
 from kcontroller_chaos.history.shard_summary import SUFFIX
 from kcontroller_reports import schemas
 from kcontroller_reports.columns import verdict
@@ -23,14 +21,6 @@ from pytest_kcontroller.errors import UsageError
 from tests.tools.run_inputs import FORMAT_1, STORED, stored_run
 
 pytestmark = pytest.mark.slow
-
-
-@pytest.fixture(scope="module")
-def spark() -> Any:
-    from kcontroller_reports.spark.session import spark_session
-
-    with spark_session() as session:
-        yield session
 
 
 @pytest.fixture(scope="module")
