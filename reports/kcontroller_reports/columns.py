@@ -1,4 +1,8 @@
-"""Column expressions over run rows: the settings, verdict and duration of a run."""
+"""Expressions over run rows: the settings, verdict and duration of a run.
+
+They are SQL text, which reaches the JVM in one call. The same expression built from Columns takes hundreds of calls.
+Text from runs or users never becomes part of it.
+"""
 
 from __future__ import annotations
 
@@ -12,80 +16,74 @@ from kcontroller_reports import schemas
 VERDICTS = (Outcome.VIOLATED, Outcome.UNKNOWN, Outcome.ENVIRONMENT, Outcome.HELD)
 
 
+def _format_map(column: str) -> str:
+    """Formats a map as `offline=mine, preferred=noop`. Null if it is empty."""
+    entries = f"transform(sort_array(map_entries({column})), e -> concat_ws('=', e.key, e.value))"
+    return f"if(size({column}) > 0, array_join({entries}, ', '), NULL)"
+
+
+#: The settings that affect a run's figures and do not depend on the seed: column -> (prefix in `setup`, expression).
+SETTINGS = {
+    "backend": ("", "info.backend"),
+    "zookeeper": ("ZooKeeper ", "info.versions.zookeeper"),  # the version, or the name of the image
+    "kafka_release": ("Kafka ", "info.versions.kafka"),
+    # Null if empty, to match older runs, which lack the key.
+    "kafka_compat": (
+        "kafka_compat ",
+        "if(size(info.kafka_compat) > 0, array_join(sort_array(info.kafka_compat), ', '), NULL)",
+    ),
+    "mutant": ("mutant ", "info.mutant"),
+    "noop_fault": ("without the fault ", "info.noop_fault"),
+    "selectors": ("selectors ", _format_map("info.selectors")),
+    # A user's program has no replicas to place. Its directory is left out, because it differs between machines.
+    "assignment": ("assignment ", "if(info.system IS NULL, info.assignment, NULL)"),
+    "program": ("program ", "if(info.system IS NULL, NULL, concat_ws(' ', info.system.image, info.system.command))"),
+    "plugins": ("plugins ", _format_map("info.plugin_versions")),
+}
+_LABELLED = ", ".join(f"concat('{prefix}', {value})" for prefix, value in SETTINGS.values())
+SETUP = f"concat_ws(' · ', {_LABELLED}, concat('commit ', substring(info.commit, 1, 10)))"
+
+#: By the host's wall clock, which may have been stepped during the run.
+DURATION_US = "(unix_micros(try_cast(info.ended AS timestamp)) - unix_micros(try_cast(info.started AS timestamp)))"
+
+#: Whether verdicts.json has a fault or an invariant without a name, which cannot be counted.
+HAS_UNNAMED_ENTRY = """coalesce(
+    exists(result.faults.id, id -> id IS NULL) OR exists(result.invariants.name, name -> name IS NULL), false)"""
+
+#: The overall verdict, or unknown if verdicts.json cannot be trusted. A known violation hides no other problem.
+VERDICT = f"""CASE
+    WHEN result.overall IN ({", ".join(f"'{name}'" for name in VERDICTS)})
+        AND read_error IS NULL AND result.{schemas.DAMAGED} IS NULL AND NOT {HAS_UNNAMED_ENTRY}
+        AND greatest(info.schema, result.schema, 0) <= {SCHEMA}
+    THEN if(result.unexpected IN ('unknown', 'environment'), result.unexpected, result.overall)
+    ELSE 'unknown' END"""
+
+UNFINISHED = "(NOT (has_result AND coalesce(result.ended, true)))"
+
+_DETAILS = ", ".join(f"concat('{part}: ', nullif(result.parts.{part}.detail, ''))" for part in schemas.PARTS)
+#: The details of the verdict's parts. Empty if there are none.
+DETAIL = f"concat_ws('; ', {_DETAILS})"
+
+
+def outcome_of(verdict_sql: str) -> str:
+    """The verdict, or `unfinished` for an unknown run that was killed, interrupted or is still running."""
+    return f"if({UNFINISHED} AND {verdict_sql} = 'unknown', 'unfinished', {verdict_sql})"
+
+
+OUTCOME = outcome_of(VERDICT)
+
+
 def setup() -> Column:
-    """Describes the settings that affect a run's figures and do not depend on the seed."""
-
-    def labelled(word: str, value: Column) -> Column:
-        return F.when(value.isNotNull(), F.concat(F.lit(word), value))
-
-    return F.concat_ws(
-        " · ",
-        F.col("info.backend"),
-        labelled("ZooKeeper ", zookeeper_version()),
-        labelled("Kafka ", kafka_release()),
-        labelled("kafka_compat ", kafka_compat()),
-        labelled("mutant ", F.col("info.mutant")),
-        labelled("without the fault ", F.col("info.noop_fault")),
-        labelled("selectors ", format_map("info.selectors")),
-        labelled("assignment ", assignment()),
-        labelled("program ", program()),
-        labelled("plugins ", format_map("info.plugin_versions")),
-        labelled("commit ", F.substring("info.commit", 1, 10)),
-    )
-
-
-def assignment() -> Column:
-    """The replica assignment strategy. Null for a user's program, which has no replicas to place."""
-    return F.when(F.col("info.system").isNull(), F.col("info.assignment"))
-
-
-def program() -> Column:
-    """The image and command of a user's program. Its directory is left out, because it differs between machines."""
-    words = F.concat_ws(" ", "info.system.image", "info.system.command")
-    return F.when(F.col("info.system").isNotNull(), words)
-
-
-def zookeeper_version() -> Column:
-    """ZooKeeper's version, or the name of its image."""
-    return F.col("info.versions.zookeeper")
-
-
-def kafka_release() -> Column:
-    """The Kafka release, if the nodes are Kafka brokers."""
-    return F.col("info.versions.kafka")
-
-
-def kafka_compat() -> Column:
-    """The Kafka bugs that the nodes reproduce. Null if there are none, to match older runs, which lack the key."""
-    return F.when(F.size("info.kafka_compat") > 0, F.array_join(F.array_sort("info.kafka_compat"), ", "))
-
-
-def has_unnamed_entry() -> Column:
-    """Whether verdicts.json has a fault or an invariant without a name, which cannot be counted."""
-    faults = F.exists("result.faults", lambda entry: entry["id"].isNull())
-    invariants = F.exists("result.invariants", lambda entry: entry["name"].isNull())
-    return F.coalesce(faults, F.lit(False)) | F.coalesce(invariants, F.lit(False))
+    return F.expr(SETUP)
 
 
 def duration_us() -> Column:
-    """The duration in microseconds by the host's wall clock, which may have been stepped during the run."""
-    return F.unix_micros(F.to_timestamp("info.ended")) - F.unix_micros(F.to_timestamp("info.started"))
+    return F.expr(DURATION_US)
 
 
-def format_map(column: str) -> Column:
-    """Formats a map as `offline=mine, preferred=noop`. Null if it is empty."""
-    entries = F.array_sort(F.map_entries(column))
-    text = F.array_join(F.transform(entries, lambda entry: F.concat_ws("=", entry["key"], entry["value"])), ", ")
-    return F.when(text != "", text)
+def has_unnamed_entry() -> Column:
+    return F.expr(HAS_UNNAMED_ENTRY)
 
 
 def verdict() -> Column:
-    """The overall verdict of a run, or unknown if verdicts.json cannot be trusted."""
-    newer = F.coalesce(F.greatest("info.schema", "result.schema") > SCHEMA, F.lit(False))
-    damaged = F.col(f"result.{schemas.DAMAGED}").isNotNull()
-    known = F.col("result.overall").isin(*VERDICTS) & F.col("read_error").isNull()
-    unexpected = F.col("result.unexpected")  # a known violation must not hide another problem
-    overall = F.when(unexpected.isin(Outcome.UNKNOWN, Outcome.ENVIRONMENT), unexpected).otherwise(
-        F.col("result.overall")
-    )
-    return F.when(known & ~newer & ~damaged & ~has_unnamed_entry(), overall).otherwise(Outcome.UNKNOWN)
+    return F.expr(VERDICT)

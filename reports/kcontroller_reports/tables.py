@@ -1,31 +1,22 @@
-"""Turns run directories into tables, through chains of DataFrame transformations.
+"""Turns run rows into tables. Each table has the columns of its schema in `schemas`, and `runs` also has the figures.
 
-Each chain ends by selecting the columns and types of its schema in `schemas`. Rows are written in key order, so that
-the same input gives the same bytes.
+A run's faults, elections and invariants are arrays in its row, so no table needs a join.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from dataclasses import dataclass, fields
 
-from pyspark.sql import DataFrame, Window
-from pyspark.sql import functions as F
-from pyspark.sql.types import StructType
+from pyspark.sql import DataFrame
 
+from kcontroller_chaos.evaluation.figures import FIGURES
 from kcontroller_reports import schemas
-from kcontroller_reports.columns import (
-    assignment,
-    duration_us,
-    format_map,
-    kafka_compat,
-    kafka_release,
-    program,
-    verdict,
-    zookeeper_version,
-)
+from kcontroller_reports.columns import DETAIL, DURATION_US, SETTINGS, UNFINISHED, VERDICT
 
 PARTS = schemas.PARTS
+_KEY = schemas.RUN_KEY.fieldNames()
+#: The order of runs in every output. A store may hold different runs from one directory.
+RUN_ORDER = (*_KEY, "started")
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,99 +31,88 @@ class Tables:
 
 
 def build_tables(runs: DataFrame) -> Tables:
-    """Builds the tables from the rows of `read_runs`, after duplicates have been removed."""
-    return Tables(
-        runs=runs.transform(run_table),
-        faults=runs.transform(fault_table),
-        elections=runs.transform(election_table),
-        invariants=runs.transform(invariant_table),
-    )
+    """Builds the tables from the rows of `with_run_columns`, without duplicates."""
+    return Tables(**{name: runs.transform(table) for name, table in TABLES.items()})
 
 
 def without_duplicates(rows: DataFrame) -> DataFrame:
     """Adds `copy_of`: the directory that is used instead, if a run with the same campaign, id and start occurs twice.
 
-    An undamaged copy is preferred. A run without a readable start is never considered a copy.
+    An undamaged copy is preferred, and then one that is not packed. A run without a readable start is never a copy.
     """
-    same = Window.partitionBy("campaign", "run", "info.started").orderBy(F.col("damage").isNotNull(), "directory")
-    first = F.first("directory").over(same)
-    copy = F.col("info.started").isNotNull() & (first != F.col("directory"))
-    return rows.withColumn("copy_of", F.when(copy, first))
+    same = """OVER (
+        PARTITION BY campaign, run, info.started ORDER BY damage IS NOT NULL, location IS NULL, directory, source
+        ROWS BETWEEN UNBOUNDED PRECEDING AND CURRENT ROW)"""
+    copy_of = f"if(info.started IS NOT NULL AND row_number() {same} > 1, first(directory) {same}, NULL)"
+    return rows.selectExpr("*", f"{copy_of} AS copy_of")
 
 
-def run_table(rows: DataFrame) -> DataFrame:
-    """Returns one row per run, with its settings, its verdict and any damage to its files."""
-    part = {name: F.col(f"result.parts.{name}") for name in PARTS}
-    details = [F.when(part[name]["detail"] != "", F.concat(F.lit(f"{name}: "), part[name]["detail"])) for name in PARTS]
-    detail = F.concat_ws("; ", *details)
-    return rows.withColumns(
-        {
-            **{name: value["verdict"] for name, value in part.items()},
-            **{f"{name}_{what}": value[what] for name, value in part.items() for what in ("count", "of")},
-            "notes": F.when(F.size("result.notes") > 0, F.concat_ws("; ", "result.notes")),
-            "verdict": verdict(),
-            "unfinished": ~F.col("has_result") | ~F.coalesce("result.ended", F.lit(True)),
-            "known": F.when(F.size("result.expected") > 0, F.concat_ws("; ", "result.expected")),
-            "detail": F.when(detail != "", detail),
-            "overloaded": F.coalesce(F.size("result.overloaded"), F.lit(0)),
-            "zookeeper": zookeeper_version(),
-            **{name: F.col("info.versions")[name] for name in ("kcontroller", "python", "java")},
-            **{name: F.col("info.host")[name] for name in ("cpus", "system")},
-            "selectors": format_map("info.selectors"),
-            "campaign_file": F.col("info.campaign.file"),
-            "campaign_sha256": F.col("info.campaign.sha256"),
-            "duration_us": F.when(duration_us() >= 0, duration_us()),
-            **{
-                name: F.col(f"info.{name}")
-                for name in ("backend", "mutant", "noop_fault", "commit", "started", "ended")
-            },
-            "assignment": assignment(),
-            "kafka_release": kafka_release(),
-            "kafka_compat": kafka_compat(),
-            "program": program(),
-            "plugins": format_map("info.plugin_versions"),
-        }
-    ).transform(_as(schemas.RUNS))
+_RUN_COLUMNS = {
+    "verdict": VERDICT,
+    **{part: f"result.parts.{part}.verdict" for part in PARTS},
+    **{f"{part}_{what}": f"result.parts.{part}.`{what}`" for part in PARTS for what in ("count", "of")},
+    "notes": "if(size(result.notes) > 0, concat_ws('; ', result.notes), NULL)",
+    "unfinished": UNFINISHED,
+    "known": "if(size(result.expected) > 0, concat_ws('; ', result.expected), NULL)",
+    "detail": f"nullif({DETAIL}, '')",
+    "overloaded": "bigint(greatest(size(result.overloaded), 0))",
+    **{name: value for name, (_, value) in SETTINGS.items()},
+    **{name: f"info.versions.{name}" for name in ("kcontroller", "python", "java")},
+    **{name: f"info.host.{name}" for name in ("cpus", "system")},
+    **{f"campaign_{name}": f"info.campaign.{name}" for name in ("file", "sha256")},
+    **{name: f"info.{name}" for name in ("commit", "started", "ended")},
+    "duration_us": f"if({DURATION_US} >= 0, {DURATION_US}, NULL)",
+    **{figure.name: f"result.figures.{figure.name}" for figure in FIGURES},
+}
+
+
+def with_run_columns(rows: DataFrame) -> DataFrame:
+    """Adds the columns of the table `runs` to run rows, so that they are computed once for all queries."""
+    return rows.selectExpr("*", *(f"{value} AS {name}" for name, value in _RUN_COLUMNS.items()))
+
+
+def run_table(runs: DataFrame) -> DataFrame:
+    """Returns one row per run, with its settings, its verdict, any damage to its files, and its figures."""
+    return runs.selectExpr(*schemas.RUNS.fieldNames(), *(figure.name for figure in FIGURES))
 
 
 def fault_table(rows: DataFrame) -> DataFrame:
     """Returns one row per fault of a run, with its recovery times."""
-    keys = schemas.RUN_KEY.fieldNames()
-    faults = (
-        rows.select(*keys, F.explode("result.faults").alias("of"))
-        .where(F.col("of.id").isNotNull())
-        .select(*keys, F.col("of.id").alias("fault"), *[f"of.{name}" for name in schemas.FAULT_FIELDS])
-    )
-    recovery = rows.select(*keys, F.explode("result.recovery").alias("of")).select(
-        "directory",
-        "of.fault",
-        F.col("of.start_us").alias("observed_us"),
-        *[f"of.{n}" for n in schemas.RECOVERY_FIELDS],
-    )
     # A fault on two nodes has two rows with one id. A recovery belongs to the row whose effect started it.
-    join_keys = ["directory", "fault", "observed_us"]
-    return faults.join(recovery.dropDuplicates(join_keys), join_keys, "left").transform(_as(schemas.FAULTS))
+    starts = "transform(result.recovery, r -> concat_ws(' ', r.start_us, r.fault))"
+    position = "array_position(starts, concat(f.observed_us, ' ', f.id))"
+    return (
+        rows.selectExpr(*_KEY, "result.faults", "result.recovery", f"{starts} AS starts")
+        .selectExpr(*_KEY, "recovery", "starts", "explode(sort_array(faults)) AS f")
+        .where("f.id IS NOT NULL")
+        .selectExpr(*_KEY, "f", f"get(recovery, int({position}) - 1) AS r")
+        .selectExpr(
+            *_KEY,
+            "f.id AS fault",
+            *(f"f.{name}" for name in schemas.FAULT_FIELDS),
+            *(f"r.{name}" for name in schemas.RECOVERY_FIELDS),
+        )
+    )
 
 
 def election_table(rows: DataFrame) -> DataFrame:
-    return rows.select("*", F.explode("result.elections").alias("of")).select(
-        *schemas.RUN_KEY.fieldNames(), "of.*"
-    ).transform(_as(schemas.ELECTIONS))  # fmt: skip
+    return rows.selectExpr(*_KEY, "inline(sort_array(result.elections))")
 
 
 def invariant_table(rows: DataFrame) -> DataFrame:
     return (
-        rows.select(*schemas.RUN_KEY.fieldNames(), F.explode("result.invariants").alias("of"))
-        .where(F.col("of.name").isNotNull())
-        .select(*schemas.RUN_KEY.fieldNames(), F.col("of.name").alias("invariant"), "of.*")
-        .transform(_as(schemas.INVARIANTS))
+        rows.selectExpr(*_KEY, "inline(sort_array(result.invariants))")
+        .where("name IS NOT NULL")
+        .withColumnRenamed("name", "invariant")
     )
 
 
-def _as(schema: StructType) -> Callable[[DataFrame], DataFrame]:
-    """Selects exactly the schema's columns, in its order and with its types."""
+TABLES = {"runs": run_table, "faults": fault_table, "elections": election_table, "invariants": invariant_table}
 
-    def select(rows: DataFrame) -> DataFrame:
-        return rows.select(*[F.col(field.name).cast(field.dataType).alias(field.name) for field in schema.fields])
 
-    return select
+def sorted_table(runs: DataFrame, name: str) -> DataFrame:
+    """Returns a table as one partition in key order, so that the same input gives the same file.
+
+    Each table keeps the order of the runs and sorts a run's own entries, which is much cheaper than sorting its rows.
+    """
+    return runs.coalesce(1).sortWithinPartitions(*RUN_ORDER).transform(TABLES[name])

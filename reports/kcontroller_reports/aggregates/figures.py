@@ -2,120 +2,92 @@
 
 from __future__ import annotations
 
-from pyspark.sql import Column, DataFrame
+from pyspark.sql import DataFrame, GroupedData
 from pyspark.sql import functions as F
 
-from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.recovery import SKIPPED
 from pytest_kcontroller.model.text import NUMBER
 
 #: The minimum number of values for each percentile. With fewer, only the maximum is shown.
 NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99 = 3, 20, 100
-_PERCENTILES = (("p50", 0.5), ("p95", 0.95), ("p99", 0.99))
+#: The most recovery times that are collected per row. They include the minimum, the quartiles and the maximum.
+QUANTILES = 301
+
+_FAULT_NAME = "concat_ws(':', kind, mode)"  # as in `session_expiry:natural`
+_FAILED = f"(why != '' OR startswith(status, 'not-')) AND NOT status <=> '{SKIPPED}'"
 
 
-def fault_name() -> Column:
-    """The kind and mode, as in `session_expiry:natural`."""
-    return F.concat_ws(":", "kind", "mode")
+def without_numbers(text: str) -> str:
+    """Masks numbers in an SQL expression as the CLI does, so that a failure has the same text for every seed."""
+    return f"regexp_replace({text}, r'{NUMBER}', '#')"
 
 
-def without_numbers(text: Column) -> Column:
-    """Masks numbers as the CLI does, so that the same failure has the same text for every seed."""
-    return F.regexp_replace(text, NUMBER, "#")
-
-
-def recovery_rows(faults: DataFrame) -> DataFrame:
-    """Returns one row per setup, fault kind and mode. A recovery without an end counts as infinitely long."""
-    ended = F.col("recovery_us").isNotNull()
-    recorded = F.coalesce("recovered", F.when(ended, F.lit("yes")).otherwise("no"))
-    recovered = F.when(F.col("start_us").isNotNull(), recorded)
-    duration = F.when(ended & (recovered == "yes"), F.col("recovery_us").cast("double")).when(
-        recovered != "nothing to recover", F.lit(float("inf"))
-    )
-    return (
-        faults.withColumns({"fault": fault_name(), "recovered": recovered, "took": duration})
-        .groupBy("setup", "fault")
-        .agg(
-            F.count("took").alias("n"),
-            F.count_if(F.col("took") == float("inf")).alias("not_ended"),
-            F.count_if(F.col("recovered") == "nothing to recover").alias("idle"),
-            # Nearest rank: with few values, interpolation would report a time that was never observed.
-            *[
-                F.expr(f"percentile_disc({part}) WITHIN GROUP (ORDER BY took)").alias(name)
-                for name, part in _PERCENTILES
-            ],
-            F.max("took").alias("max_us"),
-            F.sort_array(F.collect_list("took")).alias("times"),
-        )
-        .where((F.col("n") > 0) | (F.col("idle") > 0))
-        .select(
-            "setup",
-            "fault",
-            "n",
-            "not_ended",
-            "idle",
-            F.when(F.col("n") >= NEEDED_FOR_P50, F.col("p50")).alias("p50_us"),
-            F.when(F.col("n") >= NEEDED_FOR_P95, F.col("p95")).alias("p95_us"),
-            F.when(F.col("n") >= NEEDED_FOR_P99, F.col("p99")).alias("p99_us"),
-            "max_us",
-            "times",
-        )
-    )
+def aggregate(groups: GroupedData, **columns: str) -> DataFrame:
+    """Like `agg`, with SQL expressions."""
+    return groups.agg(*(F.expr(f"{value} AS {name}") for name, value in columns.items()))
 
 
 def fault_kind_rows(faults: DataFrame) -> DataFrame:
-    """Returns one row per setup, fault kind and mode, with the count and the delays of each step."""
-    apply, observe = F.col("applied_us") - F.col("asked_us"), F.col("observed_us") - F.col("applied_us")
-    delays = [("apply", apply), ("observe", observe)]
-    return (
-        faults.withColumns({"fault": fault_name(), **{f"{name}_us": delay for name, delay in delays}})
-        .groupBy("setup", "fault")
-        .agg(
-            F.count("*").alias("asked"),
-            F.count_if(F.col("status") == SKIPPED).alias("skipped"),
-            *[F.count(f"{step}_us").alias(step) for step in ("applied", "observed", "healed")],
-            *[
-                F.expr(f"{percentile} WITHIN GROUP (ORDER BY {name}_us)").cast("bigint").alias(f"{name}_{column}_us")
-                for name, _ in delays
-                for column, percentile in (("p50", "percentile_disc(0.5)"), ("max", "percentile_disc(1.0)"))
-            ],
-        )
+    """Returns one row per setup, fault kind and mode, with the count and the delays of each step, and the recoveries.
+
+    A recovery without an end counts as infinitely long.
+    """
+    recovered = "if(start_us IS NULL, NULL, coalesce(recovered, if(recovery_us IS NULL, 'no', 'yes')))"
+    took = """CASE WHEN recovered = 'yes' AND recovery_us IS NOT NULL THEN double(recovery_us)
+        WHEN recovered != 'nothing to recover' THEN double('inf') END"""
+    delays = {"apply": "applied_us - asked_us", "observe": "observed_us - applied_us"}
+    median = "bigint(percentile_disc(0.5) WITHIN GROUP (ORDER BY {}))"
+    kinds = aggregate(
+        faults.withColumns({"fault": F.expr(_FAULT_NAME), "recovered": F.expr(recovered)}).groupBy("setup", "fault"),
+        asked="count(*)",
+        skipped=f"count_if(status = '{SKIPPED}')",
+        failed=f"count_if({_FAILED})",
+        **{step: f"count({step}_us)" for step in ("applied", "observed", "healed")},
+        **{f"{name}_p50_us": median.format(delay) for name, delay in delays.items()},
+        **{f"{name}_max_us": f"max({delay})" for name, delay in delays.items()},
+        n=f"count({took})",
+        not_ended=f"count_if({took} = double('inf'))",
+        idle="count_if(recovered = 'nothing to recover')",
+        all_times=f"sort_array(collect_list({took}))",
     )
+    needed = {50: NEEDED_FOR_P50, 95: NEEDED_FOR_P95, 99: NEEDED_FOR_P99}
+    quantiles = f"transform(sequence(0, {QUANTILES - 1}), i -> {_nearest_rank('i', QUANTILES - 1)})"
+    return kinds.selectExpr(
+        "* EXCEPT (all_times)",
+        *(f"if(n >= {n}, {_nearest_rank(str(p), 100)}, NULL) AS p{p}_us" for p, n in needed.items()),
+        "array_max(all_times) AS max_us",
+        f"if(n <= {QUANTILES}, all_times, {quantiles}) AS times",
+    )
+
+
+def _nearest_rank(part: str, whole: int) -> str:
+    """The quantile `part / whole`. With few values, interpolation would report a time that was never observed."""
+    return f"get(all_times, int(greatest((n * {part} + {whole - 1}) DIV {whole}, 1)) - 1)"
 
 
 def fault_failure_rows(faults: DataFrame) -> DataFrame:
     """Returns one row per setup, fault and failure reason, worded as in its first run. Skipped faults are not failures."""
-    why = F.when(F.col("why") != "", F.col("why"))
-    reason = F.coalesce(why, F.col("status"))
-    failed = why.isNotNull() | F.coalesce(F.col("status").startswith("not-"), F.lit(False))
-    return (
-        faults.where(failed & (F.coalesce("status", F.lit("")) != SKIPPED))
-        .groupBy("setup", fault_name().alias("fault"), without_numbers(reason).alias("alike"))
-        .agg(F.count("*").alias("n"), F.min(F.struct("directory", reason.alias("why"))).alias("first"))
-        .select("setup", "fault", "first.why", "n", "first.directory")
-    )
+    return aggregate(
+        faults.where(_FAILED)
+        .selectExpr("setup", "directory", f"{_FAULT_NAME} AS fault", "if(why != '', why, status) AS why")
+        .groupBy("setup", "fault", F.expr(without_numbers("why"))),
+        n="count(*)",
+        example="min(struct(directory, why))",
+    ).selectExpr("setup", "fault", "example.why", "n", "example.directory")
 
 
 def invariant_rows(invariants: DataFrame) -> DataFrame:
     """Returns one row per setup and invariant, with the number of runs per verdict and the total number of checks."""
-    never = F.coalesce("checks", F.lit(1)) == 0
-    verdict = F.when(never & (F.col("verdict") == Outcome.HELD), Outcome.NEVER_EXERCISED).otherwise(F.col("verdict"))
-    names = (("held", "held"), ("violated", "violated"), ("unknown", "unknown"), ("never", "never exercised"))
-    return (
-        invariants.withColumn("verdict", verdict)
-        .groupBy("setup", "invariant")
-        .agg(
-            F.min("kind").alias("kind"),
-            F.count("*").alias("runs"),
-            *[F.count_if(F.col("verdict") == name).alias(column) for column, name in names],
-            F.coalesce(F.sum("checks"), F.lit(0)).alias("checks"),
-            *[
-                F.min(F.when(F.col("verdict") == name, F.col("directory"))).alias(f"in_{name}")
-                for name in ("violated", "unknown")
-            ],
-        )
-        .select(
-            "setup", "invariant", "kind", "runs", *(column for column, _ in names), "checks",
-            F.coalesce("in_violated", "in_unknown").alias("example"),
-        )
-    )  # fmt: skip
+    unchecked = "verdict = 'held' AND checks <=> 0"
+    return aggregate(
+        invariants.groupBy("setup", "invariant"),
+        kind="min(kind)",
+        runs="count(*)",
+        held=f"count_if(verdict = 'held' AND NOT ({unchecked}))",
+        violated="count_if(verdict = 'violated')",
+        unknown="count_if(verdict = 'unknown')",
+        never=f"count_if(verdict = 'never exercised' OR {unchecked})",
+        checks="coalesce(sum(checks), 0)",
+        example="""coalesce(
+            min(if(verdict = 'violated', directory, NULL)), min(if(verdict = 'unknown', directory, NULL)))""",
+    )

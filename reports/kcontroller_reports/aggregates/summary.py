@@ -1,4 +1,4 @@
-"""The content of a report as one value, which Spark computes once for all output formats.
+"""The content of a report as one value for all output formats. Its size does not grow with the number of runs.
 
 Times are microseconds. A recovery without an end is infinite, so that it counts as the maximum instead of being
 dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each row names its own.
@@ -6,28 +6,23 @@ dropped. No figure combines setups (backend, mutant, plugins, commit, ...): each
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass, fields
-
-from pyspark.sql import DataFrame, Row
-from pyspark.sql import functions as F
+from dataclasses import dataclass, field
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.recovery import SKIPPED
-from kcontroller_reports.aggregates.failures import Failure, failures
-from kcontroller_reports.aggregates.figures import (
-    fault_failure_rows,
-    fault_kind_rows,
-    fault_name,
-    invariant_rows,
-    recovery_rows,
-)
-from kcontroller_reports.tables import PARTS, Tables
+from kcontroller_reports.aggregates.coverage import Coverage
+from kcontroller_reports.aggregates.failures import Failure
+from kcontroller_reports.aggregates.history import History
 
 #: The number of failures that are shown in full. The tables have all of them.
 SHOWN_FAILURES = 10
+#: Limits that keep the page readable and small enough for a phone. summary.json has every run and remark.
+SHOWN_RUNS, SHOWN_NOTES, SHOWN_REMARKS = 500, 8, 50
+#: More plots would make the page slow to open.
+SHOWN_FAILING_RUNS, SHOWN_HELD_RUNS = 10, 5
 #: The verdicts, plus `unfinished` for an unknown run that was killed, interrupted or is still running.
 OUTCOMES = ("violated", "unknown", "environment", "unfinished", "held")
+FAILING = OUTCOMES[:3]
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,6 +60,7 @@ class Run:
     started: str | None
     ended: str | None
     duration_us: int | None
+    location: str | None = None  # the directory's absolute path or URL; None for a packed run
 
     @property
     def outcome(self) -> str:
@@ -78,20 +74,31 @@ class Setup:
     name: str
     label: str
     altered: bool  # has a mutant or a disabled fault, so failures are intended
-    runs: tuple[Run, ...]
+    outcomes: dict[str, int]  # the number of runs
+    counts: dict[str, int]  # the sums of `Run.coverage`
+    commit: str | None
+    last_started: str | None
+
+    @property
+    def total(self) -> int:
+        return sum(self.outcomes.values())
 
     def count(self, outcome: str) -> int:
-        return sum(run.outcome == outcome for run in self.runs)
+        return self.outcomes.get(outcome, 0)
+
+    @property
+    def without_commit(self) -> str:
+        """The name that this setup shares with the same settings at other commits."""
+        return self.name.removesuffix(f"commit {self.commit[:10]}").removesuffix(" · ") if self.commit else self.name
 
     @property
     def coverage(self) -> tuple[str, ...]:
         """Phrases such as `8 of 10 faults applied`, summed over the runs that record counts."""
-        result = []
-        for part, words in _COVERAGE_LABELS.items():
-            count, of = (sum(run.coverage.get(f"{part}_{what}") or 0 for run in self.runs) for what in ("count", "of"))
-            if of:
-                result.append(f"{count:,} of {of:,} {words}")
-        return tuple(result)
+        return tuple(
+            f"{self.counts.get(f'{part}_count', 0):,} of {of:,} {words}"
+            for part, words in _COVERAGE_LABELS.items()
+            if (of := self.counts.get(f"{part}_of"))
+        )
 
 
 _COVERAGE_LABELS = {
@@ -172,7 +179,7 @@ class Recovery:
     p95_us: float | None
     p99_us: float | None
     max_us: float | None
-    times: tuple[float, ...]
+    times: tuple[float, ...]  # sorted: every value, or QUANTILES evenly spaced ones if there are more
 
 
 @dataclass(frozen=True, slots=True)
@@ -190,29 +197,65 @@ class Invariant:
 
 
 @dataclass(frozen=True, slots=True)
+class Seeds:
+    """The distinct seeds of a report."""
+
+    count: int = 0
+    lowest: int | None = None
+    highest: int | None = None
+    first: tuple[int, ...] = ()  # the six lowest
+
+
+@dataclass(frozen=True, slots=True)
+class StoreCounts:
+    added: int  # the runs that this report added to the store
+    stored: int  # the runs in the store
+
+
+@dataclass(frozen=True, slots=True)
 class Summary:
     """The content of a report. Every list has a stable order, worst first."""
 
-    runs: tuple[Run, ...]
-    failures: tuple[Failure, ...]
-    recovery: tuple[Recovery, ...]
-    invariants: tuple[Invariant, ...]
-    fault_kinds: tuple[FaultKind, ...]
-    fault_failures: tuple[FaultFailure, ...]
-    failure_faults: dict[str, tuple[Fault, ...]]  # of the first SHOWN_FAILURES examples, by directory
-    remarks: tuple[str, ...] = ()  # problems with input files and directories
+    setups: tuple[Setup, ...]  # unmodified code before mutants, then the newest commit first
+    facts: dict[str, dict[str, int]]  # for each of FACTS, the number of runs with each value
+    seeds: Seeds
+    started: tuple[str, ...]  # the earliest and the latest start, if any run has one
+    duration_us: int
+    known: int  # the number of runs whose violations are all known failures
+    overloaded: int  # the number of runs in which a session expired without a fault
+    noted_count: int  # the number of runs with notes
+    runs: tuple[Run, ...] = ()  # only the worst SHOWN_RUNS
+    plotted: tuple[Run, ...] = ()  # the failures' examples, other failed runs, then one passing run per campaign
+    noted: tuple[Run, ...] = ()  # the first SHOWN_NOTES runs with notes
+    failures: tuple[Failure, ...] = ()
+    recovery: tuple[Recovery, ...] = ()
+    invariants: tuple[Invariant, ...] = ()
+    fault_kinds: tuple[FaultKind, ...] = ()
+    fault_failures: tuple[FaultFailure, ...] = ()
+    failure_faults: dict[str, tuple[Fault, ...]] = field(default_factory=dict)  # of the first examples, by directory
+    remarks: tuple[str, ...] = ()  # problems with the input and with plugins; at most SHOWN_REMARKS are about runs
+    remark_count: int = 0
+    history: History = field(default_factory=History)
+    coverage: Coverage = field(default_factory=Coverage)
+    store: StoreCounts | None = None
 
     def count(self, outcome: str) -> int:
-        return sum(run.outcome == outcome for run in self.runs)
+        return sum(setup.count(outcome) for setup in self.setups)
 
     @property
-    def known(self) -> int:
-        """The number of runs whose violations are all known failures."""
-        return sum(run.known is not None for run in self.runs)
+    def total(self) -> int:
+        return sum(setup.total for setup in self.setups)
 
     @property
-    def setups(self) -> tuple[Setup, ...]:
-        return setups(self.runs)
+    def failing(self) -> int:
+        return sum(map(self.count, FAILING))
+
+    @property
+    def verdicts(self) -> dict[str, int]:
+        """The number of runs with each verdict that occurred, worst first. An unfinished run is unknown."""
+        counts = {outcome: self.count(outcome) for outcome in OUTCOMES}
+        counts[Outcome.UNKNOWN] += counts.pop("unfinished")
+        return {verdict: count for verdict, count in counts.items() if count}
 
 
 DIFFERENCES = {
@@ -229,103 +272,5 @@ DIFFERENCES = {
     "commit": "commit",
 }
 """The settings by which runs are grouped, and their display names."""
-_LABEL_PREFIXES = {
-    "backend": "",
-    "zookeeper": "ZooKeeper ",
-    "kafka_release": "Kafka ",
-    "noop_fault": "without the fault ",
-}
-
-
-def setups(runs: Sequence[Run]) -> tuple[Setup, ...]:
-    """Groups runs by their settings, unmodified code before mutants. The label is empty if there is only one group."""
-    groups: dict[str, list[Run]] = {}
-    for run in runs:
-        groups.setdefault(run.setup, []).append(run)
-    samples = [group[0] for group in groups.values()]
-    differ = [name for name in DIFFERENCES if len({getattr(run, name) for run in samples}) > 1]
-    if len({(run.backend, run.zookeeper) for run in samples}) == len({run.backend for run in samples}):
-        differ = [name for name in differ if name != "zookeeper"]  # the backend implies the ZooKeeper version
-    if len({run.commit for run in samples if run.commit}) < 2 and len(
-        {_label(run, differ[:-1]) for run in samples}
-    ) == len(samples):
-        differ = [name for name in differ if name != "commit"]  # a single known commit distinguishes nothing
-    result = [
-        Setup(name, _label(group[0], differ), bool(group[0].mutant or group[0].noop_fault), tuple(group))
-        for name, group in groups.items()
-    ]
-    return tuple(sorted(result, key=lambda one: (one.altered, one.name)))
-
-
-def _label(run: Run, differ: Sequence[str]) -> str:
-    if not differ:
-        return ""
-    values = {name: getattr(run, name) for name in ("backend", *(name for name in differ if name != "backend"))}
-    words = [
-        f"{_LABEL_PREFIXES.get(name, name + ' ')}{value[:10] if name == 'commit' else value}"
-        for name, value in values.items()
-        if value
-    ]
-    return " · ".join(words) or "unknown setup"
-
-
-def summarize(tables: Tables, remarks: Sequence[str] = ()) -> Summary:
-    """Runs the aggregations. Those for failures run only if needed, because each Spark query takes a second."""
-    runs = tuple(_run(row) for row in _collect(tables.runs.transform(run_rows), "campaign", "seed", "run", "directory"))
-    result = failures(tables) if any(run.outcome not in (Outcome.HELD, "unfinished") for run in runs) else ()
-    return Summary(
-        runs=runs,
-        failures=result,
-        recovery=tuple(_recovery(row) for row in _collect(tables.faults.transform(recovery_rows), "setup", "fault")),
-        invariants=tuple(sorted(
-            (Invariant(**row.asDict()) for row in tables.invariants.transform(invariant_rows).collect()),
-            key=lambda row: (row.setup, -row.violated, -row.unknown, -row.never, row.invariant),
-        )),
-        fault_kinds=tuple(sorted(
-            (FaultKind(**row.asDict()) for row in tables.faults.transform(fault_kind_rows).collect()),
-            key=lambda row: (row.setup, -row.failed, row.fault),
-        )),
-        fault_failures=tuple(sorted(
-            (FaultFailure(**row.asDict()) for row in tables.faults.transform(fault_failure_rows).collect()),
-            key=lambda row: (row.setup, -row.n, row.fault, row.why),
-        )),
-        failure_faults=_failure_faults(tables.faults, [failure.directory for failure in result[:SHOWN_FAILURES]]),
-        remarks=tuple(remarks),
-    )  # fmt: skip
-
-
-def run_rows(runs: DataFrame) -> DataFrame:
-    derived = {
-        "parts": F.struct(*PARTS),
-        "coverage": F.struct(*[f"{part}_{suffix}" for part in PARTS for suffix in ("count", "of")]),
-        "reason": F.coalesce("damage", "detail"),
-        "overloaded": F.coalesce("overloaded", F.lit(0)),
-    }
-    return runs.withColumns(derived).select(*(field.name for field in fields(Run)))
-
-
-def _failure_faults(faults: DataFrame, directories: list[str]) -> dict[str, tuple[Fault, ...]]:
-    if not directories:
-        return {}
-    selected = (
-        faults.where(F.col("directory").isin(directories))
-        .withColumn("name", fault_name())
-        .select(*(field.name for field in fields(Fault)))
-    )
-    result = sorted(
-        (Fault(**row.asDict()) for row in selected.collect()), key=lambda fault: (fault.asked_us or 0, fault.fault)
-    )
-    return {directory: tuple(f for f in result if f.directory == directory) for directory in directories}
-
-
-def _collect(rows: DataFrame, *keys: str) -> list[Row]:
-    """Collects rows sorted by `keys`, nulls first. So few rows are not worth a distributed sort."""
-    return sorted(rows.collect(), key=lambda row: [(row[key] is not None, row[key]) for key in keys])
-
-
-def _run(row: Row) -> Run:
-    return Run(**{**row.asDict(), "parts": row["parts"].asDict(), "coverage": row["coverage"].asDict()})
-
-
-def _recovery(row: Row) -> Recovery:
-    return Recovery(**{**row.asDict(), "times": tuple(row["times"])})
+FACTS = (*DIFFERENCES, "campaign", "kcontroller", "python", "java", "system", "cpus")
+"""The fields of a run whose values a report counts."""

@@ -5,14 +5,17 @@ The file is valid against junit-10.xsd, the schema that pytest and Jenkins's xUn
 
 from __future__ import annotations
 
+import shutil
 from collections import Counter
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby
 from pathlib import PurePath
+from tempfile import SpooledTemporaryFile
+from typing import IO
 from xml.etree import ElementTree
 
 from kcontroller_chaos.checking import Outcome
-from kcontroller_reports.aggregates.summary import Run, Summary
+from kcontroller_reports.aggregates.summary import Run, Setup
 from kcontroller_reports.output.overview import replay_command
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
@@ -20,56 +23,83 @@ from pytest_kcontroller.model.text import printable
 #: The child element of a test case, by verdict. A run that held has none, and a known failure is skipped, like an xfail.
 _ELEMENTS: dict[str, str] = {Outcome.VIOLATED: "failure", Outcome.ENVIRONMENT: "error", Outcome.UNKNOWN: "error"}
 _ATTRIBUTES = {"failure": "failures", "error": "errors", "skipped": "skipped"}
+_IN_MEMORY_BYTES = 1024 * 1024
 
 
-def junit_xml(summary: Summary) -> bytes:
-    """Returns the file, with one suite per campaign. Control characters are escaped, because XML cannot hold them."""
-    labels = {setup.name: setup.label for setup in summary.setups}
-    root = ElementTree.Element("testsuites", {"name": "kcontroller", **_totals(summary.runs)})
-    del root.attrib["skipped"]  # the schema allows it on suites only
-    for campaign, runs in groupby(summary.runs, key=lambda run: run.campaign):
-        group = list(runs)
-        suite = ElementTree.SubElement(root, "testsuite", {"name": printable(campaign), **_totals(group)})
-        for run, name in zip(group, _names(group, labels), strict=True):
-            _case(suite, run, name)
-    ElementTree.indent(root)
-    return bytes(ElementTree.tostring(root, encoding="utf-8", xml_declaration=True)) + b"\n"
+def write_junit(file: IO[bytes], setups: Sequence[Setup], runs: Iterable[Run]) -> None:
+    """Writes one suite per campaign, in one pass over `runs`, which are ordered by campaign and seed.
+
+    An element's totals precede its children, so the children wait in a temporary file. Control characters are escaped,
+    because XML cannot hold them.
+    """
+    labels = {setup.name: setup.label for setup in setups}
+    totals = Counter[str]()
+    with SpooledTemporaryFile(_IN_MEMORY_BYTES) as suites:
+        for campaign, group in groupby(runs, key=lambda run: run.campaign):
+            totals += _write_suite(suites, campaign, _named(group, labels))
+        attributes = _attributes("kcontroller", totals)
+        del attributes["skipped"]  # the schema allows it on suites only
+        file.write(b"<?xml version='1.0' encoding='utf-8'?>\n")
+        _write_element(file, "", "testsuites", attributes, suites)
 
 
-def _names(runs: Sequence[Run], labels: Mapping[str, str]) -> list[str]:
-    """Returns unique test case names, because CI servers keep only one case of each name.
+def _write_suite(file: IO[bytes], campaign: str, runs: Iterable[tuple[Run, str]]) -> Counter[str]:
+    totals = Counter[str]()
+    with SpooledTemporaryFile(_IN_MEMORY_BYTES) as cases:
+        for run, name in runs:
+            totals.update({"tests": 1, "us": run.duration_us or 0, _element(run) or "passed": 1})
+            cases.write(_case(run, name))
+        _write_element(file, "  ", "testsuite", _attributes(printable(campaign), totals), cases)
+    return totals
+
+
+def _write_element(file: IO[bytes], indent: str, tag: str, attributes: dict[str, str], children: IO[bytes]) -> None:
+    start = ElementTree.tostring(ElementTree.Element(tag, attributes), encoding="unicode").removesuffix(" />")
+    file.write(f"{indent}{start}>\n".encode(errors="xmlcharrefreplace"))
+    children.seek(0)
+    shutil.copyfileobj(children, file)
+    file.write(f"{indent}</{tag}>\n".encode())
+
+
+def _named(runs: Iterable[Run], labels: Mapping[str, str]) -> Iterator[tuple[Run, str]]:
+    """Gives a campaign's runs unique names, because CI servers keep only one case of each name.
 
     A seed that ran more than once gets its setup added, and then its run id and directory if that is not enough.
     """
-    names = [run.run if run.seed is None else f"seed-{run.seed}" for run in runs]
     suffixes: tuple[Callable[[Run], str], ...] = (
         lambda run: labels[run.setup],
         lambda run: run.run,
         lambda run: run.directory,
     )
-    for suffix_of in suffixes:
-        counts = Counter(names)
-        pairs = [(name, suffix_of(run)) for name, run in zip(names, runs, strict=True)]
-        names = [f"{name} ({suffix})" if counts[name] > 1 and suffix else name for name, suffix in pairs]
-    return names
+    seedless = set[str]()  # damaged runs come first, and their ids may look like the names of seeds
+    for name, same in groupby(runs, key=lambda run: run.run if run.seed is None else f"seed-{run.seed}"):
+        group = list(same)
+        names = [name] * len(group)
+        for suffix_of in suffixes:
+            counts = Counter(names)
+            pairs = zip(names, map(suffix_of, group), strict=True)
+            names = [f"{one} ({more})" if (counts[one] > 1 or one in seedless) and more else one for one, more in pairs]
+        if group[0].seed is None and name.startswith("seed-"):
+            seedless.update(names)
+        yield from zip(group, names, strict=True)
 
 
-def _totals(runs: Sequence[Run]) -> dict[str, str]:
-    counts = {name: sum(_element(run) == element for run in runs) for element, name in _ATTRIBUTES.items()}
-    return {"tests": str(len(runs)), **{name: str(count) for name, count in counts.items()}, "time": _seconds(runs)}
+def _attributes(name: str, totals: Counter[str]) -> dict[str, str]:
+    counts = {attribute: str(totals[element]) for element, attribute in _ATTRIBUTES.items()}
+    return {"name": name, "tests": str(totals["tests"]), **counts, "time": _seconds(totals["us"])}
 
 
 def _element(run: Run) -> str | None:
     return "skipped" if run.known else _ELEMENTS.get(run.verdict)
 
 
-def _seconds(runs: Sequence[Run]) -> str:
-    return f"{sum(run.duration_us or 0 for run in runs) / 1e6:.3f}"
+def _seconds(us: int) -> str:
+    return f"{us / 1e6:.3f}"
 
 
-def _case(suite: ElementTree.Element, run: Run, name: str) -> None:
-    campaign, duration = printable(run.campaign), _seconds([run])
-    case = ElementTree.SubElement(suite, "testcase", classname=campaign, name=printable(name), time=duration)
+def _case(run: Run, name: str) -> bytes:
+    campaign, duration = printable(run.campaign), _seconds(run.duration_us or 0)
+    case = ElementTree.Element("testcase", classname=campaign, name=printable(name), time=duration)
     if (element := _element(run)) is not None:
         reason = printable(f"known: {run.known}" if run.known else run.reason or "no reason was recorded")
         outcome = ElementTree.SubElement(case, element, message=reason)
@@ -84,3 +114,5 @@ def _case(suite: ElementTree.Element, run: Run, name: str) -> None:
     }
     output = ElementTree.SubElement(case, "system-out")  # the schema allows no properties in a test case
     output.text = "".join(f"{key}={printable(value)}\n" for key, value in facts.items())
+    ElementTree.indent(case, level=2)
+    return f"    {ElementTree.tostring(case, encoding='unicode')}\n".encode(errors="xmlcharrefreplace")

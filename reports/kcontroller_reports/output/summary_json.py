@@ -4,31 +4,61 @@ from __future__ import annotations
 
 import json
 import math
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from dataclasses import asdict
-from typing import Any
+from typing import IO, Any
 
 from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Run, Summary
-from kcontroller_reports.columns import VERDICTS
-from kcontroller_reports.output.overview import Overview
+from kcontroller_reports.output.overview import replay_command
 
 SCHEMA_VERSION = 1
+_ENCODER = json.JSONEncoder(indent=1, ensure_ascii=True, allow_nan=False)
 
 
-def summary_json(summary: Summary, overview: Overview) -> str:
-    """Returns the file. Text from runs is not escaped; consumers must escape it for display."""
-    value = {
+@contextmanager
+def summary_writer(file: IO[str], summary: Summary, remarks: Iterable[str]) -> Iterator[Callable[[Run], None]]:
+    """Writes the file, and yields a function that adds a run to its `results`.
+
+    Text from runs is not escaped; consumers must escape it for display.
+    """
+    file.write(_ENCODER.encode(_aggregates(summary)).removesuffix("\n}"))
+    with _array(file, "remarks") as add_remark:
+        for remark in remarks:
+            add_remark(remark)
+    with _array(file, "results") as add_result:
+        yield lambda run: add_result(_run(run))
+    file.write("\n}\n")
+
+
+@contextmanager
+def _array(file: IO[str], key: str) -> Iterator[Callable[[object], None]]:
+    """Appends a key to the open top-level object, and yields a function that adds an item to the key's array."""
+    separator = ""
+
+    def add(item: object) -> None:
+        nonlocal separator
+        file.write(separator + f"\n{_ENCODER.encode(item)}".replace("\n", "\n  "))
+        separator = ","
+
+    file.write(f',\n "{key}": [')
+    yield add
+    file.write("\n ]" if separator else "]")
+
+
+def _aggregates(summary: Summary) -> dict[str, Any]:
+    return {
         "schema": SCHEMA_VERSION,
-        "verdict": _verdict(summary),
+        "verdict": next(iter(summary.verdicts)),
         "runs": {
-            "total": len(summary.runs),
+            "total": summary.total,
             "known": summary.known,
             **{outcome: summary.count(outcome) for outcome in OUTCOMES},
         },
         "setups": [
-            {"name": one.name, "total": len(one.runs), **{outcome: one.count(outcome) for outcome in OUTCOMES}}
+            {"name": one.name, "total": one.total, **{outcome: one.count(outcome) for outcome in OUTCOMES}}
             for one in summary.setups
         ],
-        "remarks": list(summary.remarks),
         "failures": [
             {
                 "setup": failure.setup,
@@ -42,16 +72,17 @@ def summary_json(summary: Summary, overview: Overview) -> str:
                 "began_us": failure.began_us,
                 "faults": list(failure.faults),
                 "consequences": [asdict(one) for one in failure.consequences],
-                "replay": lines.command,
+                "replay": replay_command(failure.directory, failure.seed),
+                "cause_key": failure.cause_key,
             }
-            for failure, lines in zip(summary.failures, overview.failures, strict=True)
+            for failure in summary.failures
         ],
         "invariants": [_without(asdict(row), "never", never_exercised=row.never) for row in summary.invariants],
         "recovery": [_recovery(row) for row in summary.recovery],
         "faults": [asdict(row) for row in summary.fault_kinds],
-        "results": [_run(run) for run in summary.runs],
+        "history": asdict(summary.history),
+        "coverage": asdict(summary.coverage),
     }
-    return json.dumps(value, indent=1, ensure_ascii=True, allow_nan=False) + "\n"
 
 
 def _witness(text: str | None) -> Any:
@@ -90,8 +121,3 @@ def _run(run: Run) -> dict[str, Any]:
         "started", "duration_us",
     )  # fmt: skip
     return {**{name: getattr(run, name) for name in names}, "parts": run.parts}
-
-
-def _verdict(summary: Summary) -> str:
-    """Returns the worst verdict. An unfinished run is unknown."""
-    return next(run.verdict for name in VERDICTS for run in summary.runs if run.verdict == name)

@@ -1,0 +1,159 @@
+"""Runs the aggregations and fills the summary. Independent queries run at once, and one without a result is skipped."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from concurrent.futures import Executor
+from dataclasses import fields, replace
+from typing import Any
+
+from pyspark.sql import DataFrame, Row
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_reports import schemas
+from kcontroller_reports.aggregates.coverage import coverage_matrix
+from kcontroller_reports.aggregates.failures import Consequence, Failure, failure_rows
+from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, invariant_rows
+from kcontroller_reports.aggregates.history import History, build_history
+from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
+from kcontroller_reports.aggregates.summary import (
+    SHOWN_FAILURES,
+    Fault,
+    FaultFailure,
+    FaultKind,
+    Invariant,
+    Recovery,
+    Run,
+    Setup,
+    Summary,
+)
+from kcontroller_reports.aggregates.totals import count_runs
+from kcontroller_reports.columns import VERDICTS
+from kcontroller_reports.tables import fault_table, invariant_table
+from pytest_kcontroller.errors import UsageError
+
+
+def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> tuple[Summary, list[Run]]:
+    """Returns the summary without its runs and remarks, and the example runs of its first failures.
+
+    `rows` include duplicates. `stored` has the run rows of the store. Raises UsageError if there is no run.
+    """
+    runs = rows.where("copy_of IS NULL")
+    faults = threads.submit(_faults, runs)
+    invariants = threads.submit(_invariants, runs)
+    coverage = threads.submit(coverage_matrix, runs)
+    summary = count_runs(rows)
+    if not summary.total:
+        raise UsageError("there is nothing to report: the input has no run", hint="pass directories that hold runs")
+    history = threads.submit(_history, runs, stored, summary)
+    found = failure_rows(runs, f"struct({', '.join(RUN_FIELDS)})").collect() if summary.failing else []
+    failures = _ordered([(_failure(row), row) for row in found], summary.setups)
+    shown = failures[:SHOWN_FAILURES]
+    recovery, fault_kinds, fault_failures = faults.result()
+    summary = replace(
+        summary,
+        failures=tuple(failure for failure, _ in failures),
+        failure_faults={failure.directory: _example_faults(row) for failure, row in shown},
+        recovery=recovery,
+        fault_kinds=fault_kinds,
+        fault_failures=fault_failures,
+        invariants=invariants.result(),
+        history=history.result(),
+        coverage=coverage.result(),
+    )
+    return summary, [run_of(row["example"]) for _, row in shown]
+
+
+def _history(runs: DataFrame, stored: DataFrame | None, summary: Summary) -> History:
+    commits = summary.facts["commit"]
+    one_commit = list(commits.values()) == [summary.total]
+    one_day = not commits and len({start[:10] for start in summary.started}) < 2
+    failed, revisions = summary.count(Outcome.HELD) < summary.total, stored is not None or not (one_commit or one_day)
+    scope = runs.selectExpr(*schemas.RUN_ROWS.fieldNames(), "verdict", "cause_key")
+    return build_history(scope if stored is None else stored, scope, failed=failed, revisions=revisions)
+
+
+def _faults(runs: DataFrame) -> tuple[tuple[Recovery, ...], tuple[FaultKind, ...], tuple[FaultFailure, ...]]:
+    faults = fault_table(runs)
+    rows = sorted(fault_kind_rows(faults).collect(), key=lambda row: (row["setup"], row["fault"]))
+    failed = fault_failure_rows(faults).collect() if any(row["failed"] for row in rows) else []
+    recovery = (Recovery(**_values(Recovery, row, times=tuple(row["times"]))) for row in rows if row.n or row.idle)
+    kinds = (FaultKind(**_values(FaultKind, row)) for row in rows)
+    failures = (FaultFailure(**row.asDict()) for row in failed)
+    return (
+        tuple(recovery),
+        tuple(sorted(kinds, key=lambda row: (row.setup, -row.failed, row.fault))),
+        tuple(sorted(failures, key=lambda row: (row.setup, -row.n, row.fault, row.why))),
+    )
+
+
+def _invariants(runs: DataFrame) -> tuple[Invariant, ...]:
+    rows = (Invariant(**row.asDict()) for row in invariant_rows(invariant_table(runs)).collect())
+    return tuple(sorted(rows, key=lambda row: (row.setup, -row.violated, -row.unknown, -row.never, row.invariant)))
+
+
+def _values(kind: Any, row: Row, **given: Any) -> dict[str, Any]:
+    """Returns the arguments of the dataclass `kind`: those that are `given`, and the others from the row."""
+    return {field.name: given[field.name] if field.name in given else row[field.name] for field in fields(kind)}
+
+
+def _failure(row: Row) -> Failure:
+    first, *rest = [entry.asDict() for entry in row["violations"] or ()] or [{}]
+    until = first.get("began_us")
+    applied = sorted(
+        (one.applied_us, one.fault, one.name if one.node is None else f"{one.name} (node {one.node})")
+        for one in _example_faults(row)
+        if one.applied_us is not None and (until is None or one.applied_us <= until)
+    )
+    # A later violation has details only if it occurred in the example.
+    details = {entry["invariant"]: entry for entry in rest}
+    consequences = (
+        Consequence(name, runs=runs, **{key: details.get(name, {}).get(key) for key in _CONSEQUENCE})
+        for name, runs in sorted(row["later"], key=lambda one: (-one["runs"], one["name"]))
+    )
+    given = {
+        **{name: row[name] for name in ("cause", "cause_key", "runs", "known")},
+        **{name: first.get(name) for name in (*_CONSEQUENCE, "expected", "witness")},
+        "parts": row["example"]["parts"].asDict(),
+        "faults": tuple(name for _, _, name in applied),
+        "consequences": tuple(consequences),
+    }
+    return Failure(**_values(Failure, row["example"], **given))
+
+
+_CONSEQUENCE = ("kind", "seen", "where", "began_us")
+_FAULT = ("target", "node", "status", "why", "asked_us", "applied_us", "observed_us", "healed_us")
+
+
+def _example_faults(row: Row) -> tuple[Fault, ...]:
+    faults = (
+        Fault(
+            directory=row["example"]["directory"],
+            fault=one["id"],
+            name=":".join(one[key] for key in ("kind", "mode") if key in one),
+            **{key: one.get(key) for key in _FAULT},
+        )
+        for one in json.loads(row["faults"] or "[]")
+        if one and "id" in one
+    )
+    return tuple(sorted(faults, key=lambda fault: (fault.asked_us or 0, fault.fault)))
+
+
+def _ordered(failures: list[tuple[Failure, Row]], setups: Sequence[Setup]) -> list[tuple[Failure, Row]]:
+    """Orders the failures of each setup's newest commit first, then older causes, and last their older repeats."""
+    age = {setup.name: number for number, setup in enumerate(setups)}
+    settings = {setup.name: setup.without_commit for setup in setups}
+    newest = {setup.without_commit: setup.name for setup in reversed(setups)}
+    latest: dict[tuple[str, str, str], str] = {}
+    for one, _ in sorted(failures, key=lambda pair: age[pair[0].setup]):
+        latest.setdefault((settings[one.setup], one.verdict, one.cause_key), one.setup)
+
+    def rank(one: Failure) -> tuple[bool, bool, int, bool, bool, bool, int, str, str]:
+        """Then by verdict, unexpected before known, unmodified code before mutants, and safety before liveness."""
+        older = newest[settings[one.setup]] != one.setup
+        repeat = latest[settings[one.setup], one.verdict, one.cause_key] != one.setup
+        known, altered, liveness = one.known == one.runs, bool(one.mutant or one.noop_fault), one.kind == "liveness"
+        return repeat, older, VERDICTS.index(one.verdict), known, altered, liveness, -one.runs, one.cause, one.setup
+
+    return sorted(failures, key=lambda pair: rank(pair[0]))

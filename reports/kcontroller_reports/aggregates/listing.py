@@ -1,0 +1,80 @@
+"""Streams every run and remark in order, one partition at a time, and keeps the few runs that the page shows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import fields, replace
+
+from pyspark.sql import DataFrame, Row
+
+from kcontroller_chaos.checking import Outcome
+from kcontroller_reports.aggregates.summary import (
+    FAILING,
+    OUTCOMES,
+    SHOWN_FAILING_RUNS,
+    SHOWN_HELD_RUNS,
+    SHOWN_NOTES,
+    SHOWN_RUNS,
+    Run,
+    Summary,
+)
+from kcontroller_reports.aggregates.totals import COUNTS
+from kcontroller_reports.schemas import PARTS
+from kcontroller_reports.tables import RUN_ORDER
+
+_DERIVED = {
+    "parts": f"struct({', '.join(PARTS)})",
+    "coverage": f"struct({', '.join(COUNTS)})",
+    "reason": "coalesce(damage, detail)",
+}
+#: The fields of a Run, as SQL over the rows of `with_run_columns`.
+RUN_FIELDS = [f"{_DERIVED.get(field.name, field.name)} AS {field.name}" for field in fields(Run)]
+
+
+def run_of(row: Row) -> Run:
+    return Run(**{**row.asDict(), "parts": row["parts"].asDict(), "coverage": row["coverage"].asDict()})
+
+
+def all_runs(runs: DataFrame) -> Iterator[Run]:
+    return map(run_of, runs.selectExpr(*RUN_FIELDS).orderBy(*RUN_ORDER).toLocalIterator())
+
+
+def with_messages(rows: DataFrame) -> DataFrame:
+    """Adds `messages`: the row's remarks, and one more if it is a duplicate or damaged."""
+    own = """coalesce(
+        concat(directory, ': the same run as ', copy_of, '; counted once'),
+        concat(directory, ': ', damage, '; its verdict is ', verdict))"""
+    return rows.selectExpr("*", f"filter(concat(coalesce(remarks, array()), array({own})), m -> m != '') AS messages")
+
+
+def all_remarks(rows: DataFrame) -> Iterator[str]:
+    """Yields the `messages`, ordered by directory."""
+    noted = rows.where("size(messages) > 0").select("directory", "messages").orderBy("directory", "messages")
+    return (message for row in noted.toLocalIterator() for message in row["messages"])
+
+
+class Examples:
+    """Selects the runs that the page shows. Runs must be added in order."""
+
+    def __init__(self) -> None:
+        self._by_outcome: dict[str, list[Run]] = {outcome: [] for outcome in OUTCOMES}
+        self._noted: list[Run] = []
+        self._held: dict[str, Run] = {}
+
+    def add(self, run: Run) -> None:
+        if len(same := self._by_outcome[run.outcome]) < SHOWN_RUNS:
+            same.append(run)
+        if run.notes and len(self._noted) < SHOWN_NOTES:
+            self._noted.append(run)
+        if run.verdict == Outcome.HELD:
+            kept = self._held.get(run.campaign)
+            # A packed run has no timeline, so a later one with a directory replaces it.
+            if len(self._held) < SHOWN_HELD_RUNS if kept is None else run.location and not kept.location:
+                self._held[run.campaign] = run
+
+    def added_to(self, summary: Summary, of_failures: Sequence[Run]) -> Summary:
+        """Returns `summary` with the selected runs. `of_failures` are the examples of its first failures."""
+        worst = [run for runs in self._by_outcome.values() for run in runs][:SHOWN_RUNS]
+        others = [run for run in worst if run.outcome in FAILING and run not in of_failures]
+        plotted = (*[*of_failures, *others][:SHOWN_FAILING_RUNS], *self._held.values())
+        return replace(summary, runs=tuple(worst), plotted=plotted, noted=tuple(self._noted))

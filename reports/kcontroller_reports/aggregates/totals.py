@@ -1,0 +1,148 @@
+"""Counts runs by setup, outcome and environment."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
+
+from pyspark.sql import DataFrame
+
+from kcontroller_reports.aggregates.figures import aggregate
+from kcontroller_reports.aggregates.summary import DIFFERENCES, FACTS, Seeds, Setup, Summary
+from kcontroller_reports.columns import SETTINGS, outcome_of
+from kcontroller_reports.schemas import PARTS
+
+COUNTS = tuple(f"{part}_{suffix}" for part in PARTS for suffix in ("count", "of"))
+_START = "if(started RLIKE '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}', started, NULL)"
+_Facts = dict[str, str | None]
+
+
+@dataclass(frozen=True, slots=True)
+class Tally:
+    """The sums over runs with the same setup, outcome and facts."""
+
+    setup: str
+    outcome: str
+    facts: _Facts
+    runs: int
+    known: int
+    overloaded: int
+    noted: int
+    duration_us: int
+    first_started: str | None
+    last_started: str | None
+    counts: dict[str, int | None]
+
+
+def count_runs(rows: DataFrame) -> Summary:
+    """Returns a summary with only the totals, in one query. `rows` include duplicates, whose `messages` count too."""
+    keys = {
+        "setup": "setup",
+        "outcome": f"if(copy_of IS NULL, {outcome_of('verdict')}, NULL)",
+        "facts": f"struct({', '.join(FACTS)})",
+    }
+    sums = {
+        "runs": "count(*)",
+        "known": "count(known)",
+        "overloaded": "count_if(overloaded > 0)",
+        "noted": "count(notes)",
+        "duration_us": "coalesce(sum(duration_us), 0)",
+        "first_started": f"min({_START})",
+        "last_started": f"max({_START})",
+        "counts": f"struct({', '.join(f'sum({name}) AS {name}' for name in COUNTS)})",
+    }
+    groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
+    (total,) = (
+        aggregate(groups, **sums, seeds="collect_set(seed)", remarks="sum(size(messages))")
+        .selectExpr(
+            f"collect_list(if(outcome IS NULL, NULL, struct({', '.join([*keys, *sums])}))) AS tallies",
+            "sort_array(array_distinct(flatten(collect_list(if(outcome IS NULL, NULL, seeds))))) AS seeds",
+            "coalesce(sum(remarks), 0) AS remarks",
+        )
+        .selectExpr("tallies", "remarks", "size(seeds)", "array_min(seeds)", "array_max(seeds)", "slice(seeds, 1, 6)")
+        .collect()
+    )
+    tallies, remarks, count, lowest, highest, first = total
+    seeds = Seeds(count, lowest, highest, tuple(first))
+    return totals([Tally(**row.asDict(recursive=True)) for row in tallies], seeds, remarks)
+
+
+def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Summary:
+    facts = {name: Counter[str]() for name in FACTS}
+    for tally in tallies:
+        for name, value in tally.facts.items():
+            if value is not None:
+                facts[name][value] += tally.runs
+    starts = sorted(start for one in tallies for start in (one.first_started, one.last_started) if start)
+    return Summary(
+        setups=_setups(tallies),
+        facts={name: dict(sorted(values.items())) for name, values in facts.items()},
+        seeds=seeds,
+        started=(*starts[:1], *starts[-1:]),
+        duration_us=sum(one.duration_us for one in tallies),
+        known=sum(one.known for one in tallies),
+        overloaded=sum(one.overloaded for one in tallies),
+        noted_count=sum(one.noted for one in tallies),
+        remark_count=remark_count,
+    )
+
+
+def _setups(tallies: Sequence[Tally]) -> tuple[Setup, ...]:
+    """Orders unmodified code before mutants, then the newest commit first. A commit's age is that of its first run."""
+    groups = _grouped(sorted(tallies, key=lambda one: one.facts["commit"] or ""), lambda one: one.setup)
+    differ = _differences([group[0].facts for group in groups.values()])
+    first_run = {
+        commit: min((one.first_started for one in group if one.first_started), default="")
+        for commit, group in _grouped(tallies, lambda one: one.facts["commit"] or "").items()
+    }
+    setups = [_setup(groups[name], differ) for name in sorted(groups)]
+    setups.sort(key=lambda one: (not one.altered, first_run[one.commit or ""]), reverse=True)  # the sort is stable
+    return tuple(setups)
+
+
+def _grouped(tallies: Iterable[Tally], key: Callable[[Tally], str]) -> dict[str, list[Tally]]:
+    groups: dict[str, list[Tally]] = {}
+    for tally in tallies:
+        groups.setdefault(key(tally), []).append(tally)
+    return groups
+
+
+def _setup(group: Sequence[Tally], differ: Sequence[str]) -> Setup:
+    facts = group[0].facts
+    by_outcome = _grouped(group, lambda one: one.outcome)
+    return Setup(
+        name=group[0].setup,
+        label=_label(facts, differ),
+        altered=bool(facts["mutant"] or facts["noop_fault"]),
+        outcomes={outcome: sum(one.runs for one in by_outcome[outcome]) for outcome in sorted(by_outcome)},
+        counts={name: sum(one.counts.get(name) or 0 for one in group) for name in COUNTS},
+        commit=facts["commit"],
+        last_started=max((one.last_started for one in group if one.last_started), default=None),
+    )
+
+
+def _differences(setups: Sequence[_Facts]) -> list[str]:
+    """Returns the settings that distinguish the setups: none if there is only one."""
+
+    def distinct(*names: str) -> int:
+        return len({tuple(facts[name] for name in names) for facts in setups})
+
+    differ = [name for name in DIFFERENCES if distinct(name) > 1]
+    if distinct("backend", "zookeeper") == distinct("backend"):
+        differ = [name for name in differ if name != "zookeeper"]  # the backend implies the ZooKeeper version
+    commits = {facts["commit"] for facts in setups if facts["commit"]}
+    if len(commits) < 2 and len({_label(facts, differ[:-1]) for facts in setups}) == len(setups):
+        differ = [name for name in differ if name != "commit"]  # a single known commit distinguishes nothing
+    return differ
+
+
+def _label(facts: _Facts, differ: Sequence[str]) -> str:
+    if not differ:
+        return ""
+    words = [
+        f"commit {value[:10]}" if name == "commit" else f"{SETTINGS[name][0]}{value}"
+        for name in dict.fromkeys(("backend", *differ))
+        if (value := facts[name])
+    ]
+    return " · ".join(words) or "unknown setup"
