@@ -2,180 +2,226 @@
 
 from __future__ import annotations
 
-import os
-import shutil
-import tempfile
-from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass
+import threading
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from concurrent.futures import Executor, ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass, replace
+from itertools import chain, islice
 from pathlib import Path
+from typing import TYPE_CHECKING
 
+from pyspark import StorageLevel
 from pyspark.sql import DataFrame, SparkSession
 
 from kcontroller_chaos.comparison.result import Comparison
-from kcontroller_reports.aggregates.summary import Summary, summarize
-from kcontroller_reports.columns import verdict
+from kcontroller_reports.aggregates.collect import summarize
+from kcontroller_reports.aggregates.failures import with_cause
+from kcontroller_reports.aggregates.listing import Examples, all_remarks, all_runs, with_messages
+from kcontroller_reports.aggregates.summary import SHOWN_REMARKS, Run, StoreCounts, Summary
+from kcontroller_reports.destination import JUNIT, MARKDOWN, PAGE, SUMMARY, TABLES, check_output, local_file, replacing
 from kcontroller_reports.formatting import pluralize
-from kcontroller_reports.inputs.read import read_runs, write_inputs
-from kcontroller_reports.inputs.scan import RunLocation
-from kcontroller_reports.output.comparisons import comparisons_md, comparisons_page
-from kcontroller_reports.output.junit import junit_xml
+from kcontroller_reports.inputs.read import Sources, read_rows, reading_errors
+from kcontroller_reports.output.junit import write_junit
 from kcontroller_reports.output.markdown import report_md
 from kcontroller_reports.output.overview import Overview, build_overview
-from kcontroller_reports.output.page import page_html
-from kcontroller_reports.output.summary_json import summary_json
-from kcontroller_reports.tables import Tables, build_tables, without_duplicates
-from pytest_kcontroller.errors import UsageError
+from kcontroller_reports.output.summary_json import summary_writer
+from kcontroller_reports.spark.cluster import is_local
+from kcontroller_reports.spark.filesystem import Location
+from kcontroller_reports.spark.tuning import tune
+from kcontroller_reports.store import Store, merge
+from kcontroller_reports.tables import TABLE_NAMES, build_tables, sorted_table, with_run_columns, without_duplicates
 
-#: The files of a report. A directory that holds anything else is never replaced.
-PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES = "report.html", "report.md", "junit.xml", "summary.json", "tables"
-_PARTS = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
-_UNFINISHED = ".unfinished-report-"
+if TYPE_CHECKING:
+    from kcontroller_reports.output.sections import Section
+
+__all__ = [
+    "JUNIT", "MARKDOWN", "PAGE", "SUMMARY", "TABLES", "Report", "check_output", "preload", "write_comparisons",
+    "write_report",
+]  # fmt: skip
+
+_THREADS = 8  # one for each table and aggregate
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """A written report. `remarks` describe damaged and duplicate runs."""
+    """A written report. `remarks` describe the first damaged and duplicate runs, and problems with plugins."""
 
-    page: Path
+    page: Path | Location  # a Location only for a URL
     summary: Summary
     overview: Overview
     remarks: tuple[str, ...]
+    sections: tuple[Section, ...]
 
 
-def check_output(out: Path) -> None:
-    """Raises UsageError if `out` cannot be written or holds anything but an older report."""
-    hint = "choose another directory with -o"
-    try:
-        if os.path.lexists(out) and not out.is_dir():
-            raise UsageError("not a directory or a link to one", where=str(out), hint=hint)
-        parts = {entry.name for entry in out.iterdir()} if out.exists() else set[str]()
-        parent = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.exists())
-    except OSError as error:
-        raise UsageError(f"cannot list this directory ({error.strerror})", where=str(out), hint=hint) from None
-    foreign = sorted(name for name in parts - _PARTS if not name.startswith(_UNFINISHED))
-    if foreign:
-        raise UsageError(
-            f"this directory contains files that are not part of a report ({', '.join(foreign[:3])})",
-            where=str(out),
-            hint="pass -o a new directory, or one that holds an older report",
-        )
-    try:
-        Path(tempfile.mkdtemp(prefix=_UNFINISHED, dir=parent)).rmdir()
-    except OSError as error:
-        raise _unwritable(parent, error) from None
-    if TABLES in parts and not os.access(out / TABLES, os.W_OK):  # moving a directory needs write access to it
-        raise UsageError("no permission to replace this part of the older report", where=str(out / TABLES), hint=hint)
+def preload() -> None:
+    """Starts importing matplotlib and the page's modules in a thread. Call it before waiting for Spark to start."""
 
+    def load() -> None:
+        with suppress(Exception):  # drawing the page raises it again
+            from kcontroller_reports.output import descriptions, page, sections  # noqa: F401
 
-def _unwritable(where: Path, error: OSError) -> UsageError:
-    message = f"cannot write to this directory ({error.strerror})"
-    return UsageError(message, where=str(where), hint="choose another directory with -o")
+            descriptions.describe("fault", None)  # loads the catalogue
+
+    threading.Thread(target=load, name="preload").start()
 
 
 def write_report(
     spark: SparkSession,
-    places: Sequence[RunLocation],
-    out: Path,
-    remarks: Sequence[str] = (),
+    sources: Sources | None,
+    out: Location | Path,
+    *,
+    store: Location | Path | None = None,
+    everything: bool = False,
+    plugins: Sequence[str] = (),
     progress: Callable[[str], None] = lambda _: None,
-    comparisons: Sequence[Comparison] = (),
 ) -> Report:
-    """Reads the runs at `places` (at least one) and writes the report to `out`.
+    """Writes the report on the runs of `sources` to `out`. An older report is replaced only when the new one is complete.
 
-    `remarks` and `comparisons` from the scan are included in the report. `progress` is called at the start of each
-    step. An older report is replaced only when the new one is complete. Raises UsageError as `check_output` does.
+    The runs are added to `store`, which supplies their past. With `everything`, or without `sources`, the report covers
+    every stored run. `plugins` are modules that add sections. `progress` is called at the start of each step.
+    Raises UsageError for an unusable input, store or output, and if there is no run.
     """
-    with _replacing(out) as new:
-        progress(f"reading {pluralize(len(places), 'run')}")
-        inputs = new.parent / "inputs.jsonl"
-        write_inputs(places, inputs)
-        rows = read_runs(spark, inputs).transform(without_duplicates).persist()
-        run_remarks = _remarks(rows)
-        tables = build_tables(rows.where("copy_of is null"))
-        summary = summarize(tables, (*remarks, *run_remarks))
-        overview = build_overview(summary)
+    out = Location.of(out)
+    with replacing(out) as new, ExitStack() as stack:
+        progress(f"reading {_described(sources)}")
+        rows, stored, counts = _read(spark, sources, store, everything, stack)
+        runs = rows.where("copy_of IS NULL")
+        threads = stack.enter_context(_spark_threads(spark))
+        (new / TABLES).mkdirs()
+        writes = [threads.submit(_write_table, runs, name, new) for name in TABLE_NAMES]
+        summary, of_failures = summarize(rows, stored, threads)
+
+        from kcontroller_reports.output import sections  # imports matplotlib
+
+        added = sections.collect(dict(build_tables(runs).named()), plugins)
+        general = (*(sources.remarks if sources else ()), *added.remarks)
+        remarks = all_remarks(rows) if summary.remark_count else iter(())
+        first = tuple(islice(remarks, SHOWN_REMARKS))
+        omitted = summary.remark_count - len(first)
+        summary = replace(
+            summary, remarks=(*general, *first), remark_count=len(general) + summary.remark_count, store=counts
+        )
+        summary = _write_lists(new, summary, chain(general, first, remarks), all_runs(runs)).added_to(
+            summary, of_failures
+        )
         progress("drawing the page")
-        (new / PAGE).write_text(page_html(summary, overview, comparisons), encoding="utf-8")
-        markdown = report_md(summary, overview, comparisons=comparisons_md(comparisons))
-        (new / MARKDOWN).write_text(markdown, encoding="utf-8")
-        (new / JUNIT).write_bytes(junit_xml(summary))
-        (new / SUMMARY).write_text(summary_json(summary, overview), encoding="utf-8")
+        overview = _write_pages(new, summary, sources.comparisons if sources else (), added.sections)
         progress("writing the tables")
-        _write_tables(tables, new / TABLES)
-        rows.unpersist()
-    return Report(page=out / PAGE, summary=summary, overview=overview, remarks=run_remarks)
+        for write in writes:
+            write.result()
+    more = [f"and {pluralize(omitted, 'more remark')} about runs, in {SUMMARY}"] if omitted else []
+    return Report((out / PAGE).local or out / PAGE, summary, overview, (*added.remarks, *first, *more), added.sections)
 
 
-def write_comparisons(comparisons: Sequence[Comparison], out: Path) -> None:
+def write_comparisons(comparisons: Sequence[Comparison], out: Location | Path) -> None:
     """Writes a report without runs, which consists of the page and the Markdown. Raises as `write_report`."""
-    with _replacing(out, (PAGE, MARKDOWN)) as new:
-        (new / PAGE).write_text(comparisons_page(comparisons), encoding="utf-8")
-        (new / MARKDOWN).write_text(comparisons_md(comparisons), encoding="utf-8")
+    from kcontroller_reports.output.comparisons import comparisons_md, comparisons_page
+
+    with replacing(Location.of(out), (PAGE, MARKDOWN)) as new:
+        (new / PAGE).write_bytes(comparisons_page(comparisons).encode())
+        (new / MARKDOWN).write_bytes(comparisons_md(comparisons).encode())
+
+
+def _described(sources: Sources | None) -> str:
+    if sources is None:
+        return "the store"
+    counts = ((sources.directories, "run", "runs"), (len(sources.summaries), "shard summary", "shard summaries"))
+    return " and ".join(pluralize(*count) for count in counts if count[0]) or "0 runs"
+
+
+def _read(
+    spark: SparkSession, sources: Sources | None, store: Location | Path | None, everything: bool, stack: ExitStack
+) -> tuple[DataFrame, DataFrame | None, StoreCounts | None]:
+    """Returns the rows to report, and the store's rows and counts. They can be queried until `stack` is closed."""
+    if sources is not None:
+        tune(spark, sources.estimated_runs)
+    if store is not None:
+        opened = Store.open(spark, Location.of(store), create=sources is not None)
+        merged = merge(opened, sources, everything=everything)
+        stack.enter_context(opened.reading_errors())
+        return _prepared(merged.scope, stack), merged.all, StoreCounts(merged.added, merged.stored)
+    if sources is None:
+        raise ValueError("a report needs sources or a store")
+    stack.enter_context(reading_errors())
+    return _prepared(read_rows(spark, sources), stack), None, None
+
+
+def _prepared(rows: DataFrame, stack: ExitStack) -> DataFrame:
+    """Adds the columns that the queries share, and evaluates the rows once."""
+    spark = rows.sparkSession
+    if spark.conf.get("spark.sql.shuffle.partitions") == "1":
+        rows = rows.coalesce(1)  # Spark then plans no shuffle
+    rows = rows.transform(without_duplicates).transform(with_run_columns).transform(with_cause).transform(with_messages)
+    if is_local(spark.sparkContext.master):
+        # Unlike a cache, this keeps the reading out of each query's plan. It cannot survive the loss of an executor.
+        return rows.localCheckpoint(storageLevel=StorageLevel.MEMORY_AND_DISK)
+    stack.callback(rows.persist(StorageLevel.MEMORY_AND_DISK).unpersist)
+    rows.count()
+    return rows
 
 
 @contextmanager
-def _replacing(out: Path, written: Collection[str] = _PARTS) -> Iterator[Path]:
-    """Yields a directory for the parts `written`, which replace `out` if the block succeeds. Its parent is temporary."""
-    check_output(out)
-    destination = out.absolute()
-    destination.parent.mkdir(parents=True, exist_ok=True)
-    unfinished = Path(
-        tempfile.mkdtemp(prefix=_UNFINISHED, dir=destination if destination.exists() else destination.parent)
-    )
+def _spark_threads(spark: SparkSession) -> Iterator[Executor]:
+    """Yields threads for queries. If the block fails, their jobs are cancelled, so that none writes afterwards."""
+    context, tag = spark.sparkContext, f"report-{uuid.uuid4().hex}"
+    threads = ThreadPoolExecutor(_THREADS, "query", initializer=context.addJobTag, initargs=(tag,))
+    ended = threading.Event()
+
+    def cancel() -> None:
+        with suppress(Exception):  # the JVM may be gone, and the block's error is the one to report
+            context.cancelJobsWithTag(tag)
+            while not ended.wait(0.1):  # a query that was still being planned starts its job later
+                context.cancelJobsWithTag(tag)
+
     try:
-        new = unfinished / "report"
-        new.mkdir(mode=0o755)
-        yield new
-        _replace(destination, new, unfinished / "older", written)
-    finally:
-        shutil.rmtree(unfinished, ignore_errors=True)
-
-
-def _remarks(rows: DataFrame) -> tuple[str, ...]:
-    noted = rows.where("damage is not null or copy_of is not null").select(
-        "directory", "damage", "copy_of", verdict().alias("verdict")
-    )
-    return tuple(
-        f"{row['directory']}: the same run as {row['copy_of']}; counted once"
-        if row["copy_of"]
-        else f"{row['directory']}: {row['damage']}; its verdict is {row['verdict']}"
-        for row in noted.orderBy("directory").collect()
-    )
-
-
-def _write_tables(tables: Tables, folder: Path) -> None:
-    folder.mkdir()
-    for name, table in tables.named():
-        parts = folder / f".{name}"
-        order = [column for column, kind in table.dtypes if kind in ("string", "bigint")]
-        table.coalesce(1).sortWithinPartitions(*order).write.parquet(str(parts.absolute()))  # the JVM has its own cwd
-        (part,) = parts.glob("*.parquet")  # Spark names it by a random id
-        part.rename(folder / f"{name}.parquet")
-        shutil.rmtree(parts)
-
-
-def _replace(out: Path, new: Path, older: Path, written: Collection[str] = _PARTS) -> None:
-    """Moves the report in `new` to `out`, and the old one to `older`. A failure or interrupt restores the old one.
-
-    An existing directory is kept and only its contents move, because it may be the current directory, a mount point, or
-    inside another user's directory. Raises UsageError.
-    """
-    moves = [(new, out)]
-    if out.exists():
-        older.mkdir()
-        parts = sorted(_PARTS)
-        moves = [(out / name, older / name) for name in parts if (out / name).exists()]
-        moves += [(new / name, out / name) for name in sorted(written)]
-    started: list[tuple[Path, Path]] = []
-    try:
-        for source, target in moves:
-            started.append((source, target))
-            source.rename(target)
-    except BaseException as error:
-        for source, target in reversed(started):
-            if target.exists() and not source.exists():
-                target.rename(source)
-        if isinstance(error, OSError):
-            raise _unwritable(out, error) from None
+        yield threads
+    except BaseException:
+        # An interrupt leaves this thread's connection to the JVM unusable.
+        threading.Thread(target=cancel, name="cancel", daemon=True).start()
         raise
+    finally:
+        threads.shutdown(cancel_futures=True)
+        ended.set()
+
+
+def _write_table(runs: DataFrame, name: str, new: Location) -> None:
+    parts = new.parent / name
+    sorted_table(runs, name).write.options(**parts.options, maxRecordsPerFile="0").parquet(parts.url)
+    (part,) = (file for file in parts.list() if file.name.endswith(".parquet"))  # Spark names it by a random id
+    part.rename(new / TABLES / f"{name}.parquet")
+
+
+def _write_lists(new: Location, summary: Summary, remarks: Iterable[str], runs: Iterable[Run]) -> Examples:
+    """Writes summary.json and junit.xml in one pass over `runs`, and returns the runs to show."""
+    examples = Examples()
+    with (
+        local_file(new / SUMMARY) as summary_path,
+        local_file(new / JUNIT) as junit_path,
+        summary_path.open("w", encoding="utf-8") as summary_file,
+        junit_path.open("wb") as junit_file,
+        summary_writer(summary_file, summary, remarks) as add_result,
+    ):
+
+        def passing_through() -> Iterator[Run]:
+            for run in runs:
+                add_result(run)
+                examples.add(run)
+                yield run
+
+        write_junit(junit_file, summary.setups, passing_through())
+    return examples
+
+
+def _write_pages(
+    new: Location, summary: Summary, comparisons: Sequence[Comparison], sections: Sequence[Section]
+) -> Overview:
+    from kcontroller_reports.output.comparisons import comparisons_md
+    from kcontroller_reports.output.page import page_html
+
+    overview = build_overview(summary)
+    (new / PAGE).write_bytes(page_html(summary, overview, comparisons, sections).encode())
+    markdown = report_md(summary, overview, comparisons=comparisons_md(comparisons), sections=sections)
+    (new / MARKDOWN).write_bytes(markdown.encode())
+    return overview

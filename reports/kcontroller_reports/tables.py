@@ -32,7 +32,7 @@ class Tables:
 
 def build_tables(runs: DataFrame) -> Tables:
     """Builds the tables from the rows of `with_run_columns`, without duplicates."""
-    return Tables(**{name: runs.transform(table) for name, table in TABLES.items()})
+    return Tables(**{name: runs.transform(table) for name, table in _TABLES.items()})
 
 
 def without_duplicates(rows: DataFrame) -> DataFrame:
@@ -107,7 +107,8 @@ def invariant_table(rows: DataFrame) -> DataFrame:
     )
 
 
-TABLES = {"runs": run_table, "faults": fault_table, "elections": election_table, "invariants": invariant_table}
+_TABLES = {"runs": run_table, "faults": fault_table, "elections": election_table, "invariants": invariant_table}
+TABLE_NAMES = tuple(_TABLES)
 
 
 def sorted_table(runs: DataFrame, name: str) -> DataFrame:
@@ -115,4 +116,4 @@ def sorted_table(runs: DataFrame, name: str) -> DataFrame:
 
     Each table keeps the order of the runs and sorts a run's own entries, which is much cheaper than sorting its rows.
     """
-    return runs.coalesce(1).sortWithinPartitions(*RUN_ORDER).transform(TABLES[name])
+    return runs.coalesce(1).sortWithinPartitions(*RUN_ORDER).transform(_TABLES[name])

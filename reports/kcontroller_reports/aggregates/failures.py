@@ -52,10 +52,6 @@ class Failure:
     cause_key: str = ""  # the value of `cause_key()`, which identifies the cause across seeds
     location: str | None = None  # the example's path or URL; None if it is packed
 
-    @property
-    def key(self) -> str:
-        return self.cause_key
-
 
 # A run's violations, ordered: unexpected, then safety, then earliest.
 _VIOLATIONS = """sort_array(transform(

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_reports.destination import _replace, check_output
 from kcontroller_reports.inputs.scan import find_runs
-from kcontroller_reports.report import _replace, check_output
+from kcontroller_reports.spark.filesystem import Location
 from pytest_kcontroller.errors import UsageError
 
 PARTS = ("junit.xml", "report.html", "report.md", "summary.json")
@@ -147,19 +148,19 @@ def test_interrupt_at_any_step_keeps_older_report(
 
     monkeypatch.setattr(Path, "rename", interrupted)
     with pytest.raises(KeyboardInterrupt):
-        _replace(out, new, tmp_path / "out" / ".older")
+        _replace(*map(Location.of, (out, new, tmp_path / "out" / ".older")))
     assert texts(out) == {"older"}
 
 
 def test_failed_replacement_keeps_older_report(tmp_path: Path) -> None:
     out, new = fake_report(tmp_path / "out", "older"), fake_report(tmp_path / "out" / ".new", "newer")
     (new / "report.md").unlink()
-    with pytest.raises(UsageError, match="out: cannot write to this directory"):
-        _replace(out, new, tmp_path / "out" / ".older")
+    with pytest.raises(UsageError, match="out/report.md: cannot move report.md"):
+        _replace(*map(Location.of, (out, new, tmp_path / "out" / ".older")))
     assert texts(out) == {"older"}
 
 
 def test_moves_report_into_new_directory(tmp_path: Path) -> None:
     out, new = tmp_path / "out", fake_report(tmp_path / "new", "newer")
-    _replace(out, new, tmp_path / "older")
+    _replace(*map(Location.of, (out, new, tmp_path / "older")))
     assert (texts(out), new.exists()) == ({"newer"}, False)

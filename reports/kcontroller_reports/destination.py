@@ -1,0 +1,118 @@
+"""A report's output directory, local or at a URL. Its contents are replaced completely or not at all."""
+
+from __future__ import annotations
+
+import errno
+import os
+import tempfile
+import uuid
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+from kcontroller_reports.spark.filesystem import Location
+from pytest_kcontroller.errors import UsageError
+
+#: The files of a report. A directory that holds anything else is never replaced.
+PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES = "report.html", "report.md", "junit.xml", "summary.json", "tables"
+_PARTS = frozenset({PAGE, MARKDOWN, JUNIT, SUMMARY, TABLES})
+_UNFINISHED = ".unfinished-report-"
+
+
+def check_output(out: Location | Path) -> None:
+    """Raises UsageError if `out` cannot be written or holds anything but an older report. A URL needs a Spark session."""
+    at = Location.of(out)
+    if at.local:
+        _check_local(at.local)
+    elif at.is_dir():
+        _check_names((entry.name for entry in at.list()), str(at))
+    elif at.exists():
+        raise UsageError("not a directory", where=str(at), hint="choose another directory with -o")
+
+
+def _check_names(names: Iterable[str], where: str) -> None:
+    foreign = sorted(name for name in names if name not in _PARTS and not name.startswith(_UNFINISHED))
+    if foreign:
+        raise UsageError(
+            f"this directory contains files that are not part of a report ({', '.join(foreign[:3])})",
+            where=where,
+            hint="pass -o a new directory, or one that holds an older report",
+        )
+
+
+def _check_local(out: Path) -> None:
+    hint = "choose another directory with -o"
+    try:
+        if os.path.lexists(out) and not out.is_dir():
+            raise UsageError("not a directory or a link to one", where=str(out), hint=hint)
+        parts = {entry.name for entry in out.iterdir()} if out.exists() else set[str]()
+        parent = next(folder for folder in (out.absolute(), *out.absolute().parents) if folder.exists())
+    except OSError as error:
+        raise UsageError(f"cannot list this directory ({error.strerror})", where=str(out), hint=hint) from None
+    _check_names(parts, str(out))
+    try:
+        Path(tempfile.mkdtemp(prefix=_UNFINISHED, dir=parent)).rmdir()
+    except OSError as error:
+        raise _unwritable(parent, error) from None
+    if TABLES in parts and not os.access(out / TABLES, os.W_OK):  # moving a directory needs write access to it
+        raise UsageError("no permission to replace this part of the older report", where=str(out / TABLES), hint=hint)
+
+
+def _unwritable(where: Path, error: OSError) -> UsageError:
+    message = f"cannot write to this directory ({error.strerror})"
+    return UsageError(message, where=str(where), hint="choose another directory with -o")
+
+
+@contextmanager
+def replacing(out: Location, written: Collection[str] = _PARTS) -> Iterator[Location]:
+    """Yields a directory for the parts `written`, which replace `out` if the block succeeds. Its parent is temporary."""
+    check_output(out)
+    destination = Location.of(out.local.absolute()) if out.local else out
+    unfinished = (destination if destination.exists() else destination.parent) / f"{_UNFINISHED}{uuid.uuid4().hex[:12]}"
+    try:
+        new = unfinished / "report"
+        new.mkdirs()
+        yield new
+        _replace(destination, new, unfinished / "older", written)
+    finally:
+        with suppress(UsageError):
+            unfinished.delete()
+
+
+@contextmanager
+def local_file(target: Location) -> Iterator[Path]:
+    """Yields the path at which to write `target`. For a URL, the file is uploaded after the block."""
+    try:
+        if target.local:
+            yield target.local
+            return
+        with tempfile.TemporaryDirectory(prefix="kcontroller-") as folder:
+            yield Path(folder, target.name)
+            target.upload(Path(folder, target.name))
+    except OSError as error:
+        if error.errno not in (errno.ENOSPC, errno.EDQUOT):  # the block also talks to Spark
+            raise
+        raise _unwritable(Path(target.parent.text if target.local else tempfile.gettempdir()), error) from None
+
+
+def _replace(out: Location, new: Location, older: Location, written: Collection[str] = _PARTS) -> None:
+    """Moves the report in `new` to `out`, and the old one to `older`. A failure or interrupt restores the old one.
+
+    An existing directory is kept and only its contents move, because it may be the current directory, a mount point, or
+    inside another user's directory. Raises UsageError.
+    """
+    moves = [(new, out)]
+    if out.exists():
+        older.mkdirs()
+        moves = [(out / name, older / name) for name in sorted(_PARTS) if (out / name).exists()]
+        moves += [(new / name, out / name) for name in sorted(written)]
+    started: list[tuple[Location, Location]] = []
+    try:
+        for source, target in moves:
+            started.append((source, target))
+            source.rename(target)
+    except BaseException:
+        for source, target in reversed(started):
+            if target.exists() and not source.exists():
+                target.rename(source)
+        raise
