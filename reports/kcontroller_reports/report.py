@@ -125,10 +125,10 @@ def write_comparisons(comparisons: Sequence[Comparison], out: Location | Path) -
 
 
 def _described(sources: Sources | None) -> str:
-    if sources is None:
+    if sources is None or sources.is_empty:
         return "the store"
     counts = ((sources.directories, "run", "runs"), (len(sources.summaries), "shard summary", "shard summaries"))
-    return " and ".join(pluralize(*count) for count in counts if count[0]) or "0 runs"
+    return " and ".join(pluralize(*count) for count in counts if count[0])
 
 
 def _read(
@@ -138,8 +138,9 @@ def _read(
     if sources is not None:
         tune(spark, sources.estimated_runs)
     if store is not None:
-        opened = Store.open(spark, Location.of(store), create=sources is not None)
-        merged = merge(opened, sources, everything=everything)
+        given = None if sources is None or sources.is_empty else sources
+        opened = Store.open(spark, Location.of(store), create=given is not None)
+        merged = merge(opened, given, everything=everything)
         stack.enter_context(opened.reading_errors())
         return _prepared(merged.scope, stack), merged.all, StoreCounts(merged.added, merged.stored)
     if sources is None:

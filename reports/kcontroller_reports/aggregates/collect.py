@@ -93,7 +93,7 @@ def _invariants(runs: DataFrame) -> tuple[Invariant, ...]:
     return tuple(sorted(rows, key=lambda row: (row.setup, -row.violated, -row.unknown, -row.never, row.invariant)))
 
 
-def _values(kind: Any, row: Row, **given: Any) -> dict[str, Any]:
+def _values(kind: Any, row: Row, /, **given: Any) -> dict[str, Any]:
     """Returns the arguments of the dataclass `kind`: those that are `given`, and the others from the row."""
     return {field.name: given[field.name] if field.name in given else row[field.name] for field in fields(kind)}
 

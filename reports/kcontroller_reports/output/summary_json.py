@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from dataclasses import asdict
 from typing import IO, Any
 
+from kcontroller_reports.aggregates.history import Origin
 from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Run, Summary
 from kcontroller_reports.output.overview import replay_command
 
@@ -74,6 +75,7 @@ def _aggregates(summary: Summary) -> dict[str, Any]:
                 "consequences": [asdict(one) for one in failure.consequences],
                 "replay": replay_command(failure.directory, failure.seed),
                 "cause_key": failure.cause_key,
+                **_origin(summary.history.origin(failure.setup, failure.verdict, failure.cause_key)),
             }
             for failure in summary.failures
         ],
@@ -83,6 +85,10 @@ def _aggregates(summary: Summary) -> dict[str, Any]:
         "history": asdict(summary.history),
         "coverage": asdict(summary.coverage),
     }
+
+
+def _origin(origin: Origin | None) -> dict[str, Any]:
+    return {name: origin and getattr(origin, name) for name in ("new", "first_commit", "first_day")}
 
 
 def _witness(text: str | None) -> Any:

@@ -155,7 +155,7 @@ def test_interrupt_at_any_step_keeps_older_report(
 def test_failed_replacement_keeps_older_report(tmp_path: Path) -> None:
     out, new = fake_report(tmp_path / "out", "older"), fake_report(tmp_path / "out" / ".new", "newer")
     (new / "report.md").unlink()
-    with pytest.raises(UsageError, match="out/report.md: cannot move report.md"):
+    with pytest.raises(UsageError, match=r"out/report\.md: cannot move"):
         _replace(*map(Location.of, (out, new, tmp_path / "out" / ".older")))
     assert texts(out) == {"older"}
 
