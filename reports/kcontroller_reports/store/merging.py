@@ -14,13 +14,18 @@ from kcontroller_reports.store.rows import Store
 from kcontroller_reports.tables import without_duplicates
 
 _ROW = ["write_id", "row_id"]
+# Spark does not prune nested fields below several windows: it would read and shuffle every run in full.
+_NARROW = (
+    "campaign", "run", "directory", "location", "damage", "struct(info.started as started) as info",
+    "result.ended <=> false as unfinished",
+)  # fmt: skip
 
 # A row is superseded if the store has a better or later state of the same directory. A run whose start is unknown,
 # because run.json was damaged, can be recognised only by its place.
 _SUPERSEDED = """
     row_number() over (
         partition by directory, campaign, run, info.started
-        order by damage is not null, result.ended <=> false, write_id desc, row_id
+        order by damage is not null, unfinished, write_id desc, row_id
     ) > 1
     or info.started is null and count(info.started) over (partition by coalesce(location, directory)) > 0"""
 _IS_NEW = "info.started is null or write_id = min(write_id) over (partition by campaign, run, info.started)"
@@ -91,7 +96,8 @@ def _add(store: Store, sources: Sources, skip: DataFrame | None) -> tuple[DataFr
 def _states(rows: DataFrame) -> DataFrame:
     """For each row: is it `superseded`, is it a `copy` of a run elsewhere, and was its run new (`is_new`) when written."""
     return (
-        rows.selectExpr("*", f"{_SUPERSEDED} as superseded", f"{_IS_NEW} as is_new")
+        rows.selectExpr(*_ROW, *_NARROW)
+        .selectExpr("*", f"{_SUPERSEDED} as superseded", f"{_IS_NEW} as is_new")
         .withColumn("campaign", F.expr("if(superseded, null, campaign)"))  # so that it displaces no current row
         .transform(without_duplicates)
         .selectExpr(*_ROW, "superseded", "copy_of is not null as copy", "is_new")

@@ -1,0 +1,241 @@
+"""The report store on real Spark: adding runs, duplicates, kills, concurrent writers and damage."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from pyspark.sql import DataFrame, SparkSession
+
+from kcontroller_chaos.history.shard_summary import SummaryWriter
+from kcontroller_reports.inputs.read import find_sources, read_rows
+from kcontroller_reports.spark.filesystem import Location
+from kcontroller_reports.store import Merged, Store, merge
+from kcontroller_reports.store.layout import ABANDONED_AFTER, Layout, new_write_id
+from kcontroller_reports.store.rows import STORED_ROWS
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.infra.timing import scaled
+from tests.tools import store_writers, stored_runs, stored_stores
+
+pytestmark = pytest.mark.slow
+
+RUN = json.loads((stored_runs.CURRENT / "run.json").read_text())
+VERDICTS = json.loads((stored_runs.CURRENT / "verdicts.json").read_text())
+ODD_NAMES = ("..", "a/b", "a_b", "100% a=b:*?[é]\n", "x" * 400, "x" * 401, "007", "")
+
+
+def run_json(seed: int, campaign: str = "smoke", day: int = 1) -> dict[str, Any]:
+    times = {"started": f"2026-01-{day:02}T01:00:00.000Z", "ended": f"2026-01-{day:02}T01:00:01.000Z"}
+    return {**RUN, "run": f"seed-{seed}", "seed": seed, "campaign": {**RUN["campaign"], "name": campaign}, **times}
+
+
+def run_directory(top: Path, seed: int, day: int = 1) -> Path:
+    run = Path(shutil.copytree(stored_runs.CURRENT, top / "smoke" / f"seed-{seed}"))
+    (run / "run.json").write_text(json.dumps(run_json(seed, day=day)))
+    return run
+
+
+def shard(file: Path, *runs: dict[str, Any]) -> Path:
+    with SummaryWriter(file) as writer:
+        for run in runs:
+            writer.add(run["run"], run, VERDICTS)
+    return file
+
+
+def call(spark: SparkSession, store: Path, *inputs: Path, everything: bool = False) -> Merged:
+    sources = find_sources(spark, [Location.of(path) for path in inputs]) if inputs else None
+    return merge(Store.open(spark, Location.of(store), create=bool(inputs)), sources, everything=everything)
+
+
+def seeds(rows: DataFrame) -> list[int]:
+    return sorted(row["seed"] for row in rows.select("seed").collect())
+
+
+def files(top: Path) -> list[str]:
+    return sorted(str(path.relative_to(top)) for path in top.rglob("*") if path.is_file())
+
+
+def writers(*arguments: object) -> None:
+    subprocess.run([sys.executable, store_writers.__file__, *map(str, arguments)], check=True, timeout=scaled(60))
+
+
+@pytest.fixture
+def sample(tmp_path: Path) -> Path:
+    return Path(shutil.copytree(stored_stores.CURRENT, tmp_path / "store"))
+
+
+def test_later_calls_read_only_new_sources_and_equal_a_rebuild(spark: SparkSession, tmp_path: Path) -> None:
+    store, runs = tmp_path / "a [st*re] 100%", tmp_path / "runs"
+    first = run_directory(runs, 1)
+    shard(runs / "1.runs.jsonl.gz", *(run_json(10 + n, name) for n, name in enumerate(ODD_NAMES)))
+    assert call(spark, store, runs).added == 1 + len(ODD_NAMES)
+    assert len(list(store.glob("*/runs/campaign=*/day=2026-01-01/*.parquet"))) == 1 + len(ODD_NAMES)
+    run_directory(runs, 2, day=2)
+    rebuilt = read_rows(spark, find_sources(spark, [Location.of(runs)])).orderBy("seed").collect()
+
+    # With the same size and time, the change is noticed only if the file is read.
+    verdicts = first / "verdicts.json"
+    status = verdicts.stat()
+    verdicts.write_bytes(b"?" * status.st_size)
+    os.utime(verdicts, ns=(status.st_atime_ns, status.st_mtime_ns))
+    second = call(spark, store, runs)
+    assert (second.added, second.stored) == (1, len(rebuilt))
+    assert second.scope.orderBy("seed").collect() == rebuilt
+    assert second.all.drop("verdict", "cause_key").orderBy("seed").collect() == rebuilt
+
+    before = files(store)
+    again = call(spark, store, first)
+    assert (again.added, seeds(again.scope), files(store)) == (0, [1], before)
+
+
+def test_a_shard_uploaded_again_counts_once(spark: SparkSession, tmp_path: Path) -> None:
+    store = tmp_path / "store"
+    original = shard(tmp_path / "b.runs.jsonl.gz", run_json(1), run_json(2))
+    call(spark, store, original)
+    os.utime(original, (1, 1))
+    copy = Path(shutil.copy(original, tmp_path / "a.runs.jsonl.gz"))
+    merged = call(spark, store, original, copy, everything=True)
+    assert (merged.added, merged.stored, seeds(merged.all)) == (0, 2, [1, 2])
+    assert seeds(merged.scope) == [1, 1, 2, 2]  # one row for each path, as in a report on both files
+
+    # The past costs little only if its wide columns stay on disk.
+    plan = merged.all.select("info.commit", "result.overall")._jdf.queryExecution().executedPlan().toString()
+    schemas = re.findall(r"ReadSchema: (.*)", plan)
+    assert schemas
+    assert not [schema for schema in schemas if re.search("info:struct<schema|result:struct<schema", schema)]
+
+
+def test_a_run_that_has_finished_or_was_repaired_replaces_its_older_row(spark: SparkSession, tmp_path: Path) -> None:
+    store, runs = tmp_path / "store", tmp_path / "runs"
+    (run_directory(runs, 1) / "verdicts.json").unlink()
+    (run_directory(runs, 2) / "run.json").write_text("{")
+    (run_directory(runs, 3) / "run.json").write_text(json.dumps({**run_json(3), "schema": 999}))
+    assert call(spark, store, runs).all.where("damage is not null").count() == 3
+    assert Store.open(spark, Location.of(store)).sources().count() == 2  # an upgrade could read the third
+    shutil.rmtree(runs)
+    for seed in (1, 2, 3):
+        run_directory(runs, seed)
+    merged = call(spark, store, runs, everything=True)
+    assert merged.stored == 3
+    assert sorted(map(tuple, merged.scope.select("seed", "damage").collect())) == [(1, None), (2, None), (3, None)]
+
+
+def test_a_kill_at_each_step_adds_all_runs_or_none(
+    spark: SparkSession, tmp_path: Path, sample: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    runs = shard(tmp_path / "1.runs.jsonl.gz", run_json(101), run_json(102, day=2))
+    long_ago = new_write_id(ABANDONED_AFTER)
+    with (
+        monkeypatch.context() as patch
+    ):  # stop after Spark's part, so that other processes can take the remaining steps
+        patch.setattr("kcontroller_reports.store.rows.new_write_id", lambda: long_ago)
+        patch.setattr(Layout, "commit", lambda *_: [])
+        call(spark, sample, runs)
+    writers("kill", sample, long_ago, tmp_path / "killed")
+
+    states: dict[tuple[int, int], Path] = {}
+    for store in sorted((tmp_path / "killed").iterdir()):
+        committed = Layout.open(Location.of(store), create=False).committed_files()
+        states.setdefault((len(list(store.glob("*/runs/*/*/*"))), len(committed)), store)
+        cleaned = Layout.open(Location.of(shutil.copytree(store, tmp_path / "cleaned" / store.name)), create=False)
+        cleaned.discard_abandoned()
+        assert [file for file in files(Path(cleaned.root.text)) if "commits/" not in file] == sorted(committed)
+    assert list(states) == [(1, 1), (2, 1), (3, 1), (3, 3)]
+
+    for state, added in (((2, 1), 2), ((3, 3), 0)):
+        merged = call(spark, states[state], runs)
+        assert (merged.added, merged.stored, seeds(merged.scope)) == (added, 3, [101, 102])
+    assert not list(states[2, 1].rglob(f"{long_ago}*"))
+
+
+def test_two_sessions_create_a_store_and_add_overlapping_runs(spark: SparkSession, tmp_path: Path) -> None:
+    store, both = tmp_path / "store", shard(tmp_path / "both.runs.jsonl.gz", run_json(3))
+    barrier = threading.Barrier(2, timeout=scaled(60))
+
+    def write(seed: int) -> None:
+        own = shard(tmp_path / f"{seed}.runs.jsonl.gz", run_json(seed))
+        rows = read_rows(spark, find_sources(spark, [Location.of(own), Location.of(both)]))
+        barrier.wait()
+        Store.open(spark, Location.of(store)).add(rows)
+
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(write, (1, 2)))
+    merged = call(spark, store, both)
+    assert (merged.added, seeds(merged.scope), seeds(merged.all)) == (0, [3], [1, 2, 3])
+
+
+def test_racing_processes_lose_no_commit_and_see_no_partial_one(tmp_path: Path) -> None:
+    writers("race", tmp_path / "store")
+    committed = Layout.open(Location.of(tmp_path / "store"), create=False).committed_files()
+    assert len(set(committed)) == 2 * store_writers.WRITERS * store_writers.COMMITS
+
+
+def test_a_corrupt_shard_leaves_the_store_unchanged(spark: SparkSession, tmp_path: Path, sample: Path) -> None:
+    cut = shard(tmp_path / "cut.runs.jsonl.gz", run_json(1), run_json(2))
+    cut.write_bytes(cut.read_bytes()[:-100])
+    with pytest.raises(UsageError, match="shard summary"):
+        call(spark, sample, cut)
+    assert files(sample) == files(stored_stores.CURRENT)
+
+
+@pytest.mark.parametrize(
+    ("entry", "message"), [("notes", "not a report store"), ("kcontroller-store-v2", "has format 2")]
+)
+def test_another_directory_is_not_written_to(tmp_path: Path, entry: str, message: str) -> None:
+    (tmp_path / entry).mkdir()
+    with pytest.raises(UsageError, match=message):
+        Layout.open(Location.of(tmp_path), create=True)
+    assert list(tmp_path.rglob("*")) == [tmp_path / entry]
+
+
+def test_a_store_is_not_created_without_runs(tmp_path: Path) -> None:
+    with pytest.raises(UsageError, match="no report store"):
+        Layout.open(Location.of(tmp_path / "typo"), create=False)
+    assert not list(tmp_path.iterdir())
+
+
+@pytest.mark.parametrize("problem", ["missing", "corrupt"])
+@pytest.mark.parametrize("suffix", ["json", "parquet"])
+def test_a_damaged_file_is_named_and_its_write_can_be_dropped(
+    spark: SparkSession, sample: Path, suffix: str, problem: str
+) -> None:
+    (file,) = sample.rglob(f"*.{suffix}")
+    if problem == "missing":
+        file.unlink()
+    else:
+        file.write_bytes(file.read_bytes()[:-20])
+    with pytest.raises(UsageError, match=f"store is {problem}") as raised:
+        call(spark, sample)
+    assert raised.value.where == str(file)
+    for path in list(sample.rglob(str(raised.value.hint).split()[-1])):
+        path.unlink()
+    assert Store.open(spark, Location.of(sample)).is_empty
+
+
+@pytest.mark.parametrize("store", sorted(stored_stores.DATA.iterdir()), ids=lambda path: path.name)
+def test_a_store_of_every_format_opens(spark: SparkSession, store: Path) -> None:
+    merged = call(spark, store)
+    (run,) = merged.scope.collect()
+    assert (run["campaign"], run["result"]["overall"], run["info"]["mutant"]) == ("stored", "violated", "KAFKA-3143")
+    (stored,) = merged.all.select("verdict", "cause_key").collect()
+    assert stored["verdict"] == "violated"
+    assert stored["cause_key"]
+
+
+def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: SparkSession) -> None:
+    def leaves(kind: Any, path: str = "") -> set[str]:
+        if hasattr(kind, "fields"):
+            return {leaf for field in kind.fields for leaf in leaves(field.dataType, f"{path}.{field.name}")}
+        return leaves(kind.elementType, f"{path}[]") if hasattr(kind, "elementType") else {f"{path} {kind.typeName()}"}
+
+    (file,) = stored_stores.CURRENT.rglob("*.parquet")
+    assert leaves(spark.read.parquet(str(file)).schema) <= leaves(STORED_ROWS)
