@@ -3,7 +3,7 @@
 A write has a unique id, which starts the name of each of its files. It takes these steps:
 
 1. Spark writes the data files into `staging/ID/`. The list of their final paths is written next to them.
-2. The data files move to `runs/campaign=X/day=D/`. Readers ignore them, because no commit file lists them.
+2. The data files move to `rows/campaign=X/day=D/`. Readers ignore them, because no commit file lists them.
 3. The list moves to `commits/ID.json`. This one rename adds all the runs.
 4. `staging/ID/` is removed.
 """
@@ -30,7 +30,7 @@ PARTITION_COLUMNS = ("partition_campaign", "partition_day")
 _MARKER = "kcontroller-store-v"
 _TIME = "%Y%m%dT%H%M%S.%fZ"
 _ID = r"\d{8}T\d{6}\.\d{6}Z-[0-9a-f]{16}"
-DATA_FILE = re.compile(rf"runs/campaign=[\w.-]+/day=[\w-]+/(?P<id>{_ID})-\d+\.parquet")
+DATA_FILE = re.compile(rf"rows/campaign=[\w.-]+/day=[\w-]+/(?P<id>{_ID})-\d+\.parquet")
 
 
 def _timestamp(age: timedelta) -> str:
@@ -95,7 +95,7 @@ class Layout:
         """Adds the staged files to the store, and returns them relative to `root`."""
         data = self.staged_data(write_id)
         moves = {
-            f"runs/campaign={_value(campaign)}/day={_value(day)}/{write_id}-{number}.parquet": part
+            f"rows/campaign={_value(campaign)}/day={_value(day)}/{write_id}-{number}.parquet": part
             for campaign in _partitions(data)
             for day in _partitions(campaign)
             for number, part in enumerate(file for file in day.list() if file.name.endswith(".parquet"))
@@ -145,10 +145,10 @@ class Layout:
 
     def _data_files(self) -> dict[str, str]:
         """Every data file, committed or not, with the id of its write."""
-        runs = self.root / "runs"
+        rows = self.root / "rows"
         files = (
-            f"runs/{campaign.name}/{day.name}/{file.name}"
-            for campaign in (_partitions(runs) if runs.exists() else ())
+            f"rows/{campaign.name}/{day.name}/{file.name}"
+            for campaign in (_partitions(rows) if rows.exists() else ())
             for day in _partitions(campaign)
             for file in day.list()
         )

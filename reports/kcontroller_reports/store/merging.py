@@ -16,7 +16,7 @@ from kcontroller_reports.tables import without_duplicates
 _ROW = ["write_id", "row_id"]
 # Spark does not prune nested fields below several windows: it would read and shuffle every run in full.
 _NARROW = (
-    "campaign", "run", "directory", "location", "damage", "struct(info.started as started) as info",
+    "campaign", "run", "directory", "location", "damage", "source", "struct(info.started as started) as info",
     "result.ended <=> false as unfinished",
 )  # fmt: skip
 

@@ -78,7 +78,7 @@ def test_later_calls_read_only_new_sources_and_equal_a_rebuild(spark: SparkSessi
     first = run_directory(runs, 1)
     shard(runs / "1.runs.jsonl.gz", *(run_json(10 + n, name) for n, name in enumerate(ODD_NAMES)))
     assert call(spark, store, runs).added == 1 + len(ODD_NAMES)
-    assert len(list(store.glob("*/runs/campaign=*/day=2026-01-01/*.parquet"))) == 1 + len(ODD_NAMES)
+    assert len(list(store.glob("*/rows/campaign=*/day=2026-01-01/*.parquet"))) == 1 + len(ODD_NAMES)
     run_directory(runs, 2, day=2)
     rebuilt = read_rows(spark, find_sources(spark, [Location.of(runs)])).orderBy("seed").collect()
 
@@ -145,7 +145,7 @@ def test_a_kill_at_each_step_adds_all_runs_or_none(
     states: dict[tuple[int, int], Path] = {}
     for store in sorted((tmp_path / "killed").iterdir()):
         committed = Layout.open(Location.of(store), create=False).committed_files()
-        states.setdefault((len(list(store.glob("*/runs/*/*/*"))), len(committed)), store)
+        states.setdefault((len(list(store.glob("*/rows/*/*/*"))), len(committed)), store)
         cleaned = Layout.open(Location.of(shutil.copytree(store, tmp_path / "cleaned" / store.name)), create=False)
         cleaned.discard_abandoned()
         assert [file for file in files(Path(cleaned.root.text)) if "commits/" not in file] == sorted(committed)
