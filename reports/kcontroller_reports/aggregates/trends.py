@@ -175,14 +175,14 @@ class Baseline:
         return level
 
     def _change(self, median: float, sample: Sample) -> Change:
-        if median > FACTOR * max(self._medians) and _p_higher(self._sample, sample) < ALPHA / 2:
+        if median > FACTOR * max(self._medians) and p_higher(self._sample, sample) < ALPHA / 2:
             return "higher"
-        if median * FACTOR < min(self._medians) and _p_higher(sample, self._sample) < ALPHA / 2:
+        if median * FACTOR < min(self._medians) and p_higher(sample, self._sample) < ALPHA / 2:
             return "lower"
         return "none"
 
 
-def _p_higher(a: Sample, b: Sample) -> float:
+def p_higher(a: Sample, b: Sample) -> float:
     """Returns the one-sided p-value for `b` being higher than `a`. SciPy is not part of the `reports` extra."""
     if a.keys() == b.keys():  # sign test
         higher, differing = sum(b[seed] > a[seed] for seed in a), sum(b[seed] != a[seed] for seed in a)

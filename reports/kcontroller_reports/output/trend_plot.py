@@ -6,7 +6,7 @@ import math
 
 from matplotlib.ticker import MaxNLocator
 
-from kcontroller_reports.aggregates.trends import Trend
+from kcontroller_reports.aggregates.trends import MIN_SEEDS, Trend
 from kcontroller_reports.formatting import shorten
 from kcontroller_reports.output.drawing import LINE, PAGE, SOFT, TEXT, VIOLATED, figure, kind_colour, svg
 from kcontroller_reports.output.history_text import TITLES
@@ -26,6 +26,8 @@ def trend_plot(trend: Trend, name: str) -> str:
     with figure(4.3, 1.9, left=0.55, bottom=0.42) as axes:
         axes.fill_between(xs, lows, highs, color=colour, alpha=0.25, linewidth=0)
         axes.plot(xs, medians, color=colour, linewidth=1.4, marker="o", markersize=3, clip_on=False)
+        few = {x: level.median * scale for x, level in levels.items() if level.seeds < MIN_SEEDS}
+        axes.plot(list(few), list(few.values()), "o", color=colour, markerfacecolor=PAGE, markersize=4.5, clip_on=False)
         for x, level in levels.items():
             if level.change in _MARKS:
                 marker, fill = _MARKS[level.change]
@@ -44,7 +46,7 @@ def trend_plot(trend: Trend, name: str) -> str:
         ticks = range(last, -1, -math.ceil((last + 1) / _LABELS))  # from the latest, which always has a label
         points = [trend.points[x] for x in ticks]
         axes.set_xticks(ticks, [f"{one.day[5:]}\n{shorten((one.commit or '')[:7], 7)}".strip() for one in points])
-        axes.set_xlim(-0.04 * last, 1.04 * last)
+        axes.set_xlim(-0.04 * last, 1.06 * last)
         axes.set_ylim(0, top * scale * 1.12 or 1)
         axes.yaxis.set_major_locator(MaxNLocator(4))
         axes.set_ylabel(unit)

@@ -1,0 +1,211 @@
+"""History and coverage on real Spark: new failures, flaky seeds, trends and their limits."""
+
+from __future__ import annotations
+
+import dataclasses
+import json
+from collections.abc import Callable, Iterable, Iterator
+from typing import Any
+
+import pytest
+from pyspark.sql import DataFrame, SparkSession
+
+from kcontroller_reports import schemas
+from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
+from kcontroller_reports.aggregates.history import MAX_FLAKY, History, LastHeld, Origin, build_history
+from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
+from kcontroller_reports.columns import setup
+
+pytestmark = pytest.mark.slow
+
+Run = dict[str, Any]
+Rows = Callable[[Iterable[Run]], DataFrame]
+
+
+def run(
+    campaign: str,
+    commit: str | None,
+    day: int,
+    seed: int = 1,
+    *,
+    violated: str = "",
+    took: float | None = None,
+    **info: Any,
+) -> Run:
+    """A run row of March 2026, whose backend is its campaign, so that each scenario has its own setup."""
+    recovery = [{"recovered": "yes", "recovery_us": round(us)} for us in (1, took * 1e6)] if took else []
+    return {
+        "campaign": campaign,
+        "seed": seed,
+        "directory": f"{campaign}/{day}/{seed}",
+        "has_result": True,
+        "info": {
+            "backend": campaign,
+            "commit": commit,
+            "started": f"2026-03-{day:02}T02:00:00.000Z",
+            "campaign": {"sha256": "file"},
+            "schedule": {"sha256": "schedule"},
+            **info,
+        },
+        "result": {
+            "overall": "violated" if violated else "held",
+            "invariants": [{"name": violated or "any", "verdict": "violated" if violated else "held"}],
+            "recovery": recovery,
+            "figures": {"leaderless_partition_s": 3.0 if took else None},
+        },
+    }
+
+
+def scenarios() -> Iterator[Run]:
+    # The commits' order by first run is z, y, x, w: not that of their names.
+    yield from (run("broken", "z", 1), run("broken", "y", 2), run("broken", "y", 2, seed=2))
+    yield from (run("broken", "x", 3, violated="old"), run("broken", "x", 3, seed=2))
+    yield from (run("broken", "w", 4, violated="old"), run("broken", "w", 5, seed=2, violated="fresh"))
+    yield run("broken", "z", 9)  # a late run does not move its commit
+    yield run("single", "w", 4, violated="old")
+    yield from (run("daily", None, 1), run("daily", None, 2, violated="old"), run("daily", None, 3, violated="old"))
+    yield run("undated", "w", 4, violated="old", started="some day")
+
+    yield from (run("flaky", "w", day, violated="race" if day in (5, 6) else "") for day in range(4, 9))
+    yield run("flaky", "w", 9) | {"result": {"overall": "environment"}}
+    differences: list[Run] = [
+        {"campaign": {"sha256": "edited"}}, {"schedule": {"sha256": "shrunk"}}, {"commit": "x"}, {"mutant": "bug"},
+        {"versions": {"kcontroller": "9"}},
+    ]  # fmt: skip
+    for seed, difference in enumerate(differences):
+        other = run("steady", "w", 4, seed, violated="race")
+        yield from (run("steady", "w", 4, seed), other | {"info": other["info"] | difference})
+    yield from (run("steady", "w", 4, 8), run("steady", "w", 4, 9, violated="race"))
+    yield from (run("steady", "w", 4, 10, violated=name, schedule=None) for name in ("", "race"))
+
+    for day, commit in enumerate("zyxw", 1):
+        for seed in range(1, 12):
+            took = seed * (2 if day >= 3 else 1)
+            yield run("slower", commit, day, seed, took=took)
+            edited = run("edited", None, day, seed, took=took)
+            edited["info"]["campaign"] = {"sha256": str(day >= 3)}
+            yield edited
+    yield from (run("slower", "z", 1, 11, took=11) for _ in range(20))  # repeats of a seed count as one value
+
+
+@pytest.fixture(scope="module")
+def rows(spark: SparkSession, tmp_path_factory: pytest.TempPathFactory) -> Rows:
+    def read(runs: Iterable[Run]) -> DataFrame:
+        file = tmp_path_factory.mktemp("rows") / "rows.jsonl"
+        file.write_text("".join(f"{json.dumps(one)}\n" for one in runs))
+        return spark.read.schema(schemas.RUN_ROWS).json(str(file)).withColumn("setup", setup())
+
+    return read
+
+
+@pytest.fixture(scope="module")
+def history(rows: Rows) -> History:
+    everything = rows(scenarios())
+    return build_history(everything, everything)
+
+
+def origin(history: History, setup: str, cause: str) -> Origin:
+    found = history.origin(setup, "violated", cause)
+    assert found
+    return found
+
+
+def trend(history: History, campaign: str) -> Trend:
+    (found,) = (one for one in history.trends if one.campaign == campaign)
+    return found
+
+
+def test_a_failure_is_new_at_its_first_commit_and_seen_before_at_later_ones(history: History) -> None:
+    first, held = origin(history, "broken · commit x", "old"), LastHeld("y", "2026-03-02", runs=2)
+    assert first == Origin("broken · commit x", "violated", "old", True, "x", "2026-03-03", "broken", 4, held, 2, 2)
+    assert origin(history, "broken · commit w", "old") == dataclasses.replace(
+        first, setup="broken · commit w", new=False
+    )
+    fresh = origin(history, "broken · commit w", "fresh")
+    assert (fresh.new, fresh.first_commit, fresh.first_day, fresh.last_held) == (True, "w", "2026-03-05", held)
+
+
+def test_origins_with_one_commit_no_commit_or_no_start(history: History) -> None:
+    single, daily = origin(history, "single · commit w", "old"), origin(history, "daily", "old")
+    assert (single.new, single.earlier_runs, single.last_held) == (True, 0, None)
+    assert (daily.new, daily.first_day, daily.last_held) == (False, "2026-03-02", LastHeld(None, "2026-03-01", 1))
+    assert history.origin("undated · commit w", "violated", "old") is None
+
+
+def test_only_identical_runs_with_both_verdicts_are_flaky(history: History) -> None:
+    (flaky,) = history.flaky
+    assert (flaky.campaign, flaky.violated, flaky.runs, flaky.cause, flaky.directory) == (
+        "flaky",
+        2,
+        5,
+        "race",
+        "flaky/6/1",
+    )
+
+
+def test_a_planted_slowdown_is_flagged_at_its_commit(history: History) -> None:
+    points = trend(history, "slower").points
+    assert [(point.commit, point.runs) for point in points] == [("z", 31), ("y", 11), ("x", 11), ("w", 11)]
+    assert [point.recovery_s for point in points] == [
+        Level(11, 3.5, 6, 8.5),
+        Level(11, 3.5, 6, 8.5, "none", 6),
+        Level(11, 7, 12, 17, "higher", 6),
+        Level(11, 7, 12, 17, "none", 12),
+    ]
+    assert points[2].leaderless_partition_s == Level(11, 3, 3, 3, "none", 3)
+
+
+def test_days_replace_commits_and_an_edited_campaign_is_not_a_slowdown(history: History) -> None:
+    edited = trend(history, "edited")
+    assert [(point.day[-2:], point.campaign_changed) for point in edited.points] == [
+        ("01", False), ("02", False), ("03", True), ("04", False),
+    ]  # fmt: skip
+    assert edited.last_change("recovery_s") is None
+    assert json.loads(json.dumps(dataclasses.asdict(history), allow_nan=False))["trends_omitted"] == 0
+
+
+def test_the_given_runs_select_from_the_same_history_in_any_stored_order(history: History, rows: Rows) -> None:
+    stored = list(scenarios())[::-1]
+    given = [one for one in stored if one["directory"] in ("broken/4/1", "flaky/8/1", "slower/4/1", "daily/2/1")]
+    assert build_history(rows(stored).repartition(3), rows(given)) == History(
+        origins=(
+            origin(history, "broken · commit w", "old"),
+            dataclasses.replace(origin(history, "daily", "old"), new=True),
+        ),
+        flaky=history.flaky,
+        trends=(trend(history, "slower"),),
+    )
+
+
+def test_limits_keep_the_latest_and_count_the_rest(rows: Rows) -> None:
+    runs = [run("long", f"c{day}", day, took=1) for day in range(1, MAX_REVISIONS + 1)]
+    runs += [run("long", "c31", 31, seed, took=seed + 1) for seed in range(2 * MAX_SEEDS + 1)]
+    runs += [run(f"short-{n}", f"c{day}", day, took=1) for n in range(MAX_TRENDS + 1) for day in (1, 2)]
+    runs += [run("flaky", "c1", 1, seed, violated=name) for seed in range(MAX_FLAKY + 3) for name in ("", "race")]
+    everything = rows(runs)
+    history = build_history(everything, everything)
+    assert (len(history.trends), history.trends_omitted) == (MAX_TRENDS, 2)
+    assert (len(history.flaky), history.flaky_omitted) == (MAX_FLAKY, 3)
+    long = history.trends[0]
+    assert (len(long.points), long.points_omitted, long.points[0].commit) == (MAX_REVISIONS, 1, "c2")
+    assert long.points[-1].recovery_s == Level(201, 51, 101, 151)  # of all seeds, not of the tested sample
+
+
+def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> None:
+    def fault(kind: str, *state: str) -> Run:
+        return {"kind": kind, "applied_us": 1, "state": state or None}
+
+    faults: list[list[Run] | None] = [
+        [fault("kill", "steady"), fault("kill", "broker down", "another fault"), {"kind": "skipped"}],
+        [fault("kill", "broker down")],
+        [fault("kill"), fault("pause"), fault("pause")],
+        None,
+    ]
+    assert coverage_matrix(rows({"result": {"faults": one}} for one in faults)) == Coverage(
+        (
+            KindCoverage("kill", 4, 1, {"another fault": 1, "broker down": 2, "steady": 1}),
+            KindCoverage("pause", 2, 2, {}),
+            KindCoverage("skipped", 0, 0, {}),
+        ),
+        runs_not_recorded=1,
+    )
