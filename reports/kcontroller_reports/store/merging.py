@@ -55,8 +55,11 @@ def merge(store: Store, sources: Sources | None, *, everything: bool = False) ->
         groups = counts.collect()  # a few rows for each write
 
     def without(unwanted: str) -> DataFrame:
-        dropped = states.where(unwanted).select(*_ROW)
-        return rows.join(dropped, _ROW, "left_anti") if any(g["superseded"] or g["copy"] for g in groups) else rows
+        if not any(group["superseded"] or group["copy"] for group in groups):
+            return rows
+        dropped = states.where(unwanted).selectExpr(*_ROW, "true as dropped")
+        # Below an anti join, Spark would read every field of `info` and `result`.
+        return rows.join(dropped, _ROW, "left").where("dropped is null").drop("dropped")
 
     runs = [group for group in groups if not group["superseded"] and not group["copy"]]
     stored = sum(group["count"] for group in runs)
