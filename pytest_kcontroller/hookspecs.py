@@ -1,6 +1,7 @@
 """The hooks and protocols that plugins implement.
 
 Hooks only *register* objects by name, and a campaign or a setting *selects* them by name, so plugin order never matters.
+The exception is `kcontroller_report_sections`, which adds to a report.
 
 A plugin is a module (or object) with functions marked by `hookimpl`. It is found through the entry point group
 `kcontroller`, or named in a setting. Every node process imports it too, so it must be importable there.
@@ -24,7 +25,8 @@ A plugin is a module (or object) with functions marked by `hookimpl`. It is foun
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Protocol
+from dataclasses import dataclass
+from typing import Any, Protocol
 
 import pluggy
 
@@ -75,6 +77,20 @@ class AssignmentStrategy(Protocol):
         the strategy's name, and the built-in strategy `striped` is used instead.
         """
         ...
+
+
+@dataclass(frozen=True, slots=True)
+class ReportSection:
+    """A section that a plugin adds to a report. All strings are shown as plain text.
+
+    `table` is a Spark DataFrame, or a list of rows that each map column names to values. The report shows its first 100
+    rows and 20 columns, so sort it. `figure` is a `matplotlib.figure.Figure`, which the page embeds as a PNG image.
+    """
+
+    title: str
+    text: str = ""
+    table: Any = None
+    figure: Any = None
 
 
 @hookspec
@@ -149,4 +165,18 @@ def kcontroller_mutants() -> Sequence[Mutant]:  # type: ignore[empty-body]
         @hookimpl
         def kcontroller_mutants():
             return [Mutant("LOSE-EVERYTHING", "...", "our own", (("store.fence", unfenced),))]
+    """
+
+
+@hookspec
+def kcontroller_report_sections(tables: Mapping[str, Any]) -> Sequence[ReportSection]:  # type: ignore[empty-body]
+    """Adds sections to a report.
+
+    Called once by `kcontroller report`, on the Spark driver. `tables` maps `runs`, `faults`, `elections` and
+    `invariants` to Spark DataFrames of the runs that the report covers. Returns ReportSection values. An exception or an
+    invalid section becomes a remark that names the plugin, and the report is still written.
+
+        @hookimpl
+        def kcontroller_report_sections(tables):
+            return [ReportSection("Runs by backend", table=tables["runs"].groupBy("backend").count().sort("backend"))]
     """

@@ -215,6 +215,11 @@ def sources(modules: Sequence[str] = (), *, installed: bool = True, builtin: Seq
     return _builtin_sources(builtin_modules()) + _extra_sources(modules, installed=installed, builtin=builtin)
 
 
+def third_party_sources(modules: Sequence[str] = ()) -> list[Source]:
+    """Lists the installed plugins and `modules`."""
+    return _extra_sources(modules, installed=True, builtin=())
+
+
 def _builtin_sources(names: Sequence[str]) -> list[Source]:
     return [_module_source(name, "stock") for name in names]
 

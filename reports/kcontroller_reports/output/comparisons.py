@@ -22,9 +22,9 @@ SHOWN_EXCLUSIONS = 20
 _BAR_CELLS = 10
 
 
-def comparisons_html(comparisons: Sequence[Comparison]) -> Markup:
-    """Returns the sections as part of a page."""
-    return Markup(_render("comparisons.html.j2", comparisons))
+def comparisons_html(comparisons: Sequence[Comparison], first: int = 1) -> Markup:
+    """Returns the sections as part of a page. Their anchors are numbered from `first`."""
+    return Markup(_render("comparisons.html.j2", comparisons, first))
 
 
 def comparisons_page(comparisons: Sequence[Comparison]) -> str:
@@ -32,9 +32,9 @@ def comparisons_page(comparisons: Sequence[Comparison]) -> str:
     return _render("comparisons_page.html.j2", comparisons)
 
 
-def _render(template: str, comparisons: Sequence[Comparison]) -> str:
+def _render(template: str, comparisons: Sequence[Comparison], first: int = 1) -> str:
     helpers = {"wording": wording, "differing": _differing, "plot": pairs_svg}
-    return render(template, comparisons=comparisons, shown=SHOWN_EXCLUSIONS, **helpers)
+    return render(template, comparisons=comparisons, first=first, shown=SHOWN_EXCLUSIONS, **helpers)
 
 
 def _differing(comparison: Comparison) -> list[FigureComparison]:

@@ -70,7 +70,7 @@ def descriptions(summary: Summary) -> tuple[tuple[str, tuple[Description, ...]],
     names: dict[str, list[str | None]] = {
         "invariant": [row.invariant for row in summary.invariants],
         "fault": [row.fault for row in summary.fault_kinds],
-        "mutant": [run.mutant for run in summary.runs],
+        "mutant": [*summary.facts["mutant"]],
     }
     result = []
     for category, used in names.items():

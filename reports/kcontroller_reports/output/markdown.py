@@ -7,12 +7,13 @@ Text from runs is escaped, so that it cannot become markup, a link or a new line
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
-from kcontroller_reports.aggregates.summary import OUTCOMES, Invariant, Run, Setup, Summary
+from kcontroller_reports.aggregates.summary import Invariant, Run, Setup, Summary
 from kcontroller_reports.formatting import seconds
 from kcontroller_reports.output.overview import RECOVERY_ENDS, FailureLines, Overview, RecoveryLine
+from kcontroller_reports.output.sections import Section
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 
@@ -24,12 +25,15 @@ _LINK = re.compile(r"(?i)(:)(?=//)|(?<=www)(\.)")
 _RESERVED_FOR_NOTES = 2_000
 
 
-def report_md(summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "") -> str:
+def report_md(summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()) -> str:
     """Returns at most `limit` bytes: the verdict, failures, recovery times and details, each as far as it fits."""
     writer = _Writer(limit - _RESERVED_FOR_NOTES)
     writer.add(_head(overview))
-    writer.part("comparison sections", "", [comparisons] if comparisons else [])
     writer.part("failures", "## Failures\n\n", (_failure(failure) for failure in overview.failures))
+    if more := overview.failure_count - len(overview.failures):
+        writer.add(f"{more} more failures are in summary.json.\n\n")
+    writer.part("comparison sections", "", [comparisons] if comparisons else [])
+    writer.add(_setups(overview))
     if any(lines.rows for lines in overview.recovery):
         writer.add(f"## Recovery\n\nA recovery {RECOVERY_ENDS}.\n")
     for lines in overview.recovery:
@@ -37,15 +41,18 @@ def report_md(summary: Summary, overview: Overview, limit: int = LIMIT, comparis
         writer.part("fault kinds", head, (_recovery(row) for row in lines.rows))
     if overview.no_end_note:
         writer.add(f"\n{overview.no_end_note}\n")
-    for setup in summary.setups:
+    writer.part("plugin sections", "", map(_section, sections))
+    for setup in overview.detailed:
         head = _details_heading("Invariants", setup) + table_row(_INVARIANT) + _INVARIANT_LINE
         rows = [row for row in summary.invariants if row.setup == setup.name]
         writer.part("invariants", head, (_invariant(row) for row in rows), "\n</details>\n")
-    head = "\n<details><summary>Runs</summary>\n\n" + table_row(_RUN) + _RUN_LINE
-    runs = sorted(summary.runs, key=lambda run: OUTCOMES.index(run.outcome))
-    writer.part("runs", head, (_run(run) for run in runs), "\n</details>\n")
+    title = "Runs" if len(summary.runs) == summary.total else f"The worst {len(summary.runs)} of {summary.total} runs"
+    head = f"\n<details><summary>{title}</summary>\n\n" + table_row(_RUN) + _RUN_LINE
+    writer.part("runs", head, (_run(run) for run in summary.runs), "\n</details>\n")
     head = "\n<details><summary>Input problems</summary>\n\n"
-    writer.part("remarks", head, (f"- {escape(remark)}\n" for remark in overview.remarks), "\n</details>\n")
+    more = summary.remark_count - len(overview.remarks)
+    remarks = [*overview.remarks, *([f"and {more} more"] if more > 0 else [])]
+    writer.part("remarks", head, (f"- {escape(remark)}\n" for remark in remarks), "\n</details>\n")
     return writer.text()
 
 
@@ -57,9 +64,9 @@ def _details_heading(title: str, setup: Setup) -> str:
     return f"\n<details><summary>{title}{f' with {escape(setup.label)}' if setup.label else ''}</summary>\n\n"
 
 
-def append_summary(file_path: Path, summary: Summary, overview: Overview, comparisons: str = "") -> None:
+def append_summary(file_path: Path, summary: Summary, overview: Overview, comparisons: str = "", sections: Sequence[Section] = ()) -> None:
     """Appends report.md to the file, within GitHub's limit for its total size. Raises OSError."""
-    _append(file_path, lambda limit: report_md(summary, overview, limit, comparisons))
+    _append(file_path, lambda limit: report_md(summary, overview, limit, comparisons, sections))
 
 
 def append_comparisons(file_path: Path, comparisons: str) -> None:
@@ -126,6 +133,19 @@ def table_row(cells: Iterable[object]) -> str:
 
 
 def _head(overview: Overview) -> str:
+    verdicts = ", ".join(text for _, text in overview.verdicts)
+    status = overview.status
+    lines = [
+        f"# {escape(overview.title)}: {escape(status.latest) if status.latest else verdicts}",
+        f"Over all commits: {verdicts}." if status.latest else "",
+        escape(status.failures),
+        " · ".join(escape(part) for part in overview.header),
+        escape(status.store),
+    ]
+    return "".join(f"{line}\n\n" for line in lines if line)
+
+
+def _setups(overview: Overview) -> str:
     head, *rows = overview.setups or ((),)
     table = (
         table_row(head)
@@ -135,10 +155,8 @@ def _head(overview: Overview) -> str:
         + "".join(table_row(map(escape, row)) for row in rows)
     )
     return (
-        f"# {escape(overview.title)}: {', '.join(text for _, text in overview.verdicts)}\n\n"
-        + " · ".join(escape(part) for part in overview.header)
-        + "\n\n"
-        + (f"{table}\n" if rows else "")
+        (f"## Setups\n\n{table}\n" if rows else "")
+        + (f"{overview.setups_note}\n\n" if overview.setups_note else "")
         + "".join(
             f"Coverage{f' with {escape(setup)}' if setup else ''}: {escape(words)}.\n\n"
             for setup, words in overview.coverage
@@ -151,6 +169,17 @@ def _failure(failure: FailureLines) -> str:
     details = "".join(f"   - {escape(detail)}\n" for detail in failure.details)
     command = "".join(f"   {line}\n" for line in code_block(failure.command).splitlines()) if failure.command else ""
     return f"{title}{details}\n{command}\n"
+
+
+def _section(section: Section) -> str:
+    parts = [f"## {escape(section.title)}\n", f"From the plugin {escape(section.plugin)}. {escape(section.text)}\n"]
+    if section.columns:
+        head = table_row(escape(column.name) for column in section.columns)
+        head += "".join("|--:" if column.numeric else "|---" for column in section.columns) + "|\n"
+        parts.append(head + "".join(table_row(map(escape, row)) for row in section.rows))
+    parts += ["The table has more rows or columns than are shown.\n"] if section.cut else []
+    parts += ["report.html has the plot.\n"] if section.png else []
+    return "".join(f"\n{part}" for part in parts)
 
 
 _RECOVERY, _RECOVERY_LINE = ("fault", "n", "p50", "p95", "p99", "max", ""), "|---|--:|--:|--:|--:|--:|---|\n"

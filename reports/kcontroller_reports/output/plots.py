@@ -400,12 +400,14 @@ def _natural(partition: str) -> tuple[str, int]:
 
 # --- recovery ---------------------------------------------------------------------------------------------------
 
-_MAX_POINTS = 300
 _MIN_US = 1_000.0
 
 
-def recovery_svg(times: Mapping[str, Sequence[float]], kinds: FaultStyles) -> str:
-    """Plots each recovery time on a logarithmic axis, one row per fault kind and mode. Five or more values get a box."""
+def recovery_svg(times: Mapping[str, Sequence[float]], counts: Mapping[str, int], kinds: FaultStyles) -> str:
+    """Plots recovery times on a logarithmic axis, one row per fault kind and mode. Five or more values get a box.
+
+    `times` has every value, or evenly spaced quantiles of the number of values in `counts`.
+    """
     rows = list(times.items())
     finite = [value for values in times.values() for value in values if not math.isinf(value)]
     low = max(min(finite, default=_MIN_US), _MIN_US) / 1e6
@@ -421,7 +423,7 @@ def recovery_svg(times: Mapping[str, Sequence[float]], kinds: FaultStyles) -> st
         for index, (name, values) in enumerate(rows):
             kind = name.partition(":")[0]
             _box(axes, -index, sorted(value for value in values if not math.isinf(value)), kinds, kind)
-            points = _sample(sorted(values))
+            points = sorted(values)
             heights = [-index + 0.24 * (number % 5 - 2) / 2 for number in range(len(points))]
             inner = [(max(p, _MIN_US) / 1e6, h) for p, h in zip(points, heights, strict=True) if not math.isinf(p)]
             outer = [(edge * 4, h) for p, h in zip(points, heights, strict=True) if math.isinf(p)]
@@ -432,7 +434,7 @@ def recovery_svg(times: Mapping[str, Sequence[float]], kinds: FaultStyles) -> st
                     markeredgewidth=0.6,
                 )  # fmt: skip
         axes.set_yticks(
-            [-index for index in range(len(rows))], [f"{shorten(name, 30)}  n={len(v)}" for name, v in rows]
+            [-index for index in range(len(rows))], [f"{shorten(name, 30)}  n={counts[name]}" for name, _ in rows]
         )
         ticks = [10.0**power for power in range(first, last + 1)]
         axes.set_xticks(
@@ -464,14 +466,6 @@ def _box(axes: Axes, y: float, values: Sequence[float], kinds: FaultStyles, kind
 def nearest_rank(values: Sequence[float], part: float) -> float:
     """Returns the `part` quantile of sorted values, by nearest rank."""
     return values[max(0, math.ceil(part * len(values)) - 1)]
-
-
-def _sample(values: Sequence[float]) -> list[float]:
-    """Samples the sorted values evenly, keeping the minimum and the maximum."""
-    if len(values) <= _MAX_POINTS:
-        return list(values)
-    step = (len(values) - 1) / (_MAX_POINTS - 1)
-    return [values[round(number * step)] for number in range(_MAX_POINTS)]
 
 
 def _tick_label(value: float) -> str:

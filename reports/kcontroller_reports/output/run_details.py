@@ -6,24 +6,23 @@ import json
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from pathlib import Path
 
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.failures import Consequence, Failure
-from kcontroller_reports.aggregates.summary import OUTCOMES, SHOWN_FAILURES, Fault, Run, Summary
+from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Run, Summary
+from kcontroller_reports.output.commands import Reproduction, reproduce
 from kcontroller_reports.output.drawing import FaultStyles
 from kcontroller_reports.output.overview import FailureLines, Overview
 from kcontroller_reports.output.plots import NARROW, WIDE, View, timeline_svg
 from kcontroller_reports.output.timelines import Timeline, Window, WindowEvent, read_timeline
 from pytest_kcontroller.model.text import format_item
 
-#: More plots would make the page slow to open.
-SHOWN_FAILING_RUNS, SHOWN_HELD_RUNS = 10, 5
 #: A larger plot, in bytes, comes from a pathological history and is left out.
 _MAX_SVG_BYTES = 400_000
 _ZOOMS_US = (20_000, 50_000, 200_000, 500_000, 1_000_000)
 #: The number of events before and after the witness that are shown without expanding.
 _BEFORE, _AFTER = 8, 4
+_MAX_CONSEQUENCES = 10
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +34,7 @@ class RunPlot:
     timeline: Timeline | None
     svg: str
     missing: str
+    reproduction: Reproduction
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,53 +67,41 @@ class Card:
 class RunDetails:
     cards: tuple[Card, ...]
     plots: tuple[RunPlot, ...]
-    failing: int  # the number of failed runs, of which at most SHOWN_FAILING_RUNS are plotted
 
 
 def build_run_details(summary: Summary, overview: Overview, kinds: FaultStyles) -> RunDetails:
     """Reads and plots the timelines of the runs that the page shows."""
-    failing = [run for run in summary.runs if run.outcome not in (Outcome.HELD, "unfinished")]
-    plots = [
-        _run_plot(f"run-{number}", run, kinds) for number, run in enumerate(_shown_runs(summary, failing), start=1)
-    ]
+    plots = [_run_plot(f"run-{number}", run, kinds) for number, run in enumerate(summary.plotted, start=1)]
     by_directory = {entry.run.directory: entry for entry in plots}
     cards = [
-        _card(lines, failure, summary.failure_faults[failure.directory], by_directory.get(failure.directory), kinds)
-        for lines, failure in zip(overview.failures, summary.failures[:SHOWN_FAILURES], strict=False)
+        _card(lines, summary.failure_faults.get(directory, ()), by_directory.get(directory), kinds)
+        for lines in overview.failures[:SHOWN_FAILURES]
+        for directory in [lines.failure.directory]
     ]
-    return RunDetails(tuple(cards), tuple(plots), len(failing))
+    return RunDetails(tuple(cards), tuple(plots))
 
 
-def _shown_runs(summary: Summary, failing: Sequence[Run]) -> list[Run]:
-    """Selects the failures' examples, then other failed runs, worst first, then one passing run per campaign."""
-    examples = {failure.directory: number for number, failure in enumerate(summary.failures[:SHOWN_FAILURES])}
-    worst = sorted(failing, key=lambda run: (examples.get(run.directory, SHOWN_FAILURES), OUTCOMES.index(run.outcome)))[
-        :SHOWN_FAILING_RUNS
-    ]
-    held: dict[str, Run] = {}
-    for run in summary.runs:
-        if run.verdict == Outcome.HELD:
-            held.setdefault(run.campaign, run)
-    return [*worst, *list(held.values())[:SHOWN_HELD_RUNS]]
+def _read(location: str | None) -> Timeline | str:
+    return "the run is packed into a shard summary" if location is None else read_timeline(location)
 
 
 def _run_plot(anchor: str, run: Run, kinds: FaultStyles) -> RunPlot:
-    timeline = read_timeline(Path(run.directory))
+    timeline = _read(run.location)
     if isinstance(timeline, str):
-        return RunPlot(anchor, run, None, "", timeline)
+        return RunPlot(anchor, run, None, "", timeline, reproduce(run))
     if not (timeline.controllers or timeline.owners or timeline.sessions):
-        return RunPlot(anchor, run, None, "", "the history is empty")
+        return RunPlot(anchor, run, None, "", "the history is empty", reproduce(run))
     label = f"timeline of {run.campaign}, seed {run.seed}"
-    plot = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label)
+    plot, missing = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label), ""
     if len(plot) > _MAX_SVG_BYTES:
-        return RunPlot(anchor, run, timeline, "", "there are too many changes to plot; the tables show the first ones")
-    return RunPlot(anchor, run, timeline, plot, "")
+        plot, missing = "", "there are too many changes to plot; the tables show the first ones"
+    return RunPlot(anchor, run, timeline, plot, missing, reproduce(run))
 
 
-def _card(
-    lines: FailureLines, failure: Failure, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: FaultStyles
-) -> Card:
-    timeline = plot_of_run.timeline if plot_of_run else None
+def _card(lines: FailureLines, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: FaultStyles) -> Card:
+    failure = lines.failure
+    found = plot_of_run.timeline if plot_of_run else _read(failure.location)
+    timeline = found if isinstance(found, Timeline) else None
     window = _window(failure, faults, timeline) if timeline else None
 
     def around(window: Window | None) -> WindowView | None:
@@ -128,7 +116,7 @@ def _card(
         around=around(window),
         consequences=tuple(
             (one, around(timeline.window("invariant", one.invariant) if timeline else None))
-            for one in failure.consequences
+            for one in failure.consequences[:_MAX_CONSEQUENCES]
         ),
         anchor=plot_of_run.anchor if plot_of_run else None,
     )

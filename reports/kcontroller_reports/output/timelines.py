@@ -12,10 +12,13 @@ from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.history.upgrade import NewerSchemaError, upgrade_document
+from kcontroller_reports.spark.filesystem import Location
+from pytest_kcontroller.errors import UsageError
 
 #: A plot with more spans is unreadable.
 MAX_SPANS = 2_000
 _MAX_BYTES = 32 * 1024 * 1024
+_NO_FILE = "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
 
 
 @dataclass(frozen=True, slots=True)
@@ -108,18 +111,20 @@ class Timeline:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
 
 
-def read_timeline(run: Path) -> Timeline | str:
+def read_timeline(run: Location | Path | str) -> Timeline | str:
     """Returns the timeline of the run in this directory, or a message that explains why there is none."""
-    path = run / "timeline.json"
     try:
-        if path.stat().st_size > _MAX_BYTES:
+        directory = Location.of(run)
+        file = directory / "timeline.json"
+        if not file.exists():
+            return _NO_FILE if directory.exists() else "the run's directory is gone"
+        if file.local and file.local.stat().st_size > _MAX_BYTES:
             return "timeline.json is larger than 32 MiB"
-        value = json.loads(path.read_text(encoding="utf-8"))
-        return _timeline(upgrade_document(value, path))
+        return _timeline(upgrade_document(json.loads(file.read_bytes()), Path(file.text)))
     except NewerSchemaError as newer:
         return f"timeline.json {newer.what}: {newer.hint}"
-    except FileNotFoundError:
-        return "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
+    except UsageError as error:
+        return f"timeline.json: {error.what}"
     except (OSError, ValueError, TypeError, KeyError, AttributeError, RecursionError):
         return "timeline.json is damaged"
 

@@ -1,0 +1,57 @@
+"""The command that reproduces a run, whether its directory is local, at a URL, packed or deleted."""
+
+from __future__ import annotations
+
+import os
+import shlex
+from contextlib import suppress
+from dataclasses import dataclass
+
+from kcontroller_reports.aggregates.summary import Run
+from kcontroller_reports.spark.filesystem import Location
+from pytest_kcontroller.errors import UsageError
+
+
+@dataclass(frozen=True, slots=True)
+class Reproduction:
+    """`note` is what to know or do before running `command`. The command is None if run.json is too damaged."""
+
+    command: str | None
+    note: str = ""
+
+
+def replay_command(directory: str, seed: int | None) -> str | None:
+    """Returns the command that replays a run, or None if its run.json is damaged and gives no seed."""
+    return None if seed is None else shlex.join(["kcontroller", "replay", directory])
+
+
+def reproduce(run: Run) -> Reproduction:
+    """Prefers `replay`, which uses the recorded schedule, to `campaign run`, which generates it again from the seed."""
+    found = replay(run.directory, run.location, run.seed)
+    return found if found.command else _from_seed(run, found.note)
+
+
+def replay(directory: str, location: str | None, seed: int | None) -> Reproduction:
+    """Returns the command that replays a run directory, or only a note on why there is no directory."""
+    if location is None:
+        return Reproduction(None, "the run is packed")
+    at = Location.of(location)
+    with suppress(UsageError):  # a directory that cannot be reached from here may still exist
+        if not at.exists():
+            return Reproduction(None, "the run's directory is gone")
+    if at.local is None:
+        return Reproduction(replay_command(at.name, seed), f"first download {at}")
+    same = os.path.realpath(directory) == os.path.realpath(at.local)  # a stored path may be relative to another place
+    return Reproduction(replay_command(directory if same else str(at), seed))
+
+
+def _from_seed(run: Run, why: str) -> Reproduction:
+    if run.seed is None or not run.campaign_file:
+        return Reproduction(None)
+    options = [("seeds", str(run.seed)), ("backend", run.backend), ("mutant", run.mutant)]
+    options += [("noop-fault", run.noop_fault), ("assignment", None if run.assignment == "striped" else run.assignment)]
+    options += [("selector", choice) for choice in (run.selectors or "").split(", ")]
+    words = [word for name, value in options if value for word in (f"--{name}", value)]
+    needs = [f"commit {run.commit[:10]}" if run.commit else "", f"the plugins {run.plugins}" if run.plugins else ""]
+    note = f"{why}, so run its seed again" + (f" with {' and '.join(filter(None, needs))}" if any(needs) else "")
+    return Reproduction(shlex.join(["kcontroller", "campaign", "run", run.campaign_file, *words]), note)

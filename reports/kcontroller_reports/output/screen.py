@@ -1,0 +1,72 @@
+"""Fits text on one terminal screen: the most important blocks are kept, and the last line names the rest."""
+
+from __future__ import annotations
+
+import math
+import textwrap
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from pytest_kcontroller.model.text import MAX_LENGTH, printable
+
+
+@dataclass(frozen=True, slots=True)
+class Block:
+    """Lines that are shown together or not at all. A lower `rank` is more important.
+
+    A block is left out if a more important block with the same `topic` is, so that a list has no gaps. A block that
+    `continues` the previous one is left out with it.
+    """
+
+    rank: int
+    topic: str
+    lines: Sequence[str]
+    continues: bool = False
+
+
+def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[str] = ()) -> str:
+    """Returns the blocks that fit, in the given order. `omitted` has topics that are already incomplete."""
+
+    def rows(block: Block) -> int:
+        return sum(max(1, math.ceil(len(_safe(line)) / width)) for line in block.lines)
+
+    complete = not omitted and sum(map(rows, blocks)) <= height
+    room, kept, cut = height - (not complete), set[int](), list[str]()
+    for index, block in sorted(enumerate(blocks), key=lambda entry: entry[1].rank):
+        if block.continues and index - 1 not in kept:
+            continue
+        if block.topic not in cut and rows(block) <= room:
+            room -= rows(block)
+            kept.add(index)
+        elif block.lines:
+            cut.append(block.topic)
+    lines = [_safe(line) for index, block in enumerate(blocks) if index in kept for line in block.lines]
+    if not complete:
+        lines += wrap(f"More in report.html: {', '.join(dict.fromkeys((*omitted, *cut)))}", width, most=1)
+    return "\n".join(lines)
+
+
+def wrap(text: str, width: int, indent: int = 2, most: int = 2) -> list[str]:
+    """Wraps text to at most `most` lines, and cuts the rest."""
+    lines = textwrap.wrap(
+        _safe(text), width, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
+    )
+    if len(lines) > most:
+        lines[most - 1 :] = [f"{lines[most - 1]} {lines[most].lstrip()}"]
+    return [line if len(line) <= width else f"{line[: width - 1]}…" for line in lines]
+
+
+def table(rows: Sequence[Sequence[str]], left: Sequence[int]) -> list[str]:
+    """Returns aligned lines. The columns in `left` are left-aligned, the others right-aligned."""
+    widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))] if rows else []
+    return [
+        "  "
+        + "  ".join(
+            c.ljust(w) if i in left else c.rjust(w) for i, (c, w) in enumerate(zip(row, widths, strict=True))
+        ).rstrip()
+        for row in rows
+    ]
+
+
+def _safe(line: str) -> str:
+    return printable(line, longest=10 * MAX_LENGTH)
