@@ -139,6 +139,7 @@ def _head(overview: Overview) -> str:
         f"# {escape(overview.title)}: {escape(status.latest) if status.latest else verdicts}",
         f"Over all commits: {verdicts}." if status.latest else "",
         escape(status.failures),
+        *map(escape, status.changes),
         " · ".join(escape(part) for part in overview.header),
         escape(status.store),
     ]

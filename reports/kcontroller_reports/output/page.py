@@ -14,8 +14,6 @@ from typing import Any, TypeVar
 from markupsafe import Markup
 
 from kcontroller_chaos.comparison.result import Comparison
-from kcontroller_reports.aggregates.coverage import Coverage
-from kcontroller_reports.aggregates.history import History
 from kcontroller_reports.output.history import Section as HistorySection, history_sections
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.aggregates.summary import (
@@ -96,7 +94,7 @@ def page_html(
         figures=[_figures(summary, overview, setup, kinds) for setup in overview.detailed],
         comparisons=[comparisons_html([one], first) for first, one in enumerate(comparisons[:SHOWN_COMPARISONS], 1)],
         sections=sections,
-        history=history_sections(summary.history or History(), summary.coverage or Coverage()),
+        history=history_sections(summary.history, summary.coverage),
     )
     values = _values(summary, overview) | {"kinds": kinds, "comparison_count": len(comparisons)}
     pages = (render("report.html.j2", **values, **_shown(summary, overview, lists, share)) for share in _SHARES)

@@ -10,7 +10,7 @@ from kcontroller_reports.aggregates.failures import Failure
 from kcontroller_reports.aggregates.history import Origin
 from kcontroller_reports.aggregates.summary import OUTCOMES, Setup, Summary
 from kcontroller_reports.formatting import pluralize
-from kcontroller_reports.output.history import history_lines, origin_text
+from kcontroller_reports.output.history_text import history_lines, origin_label, origin_text, revision_text
 
 Verdicts = tuple[tuple[str, str], ...]
 """Pairs such as ("violated", "1 of 4 runs violated"), worst first."""
@@ -80,8 +80,11 @@ def _finding(failure: Failure, setup: Setup, origin: Origin | None, *, supersede
         last = f"last seen {origin.last_day}, and not in the {pluralize(later_runs, 'run')} since"
     elif past:
         last = f"last seen at {_commit(setup)}"
-    since = "; ".join(filter(None, (last, origin_text(origin) if origin else "")))
-    return Finding(failure, setup, past, bool(origin and origin.new and origin.earlier_runs and not past), since)
+    first = origin_text(origin) if origin else ""
+    if origin and past:  # it is no longer "new"
+        first = f"first seen {revision_text(origin.first_commit, origin.first_day)}"
+    since = "; ".join(filter(None, (last, first)))
+    return Finding(failure, setup, past, origin_label(origin) == "new" and not past, since)
 
 
 def _commit(setup: Setup) -> str:
