@@ -22,6 +22,8 @@ def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[
     for command in commands("kcontroller", EXTENDING):
         ran = project.kcontroller(*command.words[1:])
         assert ran.returncode == 0, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
+    page = (project.path / "report/report.html").read_text()
+    assert ">Slowest runs</h2>" in page and "<td>ghost</td>" in page and "data:image/png" in page
     judged = [verdicts.read_text() for verdicts in sorted(project.path.glob("runs/ghost/*/verdicts.json"))]
     assert ["isr-not-empty" in text for text in judged] == [False, True]
     command = ("campaign", "run", "ghost.toml", "--plugin", "ghost_broker", "--out", "runs")

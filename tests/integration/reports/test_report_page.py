@@ -27,6 +27,17 @@ from pytest_kcontroller.runtime.real import RunStart
 MARKUP = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=alert(1)>"
 NAME = '<img src=x onerror=alert(1)>$\\alpha$ &amp; "q" | `b` ]]> \u202elive\u202c \x1b[31m 名'
 LONG = "very-long-" * 60
+PLUGIN = """
+from pytest_kcontroller.hookspecs import ReportSection, hookimpl
+
+@hookimpl
+def kcontroller_report_sections(tables):
+    runs = tables["runs"]
+    return [
+        ReportSection("Fails on an executor", table=runs.selectExpr("raise_error(verdict)")),
+        ReportSection("Mutants", table=runs.select("mutant", "seed").sort("seed")),
+    ]
+"""
 
 
 class Writer:
@@ -88,11 +99,13 @@ def report_dir(tmp_path_factory: pytest.TempPathFactory) -> Path:
     RunDirectory.create(
         root / "runs", {"name": LONG[:200], "file": NAME, "sha256": ""}, 2, RunStart(10**18, 0), backend="process"
     )
+    (root / "campaign_table.py").write_text(PLUGIN)
     summary = root / "step-summary.md"
     summary.write_text("output of another step\n")
     program = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
     done = subprocess.run(
-        [sys.executable, "-c", program, "report", "runs", "-o", "out", "--json"], cwd=root, capture_output=True, text=True,
+        [sys.executable, "-c", program, "report", "runs", "-o", "out", "--json", "--plugin", "campaign_table"],
+        cwd=root, capture_output=True, text=True,
         timeout=scaled(240), env={**os.environ, "GITHUB_STEP_SUMMARY": str(summary)},
     )  # fmt: skip
     assert done.returncode == 0, done.stderr
@@ -146,6 +159,13 @@ def test_escapes_markup_in_page_and_plots(report_dir: Path) -> None:
     assert any("<img src=x" in drawn for drawn in page.drawn), "the topic is a lane of the timeline"
     assert any("<script>" in drawn for drawn in page.drawn), "and so is the fault"
     assert any("$" in drawn for drawn in page.drawn) or "$" in shown
+
+
+def test_plugin_gets_dataframes_and_its_failure_is_a_remark(report_dir: Path) -> None:
+    page = (report_dir / "report.html").read_text(encoding="utf-8")
+    table = Tags(page.partition(">Mutants</h2>")[2].partition("<h2")[0])
+    assert [text for text in table.texts if text.strip()][1:] == ["mutant", "seed", MARKUP, "1", "2"]
+    assert "the plugin campaign_table could not add its section 1" in page
 
 
 @pytest.mark.parametrize("name", ["report.html", "report.md", "junit.xml", "summary.json"])

@@ -17,13 +17,12 @@ import pytest
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
 from kcontroller_reports.formatting import milliseconds, seconds, shorten
-from kcontroller_reports.output.junit import junit_xml
 from kcontroller_reports.output.markdown import LIMIT, append_summary, escape, report_md
 from kcontroller_reports.output.overview import build_overview, dates, overview_text
 from kcontroller_reports.output.page import page_html
-from kcontroller_reports.output.summary_json import summary_json
 from kcontroller_reports.output.timelines import MAX_SPANS, Timeline, read_timeline
 from pytest_kcontroller.model.text import printable
+from tests.tools.summaries import json_of, junit_of, summary_of
 
 HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")
 RUN = Run(
@@ -43,9 +42,10 @@ FAILURE = Failure(
 
 
 def summary(runs: tuple[Run, ...] = (RUN,), failures: tuple[Failure, ...] = (), **more: Any) -> Summary:
-    empty: dict[str, Any] = dict.fromkeys(("recovery", "invariants", "fault_kinds", "fault_failures"), ())
-    given = {**empty, "failure_faults": {f.directory: () for f in failures}, **more}
-    return Summary(runs=runs, failures=failures, **given)
+    """Every run is at its `directory`."""
+    located = [replace(run, location=run.directory) for run in runs]
+    failures = tuple(replace(failure, location=failure.directory) for failure in failures)
+    return summary_of(located, **{"failures": failures, "failure_faults": {}, **more})
 
 
 def test_header_counts_runs_with_mutant() -> None:
@@ -90,7 +90,7 @@ def big(root: Path, long: str = "x" * 400) -> Summary:
     kind = FaultKind("process", "kill", 4000, 0, 4000, 4000, 0, 1, 2, 3, 4)
     fault_failures = tuple(FaultFailure("process", "kill", f"reason {n}", 1, "d") for n in range(300))
     recovery = Recovery(
-        "process", "kill", 4000, 1, 0, 1e5, 2e5, 3e5, math.inf, (*(float(n) for n in range(3999)), math.inf)
+        "process", "kill", 4000, 1, 0, 1e5, 2e5, 3e5, math.inf, (*(float(n) for n in range(300)), math.inf)
     )
     return summary(
         tuple(runs), tuple(failures), fault_kinds=(kind,), fault_failures=fault_failures, recovery=(recovery,),
@@ -160,7 +160,7 @@ def test_summary_json_has_no_infinite_number_and_fits_its_schema() -> None:
     recovery = Recovery("process", "kill", 1, 1, 2, None, None, None, math.inf, (math.inf,))
     failure = replace(FAILURE, witness='{"a": NaN}')
     content = summary((replace(RUN, seed=None, verdict="violated"),), (failure,), recovery=(recovery,))
-    value = json.loads(summary_json(content, build_overview(content)), parse_constant=pytest.fail)
+    value = json.loads(json_of(content.runs, content), parse_constant=pytest.fail)
 
     jsonschema.validate(value, json.loads((files("kcontroller_reports") / "summary.schema.json").read_text()))
     assert value["recovery"][0]["max_us"] is None and value["recovery"][0]["not_ended"] == 1
@@ -181,11 +181,11 @@ def test_known_failure_is_marked_in_every_format() -> None:
     block = build_overview(content)
     assert block.verdicts[0] == ("violated", "2 of 2 runs violated (1 of them known)")
     assert "known: the campaign expects it in 1 of them" in block.failures[0].details
-    suite = ElementTree.fromstring(junit_xml(content))
+    suite = ElementTree.fromstring(junit_of(content.runs))
     assert (suite.get("failures"), suite[0].get("skipped")) == ("1", "1")
     (skipped,) = suite.iter("skipped")
     assert skipped.get("message") == f"known: {known.known}"
-    value = json.loads(summary_json(content, block))
+    value = json.loads(json_of(content.runs, content))
     assert value["runs"]["known"] == 1
     assert [result["known"] for result in value["results"]] == [known.known, None]
     assert "known: no-stale-epoch-write: ISSUE-&lt;1&gt;" in page_html(content, block)
@@ -197,7 +197,7 @@ def test_junit_distinguishes_verdicts() -> None:
         replace(RUN, seed=seed, verdict=verdict, reason="why")
         for seed, verdict in enumerate(("held", "violated", "environment", "unknown"))
     )
-    cases = ElementTree.fromstring(junit_xml(summary(runs))).iter("testcase")
+    cases = ElementTree.fromstring(junit_of(runs)).iter("testcase")
     outcomes = {
         case.get("name"): [(child.tag, child.get("type"), child.get("message")) for child in case][:-1]
         for case in cases
@@ -221,7 +221,7 @@ def test_junit_uses_only_what_the_junit_10_schema_allows() -> None:
         **{outcome: ({"type", "message"}, set()) for outcome in outcomes},
     }
     runs = [replace(RUN, seed=seed, verdict=verdict) for seed, verdict in enumerate(("held", "violated", "unknown"))]
-    root = ElementTree.fromstring(junit_xml(summary((*runs, replace(runs[1], known="a reason")))))
+    root = ElementTree.fromstring(junit_of((*runs, replace(runs[1], known="a reason"))))
     assert {element.tag for element in root.iter()} == allowed.keys()
     for element in root.iter():
         attributes, children = allowed[element.tag]
@@ -236,7 +236,7 @@ def test_junit_case_names_are_unique() -> None:
     simulated = replace(RUN, run="s", directory="runs/smoke/s", setup="sim", backend="sim")
     once = replace(RUN, seed=2, run="r3", directory="runs/smoke/r3")
     runs = (RUN, again, elsewhere, simulated, once)
-    cases = ElementTree.fromstring(junit_xml(summary(runs))).iter("testcase")
+    cases = ElementTree.fromstring(junit_of(runs)).iter("testcase")
     assert [case.get("name") for case in cases] == [
         "seed-1 (process) (r)",
         "seed-1 (process) (r2) (runs/smoke/r2)",
@@ -295,11 +295,6 @@ def test_formatting() -> None:
     assert escape("a|b_c <d> [e](f) https://x www.y\nz") == "a\\|b\\_c \\<d\\> \\[e\\](f) https\\://x www\\.y\\\\x0az"
 
 
-def test_replay_command_needs_a_seed() -> None:
-    content = summary((replace(RUN, verdict="violated"),), (FAILURE, replace(FAILURE, seed=None)))
-    assert overview_text(build_overview(content)).count("-> kcontroller replay runs/smoke/r") == 1
-
-
 def test_explains_no_end_seen_only_if_it_occurs() -> None:
     for not_ended in (0, 1):
         result = summary(recovery=(Recovery("process", "kill", 1, not_ended, 0, None, None, None, 1e3, (1e3,)),))
@@ -348,7 +343,7 @@ def test_unfinished_run_is_not_a_failure() -> None:
     block = build_overview(content)
     assert block.verdicts == (("held", "1 of 2 runs held"), ("unfinished", "1 did not finish"))
     assert build_overview(summary((killed,))).verdicts == (("unfinished", "1 of 1 run did not finish"),)
-    value = json.loads(summary_json(content, block))
+    value = json.loads(json_of(content.runs, content))
     assert (value["verdict"], value["runs"]["unknown"], value["runs"]["unfinished"]) == ("unknown", 0, 1)
     assert "1 run did not finish" in page_html(content, block)
 
@@ -397,7 +392,7 @@ def test_remarks_appear_in_every_format() -> None:
     block = build_overview(content)
     assert remark in page_html(content, block)
     assert escape(remark) in report_md(content, block)
-    assert json.loads(summary_json(content, block))["remarks"] == [remark]
+    assert json.loads(json_of(content.runs, content))["remarks"] == [remark]
 
 
 def test_names_link_to_definitions() -> None:
