@@ -25,7 +25,9 @@ _LINK = re.compile(r"(?i)(:)(?=//)|(?<=www)(\.)")
 _RESERVED_FOR_NOTES = 2_000
 
 
-def report_md(summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()) -> str:
+def report_md(
+    summary: Summary, overview: Overview, limit: int = LIMIT, comparisons: str = "", sections: Sequence[Section] = ()
+) -> str:
     """Returns at most `limit` bytes: the verdict, failures, recovery times and details, each as far as it fits."""
     writer = _Writer(limit - _RESERVED_FOR_NOTES)
     writer.add(_head(overview))
@@ -64,7 +66,9 @@ def _details_heading(title: str, setup: Setup) -> str:
     return f"\n<details><summary>{title}{f' with {escape(setup.label)}' if setup.label else ''}</summary>\n\n"
 
 
-def append_summary(file_path: Path, summary: Summary, overview: Overview, comparisons: str = "", sections: Sequence[Section] = ()) -> None:
+def append_summary(
+    file_path: Path, summary: Summary, overview: Overview, comparisons: str = "", sections: Sequence[Section] = ()
+) -> None:
     """Appends report.md to the file, within GitHub's limit for its total size. Raises OSError."""
     _append(file_path, lambda limit: report_md(summary, overview, limit, comparisons, sections))
 

@@ -15,7 +15,15 @@ from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Run, Seed
 from kcontroller_reports.formatting import pluralize, seconds, shorten
 from kcontroller_reports.output.commands import Reproduction, replay, replay_command, reproduce
 from kcontroller_reports.output.screen import Block, fit, table, wrap
-from kcontroller_reports.output.status import Finding, Status, Verdicts, build_status, current_setups, findings, verdicts
+from kcontroller_reports.output.status import (
+    Finding,
+    Status,
+    Verdicts,
+    build_status,
+    current_setups,
+    findings,
+    verdicts,
+)
 
 __all__ = ["Overview", "build_overview", "overview_text", "replay_command"]
 
@@ -310,6 +318,4 @@ def _recovery_text(rows: Sequence[RecoveryLine]) -> list[str]:
     cells = [("", "n", "p50", "p95", "p99", "max", "")]
     cells += [(shorten(row.fault, 30), row.n, row.p50, row.p95, row.p99, row.largest, row.note) for row in rows]
     kept = [i for i in range(7) if i == 0 or any(row[i] for row in cells[1:])]
-    return (
-        table([[row[i] for i in kept] for row in cells], left=(0, kept.index(6) if 6 in kept else 0)) if rows else []
-    )
+    return table([[row[i] for i in kept] for row in cells], left=(0, kept.index(6) if 6 in kept else 0)) if rows else []

@@ -14,7 +14,6 @@ from typing import Any, TypeVar
 from markupsafe import Markup
 
 from kcontroller_chaos.comparison.result import Comparison
-from kcontroller_reports.output.history import Section as HistorySection, history_sections
 from kcontroller_reports.aggregates.figures import NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99
 from kcontroller_reports.aggregates.summary import (
     DIFFERENCES,
@@ -31,6 +30,8 @@ from kcontroller_reports.formatting import pluralize
 from kcontroller_reports.output.comparisons import comparisons_html
 from kcontroller_reports.output.descriptions import describe, descriptions
 from kcontroller_reports.output.drawing import KIND_COLOURS, NODE_COLOURS, FaultStyles
+from kcontroller_reports.output.history import Section as HistorySection
+from kcontroller_reports.output.history import history_sections
 from kcontroller_reports.output.overview import RECOVERY_ENDS, Overview, RecoveryLines
 from kcontroller_reports.output.plots import nearest_rank, recovery_svg
 from kcontroller_reports.output.run_details import RunDetails, build_run_details

@@ -93,13 +93,12 @@ def _commit(setup: Setup) -> str:
 
 def build_status(summary: Summary, found: Sequence[Finding]) -> Status:
     latest = _latest(summary.setups)
-    outcomes = Counter[str]()
-    for setup in summary.setups:
-        if latest and setup.commit == latest.commit:
-            outcomes.update(setup.outcomes)
+    tested = {setup.name: setup for setup in summary.setups if latest and setup.commit == latest.commit}
+    outcomes = sum((Counter(setup.outcomes) for setup in tested.values()), Counter[str]())
+    known = sum(failure.known for failure in summary.failures if failure.setup in tested)
     return Status(
         commit=f"last tested {_commit(latest)}" if latest else "",
-        verdicts=verdicts(outcomes) if latest else (),
+        verdicts=verdicts(outcomes, known) if latest else (),
         failures=_failures(found),
         changes=tuple(history_lines(summary.history)) if summary.history else (),
         store=_store(summary),

@@ -10,6 +10,7 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
+from tests.tools.summaries import summary_of
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.history import History, Origin
@@ -19,8 +20,7 @@ from kcontroller_reports.output.markdown import LIMIT, report_md
 from kcontroller_reports.output.overview import SCREEN_LINES, build_overview, overview_text
 from kcontroller_reports.output.page import MAX_BYTES, page_html
 from kcontroller_reports.output.sections import Column, Section
-from pytest_kcontroller.cli import build_parser
-from tests.tools.summaries import summary_of
+from tests.unit.cli.test_cli_help import PARSER
 from tests.unit.reports.test_report_outputs import FAILURE, RUN, summary, timeline_json
 
 
@@ -112,7 +112,7 @@ def test_a_run_without_a_directory_is_run_from_its_seed(location: str | None, wh
         "kcontroller campaign run smoke.toml --seeds 1 --backend process --mutant KAFKA-1 "
         "--selector offline=mine --selector preferred=noop"
     )
-    assert build_parser().parse_args(shlex.split(found.command)[1:]).mutant == "KAFKA-1"
+    assert PARSER.parse_args(shlex.split(found.command)[1:]).mutant == "KAFKA-1"
     assert found.note == f"{why}, so run its seed again with commit 4f2a91c and the plugins ours=1"
     content = summary_of([run])
     page = page_html(content, build_overview(content))
