@@ -61,9 +61,9 @@ def findings(summary: Summary) -> list[Finding]:
     distinct: dict[tuple[str, str, str], Finding] = {}
     for failure in (*(one for one in summary.failures if one.setup in current), *newest_first):
         setup = setups[failure.setup]
-        key = (_without_commit(setup), failure.verdict, failure.key or failure.cause)
+        key = (_without_commit(setup), failure.verdict, failure.cause_key or failure.cause)
         if key not in distinct:
-            origin = summary.history.origin(setup.name, failure.verdict, failure.key) if summary.history else None
+            origin = summary.history.origin(setup.name, failure.verdict, failure.cause_key) if summary.history else None
             distinct[key] = _finding(failure, setup, origin, superseded=setup.name not in current)
     return sorted(distinct.values(), key=lambda finding: finding.past)
 

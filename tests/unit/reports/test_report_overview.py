@@ -32,12 +32,12 @@ def night(number: int, verdict: str = "held") -> Run:
 
 
 def failure_in(run: Run, cause: str) -> Failure:
-    return replace(FAILURE, setup=run.setup, directory=run.directory, cause=cause, key=cause)
+    return replace(FAILURE, setup=run.setup, directory=run.directory, cause=cause, cause_key=cause)
 
 
 def origin_of(failure: Failure, **fields: object) -> Origin:
     origin = Origin(
-        setup=failure.setup, verdict=failure.verdict, cause_key=failure.key, new=True, first_commit=None,
+        setup=failure.setup, verdict=failure.verdict, cause_key=failure.cause_key, new=True, first_commit=None,
         first_day="2026-01-02", first_campaign="smoke", earlier_runs=5, last_held=None, runs=1, revisions=1,
         last_day="2026-01-02", later_runs=0,
     )  # fmt: skip
