@@ -124,10 +124,10 @@ def build_overview(summary: Summary) -> Overview:
     )
 
 
-def overview_text(overview: Overview, *, width: int = 118, height: int = SCREEN_LINES) -> str:
+def overview_text(overview: Overview, *, width: int = 118) -> str:
     """Formats the overview for one terminal screen, without a final newline. Control characters are escaped."""
     omitted = ["setups"] if overview.setups_note else []
-    return fit(list(_blocks(overview, width)), width=width, height=height, omitted=omitted)
+    return fit(list(_blocks(overview, width)), width=width, height=SCREEN_LINES, omitted=omitted)
 
 
 def _blocks(overview: Overview, width: int) -> Iterator[Block]:
@@ -148,7 +148,7 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(6, "setups", table([(shorten(name, 60), *rest) for name, *rest in overview.setups], left=(0,)))
     for setup, coverage in overview.coverage:
         yield Block(7, "coverage", wrap(f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}", width))
-    for failure in overview.failures:
+    for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
         yield from _failure_blocks(failure, width)
     for number, recovery in enumerate(overview.recovery):
         title = f"Recovery{f' with {recovery.setup}' if recovery.setup else ''}"

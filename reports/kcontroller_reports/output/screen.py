@@ -49,7 +49,11 @@ def fit(blocks: Sequence[Block], *, width: int, height: int, omitted: Sequence[s
 def wrap(text: str, width: int, indent: int = 2, most: int = 2) -> list[str]:
     """Wraps text to at most `most` lines, and cuts the rest."""
     lines = textwrap.wrap(
-        _safe(text), width, subsequent_indent=" " * indent, break_long_words=False, break_on_hyphens=False
+        _safe(text)[: (most + 1) * width],
+        width,
+        subsequent_indent=" " * indent,
+        break_long_words=False,
+        break_on_hyphens=False,
     )
     if len(lines) > most:
         lines[most - 1 :] = [f"{lines[most - 1]} {lines[most].lstrip()}"]

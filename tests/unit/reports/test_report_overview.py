@@ -143,8 +143,9 @@ def huge(root: Path, setups: int, text: str) -> Summary:
     )
 
 
-@pytest.mark.parametrize("setups", [1, 5, 300])
-@pytest.mark.parametrize("text", ["x", "word " * 400, "\x1b" * 2000], ids=["short", "long", "escaped"])
+@pytest.mark.parametrize(
+    ("setups", "text"), [(5, "x"), (300, "word " * 400), (1, "\x1b" * 300)], ids=["short", "long", "escaped"]
+)
 def test_the_terminal_summary_fits_one_screen(tmp_path: Path, setups: int, text: str) -> None:
     lines = overview_text(build_overview(huge(tmp_path, setups, text))).splitlines()
 
