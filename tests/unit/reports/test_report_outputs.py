@@ -13,7 +13,6 @@ from xml.etree import ElementTree
 
 import jsonschema
 import pytest
-from tests.tools.summaries import json_of, junit_of, summary_of
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
@@ -23,6 +22,7 @@ from kcontroller_reports.output.overview import build_overview, dates, overview_
 from kcontroller_reports.output.page import page_html
 from kcontroller_reports.output.timelines import MAX_SPANS, Timeline, read_timeline
 from pytest_kcontroller.model.text import printable
+from tests.tools.summaries import json_of, junit_of, summary_of
 
 HELD: dict[str, str | None] = dict.fromkeys(("injected", "operations", "observed", "invariants", "healed"), "held")
 RUN = Run(

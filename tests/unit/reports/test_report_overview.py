@@ -10,7 +10,6 @@ from datetime import date, timedelta
 from pathlib import Path
 
 import pytest
-from tests.tools.summaries import summary_of
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.history import History, Origin
@@ -20,6 +19,7 @@ from kcontroller_reports.output.markdown import LIMIT, report_md
 from kcontroller_reports.output.overview import SCREEN_LINES, build_overview, overview_text
 from kcontroller_reports.output.page import MAX_BYTES, page_html
 from kcontroller_reports.output.sections import Column, Section
+from tests.tools.summaries import summary_of
 from tests.unit.cli.test_cli_help import PARSER
 from tests.unit.reports.test_report_outputs import FAILURE, RUN, summary, timeline_json
 
