@@ -43,6 +43,8 @@ class Origin:
     last_held: LastHeld | None
     runs: int  # with this failure, at any revision
     revisions: int  # with this failure
+    last_day: str = ""
+    later_runs: int = 0  # of its last campaign that held or were violated, after the last revision with the failure
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,6 +119,7 @@ def origin_rows(facts: DataFrame) -> DataFrame:
         .groupBy("base_setup", "verdict", "cause_key")
         .agg(
             F.expr("min(struct(revision, started_us, campaign, day)) AS first"),
+            F.expr("max(struct(revision, started_us, campaign, day)) AS last"),
             F.expr("greatest(count_if(counted), count_if(given)) AS runs"),
             F.expr("size(collect_set(revision.name)) AS revisions"),
             F.expr("collect_set(if(given, struct(setup, revision.name), NULL)) AS reported"),
@@ -132,14 +135,16 @@ def origin_rows(facts: DataFrame) -> DataFrame:
             F.expr(f"count_if({_VIOLATED}) AS violated"),
         )
     )
-    before = F.expr("its_setup = base_setup AND campaign = first.campaign AND revision < first.revision")
+    before = "campaign = first.campaign AND revision < first.revision"
+    after = "campaign = last.campaign AND revision > last.revision"
     return (
-        causes.join(earlier, before, "left")
+        causes.join(earlier, F.expr(f"its_setup = base_setup AND ({before} OR {after})"), "left")
         .groupBy("base_setup", "verdict", "cause_key")
         .agg(
-            F.expr("any_value(struct(first, runs, revisions, reported)) AS cause"),  # equal in the whole group
-            F.expr("coalesce(sum(held + violated), 0) AS earlier_runs"),
-            F.expr("max(if(held > 0 AND violated = 0, struct(revision, held), NULL)) AS last_held"),
+            F.expr("any_value(struct(first, last, runs, revisions, reported)) AS cause"),  # equal in the whole group
+            F.expr(f"sum(if({before}, held + violated, 0)) AS earlier_runs"),
+            F.expr(f"sum(if({after}, held + violated, 0)) AS later_runs"),
+            F.expr(f"max(if({before} AND held > 0 AND violated = 0, struct(revision, held), NULL)) AS last_held"),
         )
     )
 
@@ -199,6 +204,8 @@ def _origins(row: Row) -> list[Origin]:
             last_held=LastHeld(held["revision"]["commit"], held["revision"]["day"], held["held"]) if held else None,
             runs=cause["runs"],
             revisions=cause["revisions"],
+            last_day=cause["last"]["day"],
+            later_runs=row["later_runs"],
         )
         for setup in {one["setup"] for one in cause["reported"]}
     ]
