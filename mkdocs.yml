@@ -39,7 +39,7 @@ plugins:
   - mkdocstrings:
       handlers:
         python:
-          paths: [., chaos]
+          paths: [., chaos, reports]
           options:
             allow_inspection: false # read the source; the docs environment does not install the package
             extensions: [dataclasses, "docs/site_hooks.py:ForReaders"] # in this order
@@ -96,6 +96,9 @@ nav:
       - Mutants: mutants.md
       - CI workflow: ci.md
       - Reports: report.md
+      - Trends and new failures: trends.md
+      - Run store: store.md
+      - Spark clusters: spark.md
       - Command line: cli.md
       - Backends: backends.md
       - Environment variables: environment.md

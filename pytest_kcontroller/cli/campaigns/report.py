@@ -1,42 +1,53 @@
-"""`kcontroller report DIR... -o OUT`: builds an HTML page, CI summaries and tables from run directories."""
+"""`kcontroller report DIR_OR_URL... -o OUT`: builds an HTML page, CI summaries and tables from many runs."""
 
 from __future__ import annotations
 
 import argparse
 import os
 import sys
-from collections import Counter
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.output.json_output import run_documented
-from pytest_kcontroller.errors import ExitCode, MissingExtraError
+from pytest_kcontroller.errors import ExitCode, MissingExtraError, UsageError
 from pytest_kcontroller.model.text import MAX_LENGTH, printable
 
 if TYPE_CHECKING:
     from kcontroller_chaos.comparison.result import Comparison
     from kcontroller_reports.report import Report
+    from kcontroller_reports.spark.filesystem import Location
 
 HELP = "build a report from many runs: HTML, Markdown, JUnit, JSON, Parquet (uses Spark)"
 
+PRINTED_REMARKS = 10
+"""The `--json` document has the others."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Request:
+    inputs: Sequence[Location]
+    out: Location
+    store: Location | None
+    everything: bool
+    plugins: Sequence[str]
+    spark_options: dict[str, Any]
+    submitted: bool
+
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "directories",
-        nargs="+",
-        type=Path,
-        metavar="DIR",
-        help="directories to search recursively for runs and comparisons",
-    )
-    parser.add_argument(
-        "-o",
-        "--out",
-        type=arguments.nonempty_path,
-        default=Path("report"),
-        help="output directory; an earlier report in it is replaced",
-    )
+    text = "directories to search recursively for runs, shard summaries and comparisons; Hadoop URLs work too"
+    parser.add_argument("directories", nargs="*", type=_nonempty, metavar="DIR_OR_URL", help=text)
+    text = "output directory or URL; an earlier report in it is replaced"
+    parser.add_argument("-o", "--out", type=_nonempty, default="report", help=text)
+    text = "add the runs to this store, and compare them with its earlier runs"
+    parser.add_argument("--store", type=_nonempty, metavar="DIR_OR_URL", help=text)
+    text = "report every run in the store, not only the given ones; implied without inputs"
+    parser.add_argument("--all", action="store_true", help=text)
+    arguments.add_spark_options(parser)
+    arguments.add_plugin(parser, "load this plugin module, which adds sections to the report; may be repeated")
     arguments.add_json(parser)
     arguments.add_epilog(
         parser,
@@ -45,60 +56,121 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
             "kcontroller report runs",
             "kcontroller campaign run builtin:zombie --backend sim --shard 1/2 --out shard-1",
             "kcontroller report runs shard-*/ -o nightly",
+            "kcontroller report runs --store history  # marks failures as new or known",
         ],
         statuses="0 report written, whatever the verdicts; 2 invalid option or path, 5 no runs found, 6 no Spark",
     )
 
 
-def run(args: argparse.Namespace) -> int:
+def _nonempty(text: str) -> str:
+    """An argument type. It keeps the string, because Path would merge the slashes of a URL."""
+    arguments.nonempty_path(text)
+    return text
+
+
+def run(args: argparse.Namespace, *, submitted: bool = False) -> int:
+    """With `submitted`, uses the session of the `spark-submit` that started this process."""
     try:
         import jinja2  # noqa: F401
         import matplotlib  # noqa: F401
         import pyspark  # noqa: F401
     except ImportError as missing:
         raise MissingExtraError("kcontroller report", "reports") from missing
+    request = _checked_request(args, submitted)
+    document: dict[str, Any] = {"runs": 0, "verdicts": {}, "files": {}, "remarks": []}
+    return run_documented("report", args.json, lambda: _build(request, document), lambda: document)
+
+
+def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
+    """Checks all that needs no Spark: the options, local paths and plugins."""
     from kcontroller_reports.inputs.scan import check_directories
     from kcontroller_reports.report import check_output
+    from kcontroller_reports.spark.filesystem import Location
 
-    check_directories(args.directories)
-    check_output(args.out)
-    document: dict[str, Any] = {"runs": 0, "verdicts": {}, "files": {}, "remarks": []}
-    return run_documented("report", args.json, lambda: _build(args, document), lambda: document)
+    if not args.store and args.all:
+        raise UsageError("there is no store to report", where="--all", hint="add --store DIR_OR_URL")
+    if not args.store and not args.directories:
+        raise UsageError("no runs were given", hint="pass directories or URLs that contain runs, or --store")
+    inputs = [Location.of(text) for text in args.directories]
+    out, store = Location.of(args.out), Location.of(args.store) if args.store else None
+    spark_options = arguments.spark_options(args)
+    check_directories(at.local for at in inputs if at.local)
+    if store:
+        _check_store(store, out, must_exist=not inputs)
+    if out.local:
+        check_output(out.local)
+    if args.plugin:
+        from kcontroller_reports.output.sections import check_plugins  # slow: it imports matplotlib
+
+        check_plugins(args.plugin)
+    return _Request(inputs, out, store, args.all or not inputs, args.plugin, spark_options, submitted)
 
 
-def _build(args: argparse.Namespace, document: dict[str, Any]) -> int:
+def _check_store(store: Location, out: Location, *, must_exist: bool) -> None:
+    if f"{store.url}/".startswith(f"{out.url}/") or out.url.startswith(f"{store.url}/"):
+        hint = "use separate directories for --store and -o"
+        raise UsageError("the store and the report overlap", where=str(store), hint=hint)
+    if store.local and not store.is_dir() and (must_exist or store.exists()):
+        problem = "this is not a directory" if store.exists() else "there is no such store"
+        raise UsageError(problem, where=str(store), hint="pass an existing store, or runs and a new directory")
+
+
+def _build(request: _Request, document: dict[str, Any]) -> int:
     """Writes the report, and fills in the `--json` document as it goes."""
-    from kcontroller_reports.inputs.scan import find_runs
-    from kcontroller_reports.report import write_report
-    from kcontroller_reports.spark.session import spark_session
+    from kcontroller_reports.inputs.read import find_sources
+    from kcontroller_reports.inputs.scan import preview
+    from kcontroller_reports.report import check_output, preload, write_report
+    from kcontroller_reports.spark.cluster import check_executors
+    from kcontroller_reports.spark.session import spark_session, submitted_session
 
     _progress("looking for runs")
-    found = find_runs(args.directories)
-    _warn(found.remarks, document)
-    runs = document["runs"] = len(found.places)
-    if found.comparisons and not runs:
-        _report_comparisons(args, found.comparisons, document)
-        return ExitCode.OK
-    if not runs:
-        print("there is nothing to report: no run directory (one with a run.json) was found", file=sys.stderr)
-        return ExitCode.NOTHING_RAN
-    _progress(f"{runs} run{'' if runs == 1 else 's'} found; starting Spark, which takes a while")
-    with spark_session(tell=_progress) as spark:
-        report = write_report(spark, found.places, args.out, found.remarks, _progress, found.comparisons)
+    paths = [at.local for at in request.inputs if at.local]
+    if not request.everything and request.out.local and len(paths) == len(request.inputs):
+        found = preview(paths)
+        document["runs"] = found.runs  # an estimate, which remains only if the report fails
+        if not found.runs:
+            return _report_without_runs(request.out, found.remarks, found.comparisons, document)
+    _progress("starting Spark, which takes a while")
+    preload()
+    session = submitted_session if request.submitted else spark_session
+    with session(**request.spark_options, tell=_progress) as spark:
+        check_executors(spark, [at for at in (*request.inputs, request.out, request.store) if at])
+        if not request.out.local:
+            check_output(request.out)
+        sources = find_sources(spark, request.inputs)
+        if sources.is_empty and not request.everything:
+            return _report_without_runs(request.out, sources.remarks, sources.comparisons, document)
+        _warn(sources.remarks, document)
+        report = write_report(
+            spark,
+            sources if request.inputs else None,
+            request.out,
+            store=request.store,
+            everything=request.everything,
+            plugins=request.plugins,
+            progress=_progress,
+        )
     _warn(report.remarks, document)
-    _print_overview(args, report, found.comparisons, document)
+    _print_overview(request.out, report, sources.comparisons, document)
     return ExitCode.OK
 
 
-def _report_comparisons(args: argparse.Namespace, comparisons: Sequence[Comparison], document: dict[str, Any]) -> None:
+def _report_without_runs(
+    out: Location, remarks: Sequence[str], comparisons: Sequence[Comparison], document: dict[str, Any]
+) -> int:
     from kcontroller_reports.output.comparisons import comparisons_md
     from kcontroller_reports.output.markdown import append_comparisons
     from kcontroller_reports.report import MARKDOWN, PAGE, write_comparisons
 
-    write_comparisons(comparisons, args.out)
+    _warn(remarks, document)
+    if not comparisons:
+        print("there is nothing to report: no run directory (one with a run.json) was found", file=sys.stderr)
+        return ExitCode.NOTHING_RAN
+    write_comparisons(comparisons, out)
     _append_to_step_summary(lambda file: append_comparisons(file, comparisons_md(comparisons)))
-    print(f"for GitHub: {args.out / MARKDOWN}\nreport: {args.out / PAGE}")
-    document["files"] = {"page": str(args.out / PAGE), "markdown": str(args.out / MARKDOWN)}
+    print(f"for GitHub: {out / MARKDOWN}\nreport: {out / PAGE}")
+    document["files"] = {"page": str(out / PAGE), "markdown": str(out / MARKDOWN)}
+    return ExitCode.OK
 
 
 def _append_to_step_summary(append: Callable[[Path], None]) -> None:
@@ -112,9 +184,7 @@ def _append_to_step_summary(append: Callable[[Path], None]) -> None:
             )
 
 
-def _print_overview(
-    args: argparse.Namespace, report: Report, comparisons: Sequence[Comparison], document: dict[str, Any]
-) -> None:
+def _print_overview(out: Location, report: Report, comparisons: Sequence[Comparison], document: dict[str, Any]) -> None:
     from kcontroller_reports.output.comparisons import comparisons_md
     from kcontroller_reports.output.markdown import append_summary
     from kcontroller_reports.output.overview import overview_text
@@ -122,21 +192,22 @@ def _print_overview(
 
     print(overview_text(report.overview))
     _append_to_step_summary(
-        lambda file: append_summary(file, report.summary, report.overview, comparisons_md(comparisons))
+        lambda file: append_summary(file, report.summary, report.overview, comparisons_md(comparisons), report.sections)
     )
     for name, purpose in ((MARKDOWN, "for GitHub"), (JUNIT, "for CI"), (SUMMARY, "for tools"), (TABLES, "every row")):
-        print(f"{purpose}: {args.out / name}")
-    print(f"report: {args.out / PAGE}")
+        print(f"{purpose}: {out / name}")
+    print(f"report: {out / PAGE}")
     files = {"page": PAGE, "markdown": MARKDOWN, "junit": JUNIT, "summary": SUMMARY, "tables": TABLES}
-    verdicts = Counter(run.verdict for run in report.summary.runs)
-    document["runs"], document["verdicts"] = len(report.summary.runs), dict(sorted(verdicts.items()))
-    document["files"] = {name: str(args.out / file) for name, file in files.items()}
+    document["runs"], document["verdicts"] = report.summary.total, dict(sorted(report.summary.verdicts.items()))
+    document["files"] = {name: str(out / file) for name, file in files.items()}
 
 
 def _warn(remarks: Sequence[str], document: dict[str, Any]) -> None:
     document["remarks"] += remarks
-    for remark in remarks:
+    for remark in remarks[:PRINTED_REMARKS]:
         print(printable(remark, 10 * MAX_LENGTH), file=sys.stderr)  # file names can contain control characters
+    if hidden := remarks[PRINTED_REMARKS:]:
+        print(f"and {len(hidden)} more; --json lists them", file=sys.stderr)
 
 
 def _progress(step: str) -> None:

@@ -98,7 +98,7 @@ def signal_during_call():
         os.kill(os.getpid(), int(os.environ["NUMBER"]))
         threading.Event().wait()
 
-def write_report(spark, *_):
+def write_report(spark, *_, **__):
     threading.Thread(target=signal_during_call, daemon=True).start()
     spark._jvm.java.nio.file.Files.readAllBytes(spark._jvm.java.io.File(os.environ["FIFO"]).toPath())
 
@@ -130,12 +130,18 @@ def test_prints_json_if_spark_cannot_start(tmp_path: Path) -> None:
     check_document(done.stdout, 6)
 
 
+SCANNING = f"""
+import threading
+from kcontroller_reports.inputs import scan
+
+scan.preview = lambda _: threading.Event().wait()
+{PROGRAM}
+"""
+
+
 @pytest.mark.slow
 def test_prints_json_if_interrupted_during_scan(tmp_path: Path) -> None:
-    (history := tmp_path / "run" / "history").mkdir(parents=True)
-    (tmp_path / "run" / "run.json").touch()
-    os.mkfifo(history / "engine.jsonl")  # it has no writer, so the scan blocks on it
-    argv = [sys.executable, "-c", PROGRAM, "report", str(tmp_path), "-o", str(tmp_path / "out"), "--json"]
+    argv = [sys.executable, "-c", SCANNING, "report", str(tmp_path), "-o", str(tmp_path / "out"), "--json"]
     with subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as reporting:
         assert reporting.stderr is not None
         assert reporting.stderr.readline() == b"... looking for runs\n"
