@@ -730,7 +730,7 @@ def test_command_prints_overview_and_remarks(tmp_path: Path, monkeypatch: pytest
     assert (now.cached is not None and now.cached.stat().st_size > 50_000_000) == keeps
     stderr = done.stderr.replace(str(tmp_path), "TMP").splitlines()
     assert [line for line in stderr if line.startswith("...")] == [
-        "... looking for runs", "... 5 runs found; starting Spark, which takes a while", "... reading 5 runs",
+        "... looking for runs", "... starting Spark, which takes a while", "... reading 5 runs",
         "... drawing the page", "... writing the tables",
         *(["... caching Spark's classes to speed up later reports"] if keeps else []),
     ]  # fmt: skip
