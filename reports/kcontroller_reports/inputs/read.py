@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, reduce
@@ -21,8 +20,6 @@ from kcontroller_reports.inputs.frames import small_frame
 from kcontroller_reports.inputs.local import find_local
 from kcontroller_reports.inputs.packed import PARSING, read_packed, reading_errors
 from kcontroller_reports.inputs.remote import find_remote
-from kcontroller_reports.inputs.run_files import read_run
-from kcontroller_reports.inputs.scan import RunLocation
 from kcontroller_reports.spark.filesystem import Location
 
 __all__ = ["Sources", "find_sources", "read_rows", "reading_errors"]
@@ -164,17 +161,3 @@ def with_damage(rows: DataFrame) -> DataFrame:
         read_error), '') end"""
     checked = rows.withColumns({"backwards": duration_us() < 0, "unnamed": has_unnamed_entry()})
     return checked.withColumn("damage", F.expr(damage))
-
-
-def write_inputs(places: Sequence[RunLocation], file: Path) -> None:
-    """Writes one JSON line per run, for `read_runs`."""
-    with file.open("w", encoding="ascii") as lines:
-        lines.writelines(json.dumps(read_run("", place.path, place.shown)._asdict()) + "\n" for place in places)
-
-
-def read_runs(spark: SparkSession, inputs: Path) -> DataFrame:
-    """Returns the run rows of a file that `write_inputs` wrote."""
-    names = ("source", "location", "directory", "run", "run_unread", "verdicts", "verdicts_unread", "read_error")
-    schema = ", ".join((*(f"{name} string" for name in names), "remarks array<string>"))
-    texts = spark.read.schema(schema).option("__globPaths__", False).json(str(inputs.absolute()))
-    return _parsed(texts).transform(with_keys).transform(with_damage).selectExpr(*schemas.RUN_ROWS.fieldNames())
