@@ -7,7 +7,7 @@ from pyspark.sql import DataFrame
 from kcontroller_reports.aggregates.failures import CAUSE_KEY
 from kcontroller_reports.columns import VERDICT
 
-# `columns.setup` ends with the commit.
+# `columns.SETUP` ends with the commit.
 _BASE_SETUP = "left(setup, length(setup) - coalesce(length(' · commit ' || left(info.commit, 10)), 0))"
 _STARTED_US = "unix_micros(try_to_timestamp(info.started))"
 _LEADERLESS = "result.figures['leaderless_partition_s']"
@@ -30,6 +30,7 @@ def run_facts(all_rows: DataFrame, scope_rows: DataFrame) -> DataFrame:
 
 
 def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
+    derived = "cause_key" in rows.columns  # the report has already computed both for its own runs
     return rows.selectExpr(
         f"{counted} AS counted",
         f"{given} AS given",
@@ -38,8 +39,7 @@ def _facts(rows: DataFrame, *, counted: bool, given: bool) -> DataFrame:
         "directory",
         "setup",
         f"{_BASE_SETUP} AS base_setup",
-        f"{VERDICT} AS verdict",
-        f"{CAUSE_KEY} AS cause_key",
+        *(("verdict", "cause_key") if derived else (f"{VERDICT} AS verdict", f"{CAUSE_KEY} AS cause_key")),
         "info.commit AS commit",
         f"{_STARTED_US} AS started_us",
         f"string(date_from_unix_date(int(floor({_STARTED_US} / 86400e6)))) AS day",
