@@ -146,8 +146,9 @@ def _blocks(overview: Overview, width: int) -> Iterator[Block]:
         yield Block(3, "changes", wrap(line, width))
     if len(overview.setups) <= 1 + DETAILED_SETUPS:
         yield Block(6, "setups", table([(shorten(name, 60), *rest) for name, *rest in overview.setups], left=(0,)))
-    for setup, coverage in overview.coverage:
-        yield Block(7, "coverage", wrap(f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}", width))
+    for number, (setup, coverage) in enumerate(overview.coverage):
+        text = f"COVERAGE  {f'with {setup}: ' if setup else ''}{coverage}"
+        yield Block(9 if number else 7, "coverage", wrap(text, width))
     for failure in overview.failures[:SCREEN_LINES]:  # more cannot fit
         yield from _failure_blocks(failure, width)
     for number, recovery in enumerate(overview.recovery):
