@@ -141,7 +141,7 @@ def test_report_counts_each_seed_of_a_hunt_once(command: Any) -> None:
     status, hunt = command("hunt builtin:explore --mutant KAFKA-6082 --executor spark")
     assert status == 1
     assert main(["report", "runs", "-o", "report"]) == 0
-    runs = json.loads(Path("report/summary.json").read_text())["runs"]
+    runs = json.loads(Path("report/summary.json").read_text())["results"]
     assert len({run["seed"] for run in runs}) == len(runs) == hunt["counted"]["held"] + 1
     assert [run["seed"] for run in runs if run["verdict"] != "held"] == [hunt["runs"][0]["seed"]]
     assert len({run["setup"] for run in runs}) == 1
