@@ -135,8 +135,6 @@ def _read(
     spark: SparkSession, sources: Sources | None, store: Location | Path | None, everything: bool, stack: ExitStack
 ) -> tuple[DataFrame, DataFrame | None, StoreCounts | None]:
     """Returns the rows to report, and the store's rows and counts. They can be queried until `stack` is closed."""
-    # Spark would derive constraints from each of the many computed columns, which takes seconds per query.
-    spark.conf.set("spark.sql.constraintPropagation.enabled", "false")
     if sources is not None:
         tune(spark, sources.estimated_runs)
     if store is not None:

@@ -25,6 +25,7 @@ DEFAULTS = {
     "spark.sql.catalogImplementation": "in-memory",
     "spark.python.sql.dataFrameDebugging.enabled": "false",  # it costs several JVM calls per Column operation
     "spark.sql.artifact.isolation.enabled": "false",  # generated code would look up each class through the driver
+    "spark.sql.constraintPropagation.enabled": "false",  # over the many computed columns, it takes seconds per query
     "spark.hadoop.mapreduce.fileoutputcommitter.marksuccessfuljobs": "false",
     "spark.hadoop.ipc.client.connect.max.retries.on.timeouts": "2",  # the default waits 15 minutes for a silent host
 }
