@@ -130,7 +130,7 @@ def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
         screen.print(f"mutant {mutant.name}: {fates[str(hunt.mutant_fate)]} (calls in all runs: {calls})")
     if not hunt.counts["violated"]:
         others = ", ".join(f"{count} {verdict}" for verdict, count in sorted(hunt.counts.items()) if verdict != "held")
-        nothing_ran = "" if hunt.runs else f": no run finished within {max_seconds:g} s"
+        nothing_ran = "" if hunt.runs else f": no run finished within {max_seconds:g} s; raise --max-seconds"
         screen.print(f"no violation was found{f' ({others})' if others else ''}{nothing_ran}")
     screen.print(f"more seeds: {_continue_command(hunt)}")
 

@@ -14,6 +14,7 @@ from pyspark.sql import functions as F
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.history_facts import run_facts
 from kcontroller_reports.aggregates.trends import MAX_TRENDS, Trend, trend_of, trend_rows
+from kcontroller_reports.spark.cluster import is_local
 
 MAX_FLAKY = 50
 _HELD, _VIOLATED = (f"verdict = '{verdict}'" for verdict in (Outcome.HELD, Outcome.VIOLATED))
@@ -88,7 +89,9 @@ def build_history(
     """
     if not failed and not revisions:
         return History()
-    facts = run_facts(all_rows, scope_rows).persist()
+    facts = run_facts(all_rows, scope_rows)
+    # Spark does not recognise a cached plan that contains a checkpoint twice, and would scan the store again.
+    facts = facts.localCheckpoint() if is_local(facts.sparkSession.sparkContext.master) else facts.persist()
     parts = {}
     if failed:
         parts["origin"] = origin_rows(facts)

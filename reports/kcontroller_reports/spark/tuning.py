@@ -55,16 +55,19 @@ def start_settings(folder: Path, master: str | None) -> dict[str, str]:
     }
 
 
-def tune(spark: SparkSession, runs: int) -> None:
-    """Sets partitions and code generation for queries over about `runs` runs. The user's own settings stay."""
+def tune(spark: SparkSession, runs: int, stored: int = 0) -> None:
+    """Sets partitions and code generation for queries over about `runs` runs. The user's own settings stay.
+
+    `stored` is the number of runs of which queries read only a few columns.
+    """
     given = spark.sparkContext._conf  # the settings at start-up
-    for key, value in _for_size(runs, spark.sparkContext.defaultParallelism).items():
+    for key, value in _for_size(runs, stored, spark.sparkContext.defaultParallelism).items():
         if not given.contains(key):
             spark.conf.set(key, value)
 
 
-def _for_size(runs: int, cores: int) -> dict[str, str]:
-    compiled = runs >= COMPILE_FROM_RUNS
+def _for_size(runs: int, stored: int, cores: int) -> dict[str, str]:
+    compiled = max(runs, stored) >= COMPILE_FROM_RUNS
     partitions = max(min(cores, 1 + runs // 250), runs // RUNS_PER_PARTITION)
     return {
         "spark.sql.shuffle.partitions": str(partitions),

@@ -47,6 +47,8 @@ def merge(store: Store, sources: Sources | None, *, everything: bool = False) ->
 
     Raises UsageError for a corrupt file in the store or among the sources.
     """
+    given_runs = 0 if sources is None else sources.estimated_runs
+    tune(store.spark, given_runs, store.estimated_runs)
     with store.reading_errors():
         given, write_id = (None, None) if sources is None else _add_missing(store, sources)
         rows = store.rows()
@@ -64,8 +66,8 @@ def merge(store: Store, sources: Sources | None, *, everything: bool = False) ->
     runs = [group for group in groups if not group["superseded"] and not group["copy"]]
     stored = sum(group["count"] for group in runs)
     if everything or given is None:
-        given = without("superseded")
-        tune(store.spark, stored)
+        given, given_runs = without("superseded"), stored
+    tune(store.spark, given_runs, stored)
     return Merged(
         scope=given.select(*schemas.RUN_ROWS.fieldNames()),
         all=without("superseded or copy").drop(*_ROW),

@@ -46,6 +46,7 @@ _READ_OPTIONS = {
     "ignoreMissingFiles": "false",
     "parquet.page.verify-checksum.enabled": "true",
 }
+_RUNS_PER_FILE = 100
 _WRITE_OPTIONS = {"parquet.block.size": str(32 << 20)}  # bounds the memory of a writing task
 
 
@@ -65,6 +66,11 @@ class Store:
     @property
     def is_empty(self) -> bool:
         return not self._files
+
+    @property
+    def estimated_runs(self) -> int:
+        """A rough number of runs, without reading any file."""
+        return len(self._files) * _RUNS_PER_FILE
 
     def rows(self, write_ids: Collection[str] | None = None) -> DataFrame:
         """The STORED_ROWS of all writes, or of the given ones. A run may occur several times."""
