@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pickle
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from operator import itemgetter
 from pathlib import Path
@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.history.clocks import WallClockConverter, read_clock_steps
 from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.lines import read_lines
+from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
 from kcontroller_chaos.history.upgrade import complete_events, is_legacy_history
 from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree, encoded
@@ -35,6 +36,15 @@ class History:
     events: tuple[Event, ...]
     cut: tuple[str, ...] = ()
     log_error: str | None = None
+    operation_source: Iterable[Operation] = field(default=(), repr=False)
+    """What `operations` iterates over, once per call: a file reader, or a list in a test."""
+
+    def operations(self) -> Iterator[Operation]:
+        """Yields the steps of the client operations in order, without loading them all (docs/workloads.md).
+
+        Raises UsageError, naming the file and line, if a step is damaged.
+        """
+        return iter(self.operation_source)
 
     def of(self, *kinds: Kind) -> tuple[Event, ...]:
         """Returns the events of these kinds, given as names or as event classes."""
@@ -102,13 +112,18 @@ def read_history(directory: Path, *, log_error: str | None = None) -> History:
         cut += [file.cut] if file.cut else []
     if legacy:
         complete_events(sorted(events, key=_ORDER), directory)
-    return build_history(events, tuple(cut), log_error)
+    return build_history(events, tuple(cut), log_error, OperationsFile(directory.parent / FILE_NAME))
 
 
-def build_history(events: Iterable[Event], cut: tuple[str, ...] = (), log_error: str | None = None) -> History:
+def build_history(
+    events: Iterable[Event],
+    cut: tuple[str, ...] = (),
+    log_error: str | None = None,
+    operations: Iterable[Operation] = (),
+) -> History:
     """Builds a history from events in any order, as if they had been read from files."""
     ordered = (BatchLine(event) if TOPICS in event else event for event in sorted(events, key=_ORDER))
-    return History(tuple(ordered), cut, log_error)
+    return History(tuple(ordered), cut, log_error, operations)
 
 
 def import_txn_log(run: Path, start: RunStart) -> int:

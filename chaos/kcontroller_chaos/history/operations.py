@@ -1,0 +1,137 @@
+"""The client operations of a run: `operations.jsonl`, with one line per step (docs/workloads.md).
+
+As in Jepsen, an operation is an `invoke` step and then at most one completion with the same `id`.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, BinaryIO
+
+from pytest_kcontroller.errors import EnvironmentFailure, UsageError
+
+Operation = Mapping[str, Any]
+"""One step of an operation."""
+
+FILE_NAME = "operations.jsonl"
+INVOKE, OK, FAIL, INFO = "invoke", "ok", "fail", "info"
+"""The values of `type`. After `fail` the operation certainly had no effect; after `info` its outcome is unknown."""
+PRODUCE, CONSUME, FINAL_READ, READ_REPLICA = "produce", "consume", "final-read", "read-replica"
+"""The values of `f` that the record invariants evaluate."""
+
+_COMMON: Mapping[str, type] = {"id": int, "workload": str, "process": int, "type": str, "f": str, "t_us": int}
+_PARTITION: Mapping[str, type] = {"topic": str, "partition": int}
+_READ: Mapping[str, type] = {**_PARTITION, "offset": int}
+_FIELDS: Mapping[str, Mapping[str, type]] = {
+    PRODUCE: {**_PARTITION, "value": str, "acks": int, "idempotent": bool},
+    CONSUME: _READ,
+    FINAL_READ: _READ,
+    READ_REPLICA: {**_READ, "node": int},
+}
+_OK_FIELDS: Mapping[str, Mapping[str, type]] = {
+    PRODUCE: {"offset": int},
+    CONSUME: {"records": list, "high_watermark": int},
+    FINAL_READ: {"records": list},
+    READ_REPLICA: {"records": list},
+}
+_TYPE_NAMES = {int: "an integer", str: "a string", bool: "true or false", list: "a list"}
+_encode = json.JSONEncoder(separators=(",", ":"), allow_nan=False).encode
+
+
+def operation_problem(step: Any) -> str | None:
+    """Returns why a step is invalid, or None. Only the common fields are checked for an `f` of a plugin."""
+    if not isinstance(step, dict):
+        return "the line is not a JSON object"
+    if problem := _field_problem(step, _COMMON):
+        return problem
+    if step["type"] not in (INVOKE, OK, FAIL, INFO):
+        return f"`type` is {step['type']!r}, not invoke, ok, fail or info"
+    if problem := _field_problem(step, _FIELDS.get(step["f"], {})):
+        return problem
+    required = _OK_FIELDS.get(step["f"], {}) if step["type"] == OK else {}
+    if problem := _field_problem(step, required):
+        return problem
+    if "records" in required and not all(map(_is_record, step["records"])):
+        return "`records` is not a list of [offset, leader_epoch, value]"
+    return None
+
+
+def _field_problem(step: Operation, fields: Mapping[str, type]) -> str | None:
+    for name, kind in fields.items():
+        if type(step.get(name)) is not kind:
+            return f"`{name}` is not {_TYPE_NAMES[kind]}" if name in step else f"`{name}` is missing"
+    return None
+
+
+def _is_record(record: Any) -> bool:
+    if not isinstance(record, list) or len(record) != 3:
+        return False
+    return type(record[0]) is int and type(record[1]) is int and isinstance(record[2], str | None)
+
+
+@dataclass(frozen=True, slots=True)
+class OperationsFile:
+    """Iterates over the steps in a file without loading it. A missing file has no steps.
+
+    A half-written last line is left out. Any other invalid line raises UsageError with the file and line.
+    """
+
+    path: Path
+
+    def __iter__(self) -> Iterator[Operation]:
+        try:
+            with self.path.open("rb") as file:
+                for number, line in enumerate(file, start=1):
+                    step = _parse(line)
+                    if step is None and not line.endswith(b"\n"):
+                        return
+                    if problem := operation_problem(step):
+                        hint = "restore the file, or correct the line (docs/workloads.md)"
+                        raise UsageError(f"invalid operation: {problem}", where=f"{self.path}:{number}", hint=hint)
+                    yield step
+        except FileNotFoundError:
+            return
+        except OSError as error:
+            raise UsageError(f"cannot be read: {error.strerror}", where=str(self.path)) from None
+
+
+def _parse(line: bytes) -> Any:
+    try:
+        return json.loads(line)
+    except (ValueError, RecursionError):
+        return None
+
+
+class OperationLog:
+    """Appends steps to a file, which is created with the first step. Without a `path`, it keeps them in memory."""
+
+    def __init__(self, path: Path | None) -> None:
+        self._path = path
+        self._file: BinaryIO | None = None
+        self._lines: list[str] = []
+
+    def append(self, step: Operation) -> None:
+        """Writes one step. Raises ValueError or TypeError if it is invalid, and EnvironmentFailure if the write fails."""
+        if problem := operation_problem(step):
+            raise ValueError(f"invalid operation: {problem}")
+        line = _encode(step)
+        if self._path is None:
+            self._lines.append(line)
+            return
+        try:
+            self._file = self._file or self._path.open("ab")
+            self._file.write(f"{line}\n".encode())
+            self._file.flush()  # so that the step survives a kill of this process
+        except OSError as error:
+            raise EnvironmentFailure(f"cannot write {self._path}: {error.strerror}") from None
+
+    def __iter__(self) -> Iterator[Operation]:
+        return map(json.loads, self._lines) if self._path is None else iter(OperationsFile(self._path))
+
+    def close(self) -> None:
+        if self._file is not None:
+            file, self._file = self._file, None
+            file.close()
