@@ -164,6 +164,58 @@ ZOOKEEPER_CONNECTION_TIMEOUT_MS = KafkaSetting(
     help="how long a starting node waits for its first ZooKeeper session before it exits with status 6",
     readers=("node.main",),
 )
+REPLICA_LAG_TIME_MAX_MS = KafkaSetting(
+    name="replica.lag.time.max.ms",
+    default=30_000,
+    most=MAX_LONG,
+    help="a leader removes a follower from the ISR when the follower has not caught up for this duration",
+    readers=(),
+)
+REPLICA_FETCH_WAIT_MAX_MS = KafkaSetting(
+    name="replica.fetch.wait.max.ms",
+    default=500,
+    help="how long a follower's fetch waits for new records; at most `replica.lag.time.max.ms`",
+    readers=(),
+)
+REPLICA_FETCH_BACKOFF_MS = KafkaSetting(
+    name="replica.fetch.backoff.ms",
+    default=1000,
+    least=0,
+    help="delay before a follower fetches again after an error",
+    readers=(),
+)
+MIN_INSYNC_REPLICAS = KafkaSetting(
+    name="min.insync.replicas",
+    default=1,
+    dynamic=True,
+    help="smallest ISR with which a leader accepts and acknowledges records with `acks=all`",
+    readers=("broker.topic_configs",),
+)
+MESSAGE_MAX_BYTES = KafkaSetting(
+    name="message.max.bytes",
+    default=1_048_588,
+    dynamic=True,
+    least=0,
+    help="size of the largest record batch that a leader accepts",
+    readers=("broker.topic_configs",),
+)
+LOG_FLUSH_INTERVAL_MESSAGES = KafkaSetting(
+    name="log.flush.interval.messages",
+    default=MAX_LONG,
+    dynamic=True,
+    most=MAX_LONG,
+    help="number of records after which a replica flushes its log to disk",
+    readers=("broker.topic_configs",),
+)
+LOG_FLUSH_INTERVAL_MS = KafkaSetting(
+    name="log.flush.interval.ms",
+    default=MAX_LONG,
+    dynamic=True,
+    least=0,
+    most=MAX_LONG,
+    help="time after which a replica flushes its log to disk",
+    readers=("broker.topic_configs",),
+)
 
 KAFKA_CONFIG: tuple[KafkaSetting[Any], ...] = (
     UNCLEAN_LEADER_ELECTION,
@@ -179,6 +231,13 @@ KAFKA_CONFIG: tuple[KafkaSetting[Any], ...] = (
     REPLICA_CHECKPOINT_INTERVAL_MS,
     CONTROLLER_SOCKET_TIMEOUT_MS,
     ZOOKEEPER_CONNECTION_TIMEOUT_MS,
+    REPLICA_LAG_TIME_MAX_MS,
+    REPLICA_FETCH_WAIT_MAX_MS,
+    REPLICA_FETCH_BACKOFF_MS,
+    MIN_INSYNC_REPLICAS,
+    MESSAGE_MAX_BYTES,
+    LOG_FLUSH_INTERVAL_MESSAGES,
+    LOG_FLUSH_INTERVAL_MS,
 )
 """All supported settings, in the order of the docs."""
 DYNAMIC = tuple(setting for setting in KAFKA_CONFIG if setting.dynamic)
@@ -217,7 +276,16 @@ def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
         if not setting.accepts(value):
             limit = f" (at most {setting.most})" if isinstance(value, int) and value > setting.most else ""
             return InvalidSetting(name, f"{name} = {value!r} is not {setting.takes}{limit}", setting.help)
-    return None
+    return _fetch_wait_above_lag(config)
+
+
+def _fetch_wait_above_lag(config: Mapping[str, Any]) -> InvalidSetting | None:
+    """Kafka rejects this too (KafkaConfig.validateValues): idle followers would keep leaving the ISR."""
+    wait, lag = REPLICA_FETCH_WAIT_MAX_MS, REPLICA_LAG_TIME_MAX_MS
+    if wait.of(config) <= lag.of(config):
+        return None
+    what = f"{wait.name} = {wait.of(config)} exceeds {lag.name} = {lag.of(config)}"
+    return InvalidSetting(wait.name if wait.name in config else lag.name, what, f"lower {wait.name}")
 
 
 _ALTERNATIVES = {

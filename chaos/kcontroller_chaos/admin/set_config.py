@@ -13,8 +13,11 @@ from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.history import HistoryEvent
-from pytest_kcontroller.model.kafka_config import DYNAMIC
+from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS
+
+_GENERATED = (UNCLEAN_LEADER_ELECTION,)
+"""The boolean settings that the generator changes. Another entry would change the schedule of existing seeds."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -39,4 +42,4 @@ class SetConfig(AdminAction):
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         topic = draw.choice(["", *sorted(at.all_topics)])
-        return cls(setting=draw.choice(DYNAMIC).name, value=draw.choice(["true", "false", ""]), topic=topic)
+        return cls(setting=draw.choice(_GENERATED).name, value=draw.choice(["true", "false", ""]), topic=topic)
