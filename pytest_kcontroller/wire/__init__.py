@@ -6,6 +6,7 @@ messages    the generated classes and codecs, and the table of APIs
 message     base classes of messages
 primitives  encoders and decoders of Kafka's primitive types
 codec       encodes and decodes message bodies
+records     record batches
 headers     request and response headers
 topic_ids   converts topic ids between their znode and wire forms
 errors      error codes

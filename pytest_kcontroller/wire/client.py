@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 from typing import TypeVar, cast
 
 from pytest_kcontroller.model.cluster import Address
@@ -16,6 +17,7 @@ from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey
 
 R = TypeVar("R", bound=Response)
+T = TypeVar("T")
 
 _UNSUPPORTED = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
 
@@ -40,10 +42,23 @@ class RequestClient:
         Raises ConnectionClosedError if the connection fails or no response arrives within `timeout_us` (None: no
         timeout). The request may then have been applied or not.
         """
+        return await self._guarded(self._exchange, message, version, timeout_us)
+
+    async def send(self, message: Request[R], *, version: int | None = None, timeout_us: int | None = None) -> None:
+        """Sends a request that has no response (Produce with acks=0). Raises ConnectionClosedError like `request`."""
+        await self._guarded(self._write, message, version, timeout_us)
+
+    async def _guarded(
+        self,
+        step: Callable[[Request[R], int], Awaitable[T]],
+        message: Request[R],
+        version: int | None,
+        timeout_us: int | None,
+    ) -> T:
         async with self._lock:
             try:
                 async with within(None if timeout_us is None else timeout_us / 1e6):
-                    return await self._exchange(message, version)
+                    return await step(message, APIS[message.API_KEY].max_version if version is None else version)
             except TimeoutError:
                 self.close()
                 raise ConnectionClosedError(
@@ -53,17 +68,21 @@ class RequestClient:
                 self.close()
                 raise
 
-    async def _exchange(self, message: Request[R], version: int | None) -> R:
+    async def _write(self, message: Request[R], version: int) -> Stream:
         if self._stream is None:
             self._stream = await self._transport.connect(self.address)
         stream = self._stream
         api = APIS[message.API_KEY]
         self._correlation_id = (self._correlation_id + 1) % 2**31
-        version = api.max_version if version is None else version
         body, tagged = encode(message, version), version >= api.flexible_from
         stream.write(framed_request(api.key, version, self._correlation_id, self._client_id, body, tagged=tagged))
         await stream.drain()
-        payload = await read_frame(stream)
+        return stream
+
+    async def _exchange(self, message: Request[R], version: int) -> R:
+        payload = await read_frame(await self._write(message, version))
+        api = APIS[message.API_KEY]
+        tagged = version >= api.flexible_from
         correlation_id = int.from_bytes(payload[:4], "big")
         if correlation_id != self._correlation_id:
             raise ConnectionClosedError(

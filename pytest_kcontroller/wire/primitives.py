@@ -131,6 +131,17 @@ def read_plain_octets(data: bytes, at: int) -> tuple[bytes, int]:
     return _slice(data, at, length), at + length
 
 
+def write_records(records: bytes, write: Write) -> None:
+    """Writes record batches without copying them."""
+    write(varint(len(records) + 1))
+    write(records)
+
+
+def write_plain_records(records: bytes, write: Write) -> None:
+    write(_LENGTH.pack(len(records)))
+    write(records)
+
+
 # --- arrays
 
 

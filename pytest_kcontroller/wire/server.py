@@ -16,8 +16,11 @@ from pytest_kcontroller.wire.message import Api, Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersion, ApiVersionsResponse
 from pytest_kcontroller.wire.rejections import error_response, nearest_version
 
-Handler = Callable[[Any], Awaitable[Response]]
-"""Maps a decoded request to its response. Errors belong in the response; an exception closes the connection."""
+Handler = Callable[[Any], Awaitable[Response | None]]
+"""Maps a decoded request to its response, or to None if it has none (Produce with acks=0).
+
+Errors belong in the response; an exception closes the connection.
+"""
 
 _START = struct.Struct(">hhi")
 """The start of every request: API key, version and correlation id."""
@@ -58,8 +61,9 @@ async def serve(stream: Stream, service: Service) -> None:
     try:
         while True:
             payload = await read_frame(stream)
-            stream.write(await _respond(payload, service))
-            await stream.drain()
+            if (response := await _respond(payload, service)) is not None:
+                stream.write(response)
+                await stream.drain()
     except ConnectionClosedError:
         return
     except RequestRejectedError as reason:
@@ -68,8 +72,8 @@ async def serve(stream: Stream, service: Service) -> None:
         stream.close()
 
 
-async def _respond(payload: bytes, service: Service) -> bytes:
-    """Returns the framed response to a request. Raises RequestRejectedError."""
+async def _respond(payload: bytes, service: Service) -> bytes | None:
+    """Returns the framed response to a request, if it has one. Raises RequestRejectedError."""
     if len(payload) < _START.size:
         raise RequestRejectedError(f"a request of {len(payload)} bytes, which is too short for a header")
     key, version, correlation_id = _START.unpack_from(payload)
@@ -85,7 +89,9 @@ async def _respond(payload: bytes, service: Service) -> bytes:
     else:
         request = _request(api, payload, version)
         service.on_request(request, version)
-        response = await service.handlers[key](request)
+        if (handled := await service.handlers[key](request)) is None:
+            return None
+        response = handled
     return framed_response(correlation_id, encode(response, version), tagged=tagged)
 
 

@@ -123,7 +123,7 @@ def _default_of(field: Any) -> Any:
 def _random_scalar(name: str, rng: Any) -> Any:
     if name == "bool":
         return rng.random() < 0.5
-    if name in ("string", "bytes"):
+    if name in ("string", "bytes", "records"):
         text = rng.choice(TEXTS)
         return text if name == "string" else text.encode()
     if name == "uuid":

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from pytest_kcontroller.wire.generate.schema import (
     NO_VERSIONS,
     NUMBERS,
+    RECORDS,
     UUID,
     Field,
     MessageSchema,
@@ -231,7 +232,7 @@ def _bytes(group: Group, f: Field, names: Names, value: str = "") -> str:
     plain = "" if group.flexible else "plain_"
     if f.type.array and f.type.name != "string":
         return f"{names.array_of(f.type)}.{plain}encode({value})"
-    encode = "strings" if f.type.array else {"string": "string", "bytes": "octets"}[f.type.name]
+    encode = "strings" if f.type.array else "string" if f.type.name == "string" else "octets"
     return f"{names.primitive(plain + encode)}({value})"
 
 
@@ -247,6 +248,8 @@ def _write(group: Group, f: Field, names: Names) -> list[str]:
         value = f"{names.primitive('required')}({value})"
     if f.type.is_struct:
         write = f"{_array_writer(group, names)}({value}, {_element(group, f, 'encode')}, write)"
+    elif f.type.name == RECORDS:
+        write = f"{names.primitive('write_records' if group.flexible else 'write_plain_records')}({value}, write)"
     else:
         write = f"write({_bytes(group, f, names, value)})"
     if group.version not in f.nullable:
@@ -270,7 +273,7 @@ def _reader(group: Group, f: Field, names: Names) -> tuple[str, list[str]]:
         return names.primitive(f"read_{plain}array"), [names.primitive(f"read_{plain}string")]
     if f.type.array:
         return f"{names.array_of(f.type)}.{plain}read", []
-    kind = {"string": "string", "bytes": "octets"}[f.type.name]
+    kind = "string" if f.type.name == "string" else "octets"
     return names.primitive(f"read_{plain}{kind}"), []
 
 

@@ -28,7 +28,9 @@ NUMBERS: Mapping[str, str] = {
 }
 """Kafka's fixed-size types, and their format codes in the `struct` module."""
 UUID = "uuid"
-TEXTS = ("string", "bytes")
+RECORDS = "records"
+"""Record batches. They are encoded like `bytes`, and are never parsed by the codec."""
+TEXTS = ("string", "bytes", RECORDS)
 _NEWEST = 2**15 - 1
 
 
@@ -194,7 +196,7 @@ def _check_supported(schema: MessageSchema, struct: StructSchema, field: Field) 
         unsupported = "a struct that is not in an array, or has no fields in place"
     elif not kind.is_struct and kind.name not in (*NUMBERS, UUID, *TEXTS):
         unsupported = f"the type {kind.name}"
-    elif kind.array and kind.name in (UUID, "bool", "bytes"):
+    elif kind.array and kind.name in (UUID, "bool", "bytes", RECORDS):
         unsupported = f"an array of {kind.name}"
     if unsupported is not None:
         raise UsageError(

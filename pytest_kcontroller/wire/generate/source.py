@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, NUMBERS, UUID, Field, MessageSchema
+from pytest_kcontroller.wire.generate.schema import NO_VERSIONS, NUMBERS, RECORDS, UUID, Field, MessageSchema
 
 WIDTH = 120
 
@@ -19,7 +19,7 @@ def annotation(f: Field) -> str:
 def _scalar(name: str) -> str:
     if name in NUMBERS:
         return {"bool": "bool", "float64": "float"}.get(name, "int")
-    return {UUID: "bytes", "string": "str", "bytes": "bytes"}.get(name, name)
+    return {UUID: "bytes", "string": "str", RECORDS: "bytes"}.get(name, name)
 
 
 def is_optional(f: Field, schema: MessageSchema) -> bool:

@@ -37,6 +37,16 @@ from pytest_kcontroller.wire.messages.api_versions_response import (
     FinalizedFeatureKey,
     SupportedFeatureKey,
 )
+from pytest_kcontroller.wire.messages.begin_quorum_epoch_request import (
+    BeginQuorumEpochPartition,
+    BeginQuorumEpochRequest,
+    BeginQuorumEpochTopic,
+)
+from pytest_kcontroller.wire.messages.begin_quorum_epoch_response import (
+    BeginQuorumEpochPartitionResult,
+    BeginQuorumEpochResponse,
+    BeginQuorumEpochTopicResult,
+)
 from pytest_kcontroller.wire.messages.controlled_shutdown_request import ControlledShutdownRequest
 from pytest_kcontroller.wire.messages.controlled_shutdown_response import ControlledShutdownResponse, RemainingPartition
 from pytest_kcontroller.wire.messages.create_partitions_request import (
@@ -76,6 +86,15 @@ from pytest_kcontroller.wire.messages.elect_leaders_response import (
     ElectLeadersResponse,
     ReplicaElectionResult,
 )
+from pytest_kcontroller.wire.messages.fetch_request import FetchPartition, FetchRequest, FetchTopic, ForgottenTopic
+from pytest_kcontroller.wire.messages.fetch_response import (
+    AbortedTransaction,
+    FetchableTopicResponse,
+    FetchedPartition,
+    FetchResponse,
+)
+from pytest_kcontroller.wire.messages.find_coordinator_request import FindCoordinatorRequest
+from pytest_kcontroller.wire.messages.find_coordinator_response import FindCoordinatorResponse
 from pytest_kcontroller.wire.messages.incremental_alter_configs_request import (
     AlterableConfig,
     AlterConfigsResource,
@@ -85,6 +104,8 @@ from pytest_kcontroller.wire.messages.incremental_alter_configs_response import 
     AlterConfigsResourceResponse,
     IncrementalAlterConfigsResponse,
 )
+from pytest_kcontroller.wire.messages.init_producer_id_request import InitProducerIdRequest
+from pytest_kcontroller.wire.messages.init_producer_id_response import InitProducerIdResponse
 from pytest_kcontroller.wire.messages.leader_and_isr_request import (
     LeaderAndIsrLiveLeader,
     LeaderAndIsrPartitionState,
@@ -95,6 +116,16 @@ from pytest_kcontroller.wire.messages.leader_and_isr_response import (
     LeaderAndIsrPartitionError,
     LeaderAndIsrResponse,
     LeaderAndIsrTopicError,
+)
+from pytest_kcontroller.wire.messages.list_offsets_request import (
+    ListOffsetsPartition,
+    ListOffsetsRequest,
+    ListOffsetsTopic,
+)
+from pytest_kcontroller.wire.messages.list_offsets_response import (
+    ListOffsetsPartitionResponse,
+    ListOffsetsResponse,
+    ListOffsetsTopicResponse,
 )
 from pytest_kcontroller.wire.messages.list_partition_reassignments_request import (
     ListPartitionReassignmentsRequest,
@@ -111,6 +142,23 @@ from pytest_kcontroller.wire.messages.metadata_response import (
     MetadataResponseBroker,
     MetadataResponsePartition,
     MetadataResponseTopic,
+)
+from pytest_kcontroller.wire.messages.offset_for_leader_epoch_request import (
+    OffsetForLeaderEpochRequest,
+    OffsetForLeaderPartition,
+    OffsetForLeaderTopic,
+)
+from pytest_kcontroller.wire.messages.offset_for_leader_epoch_response import (
+    EpochEndOffset,
+    OffsetForLeaderEpochResponse,
+    OffsetForLeaderTopicResult,
+)
+from pytest_kcontroller.wire.messages.produce_request import PartitionProduceData, ProduceRequest, TopicProduceData
+from pytest_kcontroller.wire.messages.produce_response import (
+    BatchIndexAndErrorMessage,
+    PartitionProduceResponse,
+    ProduceResponse,
+    TopicProduceResponse,
 )
 from pytest_kcontroller.wire.messages.stop_replica_request import (
     StopReplicaPartitionState,
@@ -131,6 +179,7 @@ from pytest_kcontroller.wire.messages.update_metadata_response import UpdateMeta
 
 __all__ = [
     "APIS",
+    "AbortedTransaction",
     "AllocateProducerIdsRequest",
     "AllocateProducerIdsResponse",
     "AlterConfigsResource",
@@ -149,6 +198,13 @@ __all__ = [
     "ApiVersion",
     "ApiVersionsRequest",
     "ApiVersionsResponse",
+    "BatchIndexAndErrorMessage",
+    "BeginQuorumEpochPartition",
+    "BeginQuorumEpochPartitionResult",
+    "BeginQuorumEpochRequest",
+    "BeginQuorumEpochResponse",
+    "BeginQuorumEpochTopic",
+    "BeginQuorumEpochTopicResult",
     "ControlledShutdownRequest",
     "ControlledShutdownResponse",
     "CreatableReplicaAssignment",
@@ -180,9 +236,21 @@ __all__ = [
     "ElectLeadersRequest",
     "ElectLeadersResponse",
     "ElectLeadersTopic",
+    "EpochEndOffset",
+    "FetchPartition",
+    "FetchRequest",
+    "FetchResponse",
+    "FetchTopic",
+    "FetchableTopicResponse",
+    "FetchedPartition",
     "FinalizedFeatureKey",
+    "FindCoordinatorRequest",
+    "FindCoordinatorResponse",
+    "ForgottenTopic",
     "IncrementalAlterConfigsRequest",
     "IncrementalAlterConfigsResponse",
+    "InitProducerIdRequest",
+    "InitProducerIdResponse",
     "LeaderAndIsrLiveLeader",
     "LeaderAndIsrPartitionError",
     "LeaderAndIsrPartitionState",
@@ -190,6 +258,12 @@ __all__ = [
     "LeaderAndIsrResponse",
     "LeaderAndIsrTopicError",
     "LeaderAndIsrTopicState",
+    "ListOffsetsPartition",
+    "ListOffsetsPartitionResponse",
+    "ListOffsetsRequest",
+    "ListOffsetsResponse",
+    "ListOffsetsTopic",
+    "ListOffsetsTopicResponse",
     "ListPartitionReassignmentsRequest",
     "ListPartitionReassignmentsResponse",
     "ListPartitionReassignmentsTopics",
@@ -199,8 +273,17 @@ __all__ = [
     "MetadataResponseBroker",
     "MetadataResponsePartition",
     "MetadataResponseTopic",
+    "OffsetForLeaderEpochRequest",
+    "OffsetForLeaderEpochResponse",
+    "OffsetForLeaderPartition",
+    "OffsetForLeaderTopic",
+    "OffsetForLeaderTopicResult",
     "OngoingPartitionReassignment",
     "OngoingTopicReassignment",
+    "PartitionProduceData",
+    "PartitionProduceResponse",
+    "ProduceRequest",
+    "ProduceResponse",
     "ReassignablePartition",
     "ReassignablePartitionResponse",
     "ReassignableTopic",
@@ -215,6 +298,8 @@ __all__ = [
     "StopReplicaTopicState",
     "StopReplicaTopicV1",
     "SupportedFeatureKey",
+    "TopicProduceData",
+    "TopicProduceResponse",
     "UpdateMetadataBroker",
     "UpdateMetadataEndpoint",
     "UpdateMetadataPartitionState",
@@ -225,26 +310,60 @@ __all__ = [
 
 
 class ApiKey(IntEnum):
+    PRODUCE = 0
+    FETCH = 1
+    LIST_OFFSETS = 2
     METADATA = 3
     LEADER_AND_ISR = 4
     STOP_REPLICA = 5
     UPDATE_METADATA = 6
     CONTROLLED_SHUTDOWN = 7
+    FIND_COORDINATOR = 10
     API_VERSIONS = 18
     CREATE_TOPICS = 19
     DELETE_TOPICS = 20
+    INIT_PRODUCER_ID = 22
+    OFFSET_FOR_LEADER_EPOCH = 23
     DESCRIBE_CONFIGS = 32
     CREATE_PARTITIONS = 37
     ELECT_LEADERS = 43
     INCREMENTAL_ALTER_CONFIGS = 44
     ALTER_PARTITION_REASSIGNMENTS = 45
     LIST_PARTITION_REASSIGNMENTS = 46
+    BEGIN_QUORUM_EPOCH = 53
     ALTER_PARTITION = 56
     DESCRIBE_CLUSTER = 60
     ALLOCATE_PRODUCER_IDS = 67
 
 
 APIS: Mapping[int, Api] = {
+    0: Api(
+        key=ApiKey.PRODUCE,
+        name="PRODUCE",
+        request=ProduceRequest,
+        response=ProduceResponse,
+        min_version=0,
+        max_version=9,
+        flexible_from=9,
+    ),
+    1: Api(
+        key=ApiKey.FETCH,
+        name="FETCH",
+        request=FetchRequest,
+        response=FetchResponse,
+        min_version=4,
+        max_version=12,
+        flexible_from=12,
+    ),
+    2: Api(
+        key=ApiKey.LIST_OFFSETS,
+        name="LIST_OFFSETS",
+        request=ListOffsetsRequest,
+        response=ListOffsetsResponse,
+        min_version=1,
+        max_version=6,
+        flexible_from=6,
+    ),
     3: Api(
         key=ApiKey.METADATA,
         name="METADATA",
@@ -290,6 +409,15 @@ APIS: Mapping[int, Api] = {
         max_version=3,
         flexible_from=3,
     ),
+    10: Api(
+        key=ApiKey.FIND_COORDINATOR,
+        name="FIND_COORDINATOR",
+        request=FindCoordinatorRequest,
+        response=FindCoordinatorResponse,
+        min_version=0,
+        max_version=3,
+        flexible_from=3,
+    ),
     18: Api(
         key=ApiKey.API_VERSIONS,
         name="API_VERSIONS",
@@ -315,6 +443,24 @@ APIS: Mapping[int, Api] = {
         response=DeleteTopicsResponse,
         min_version=0,
         max_version=6,
+        flexible_from=4,
+    ),
+    22: Api(
+        key=ApiKey.INIT_PRODUCER_ID,
+        name="INIT_PRODUCER_ID",
+        request=InitProducerIdRequest,
+        response=InitProducerIdResponse,
+        min_version=0,
+        max_version=4,
+        flexible_from=2,
+    ),
+    23: Api(
+        key=ApiKey.OFFSET_FOR_LEADER_EPOCH,
+        name="OFFSET_FOR_LEADER_EPOCH",
+        request=OffsetForLeaderEpochRequest,
+        response=OffsetForLeaderEpochResponse,
+        min_version=2,
+        max_version=4,
         flexible_from=4,
     ),
     32: Api(
@@ -370,6 +516,15 @@ APIS: Mapping[int, Api] = {
         min_version=0,
         max_version=0,
         flexible_from=0,
+    ),
+    53: Api(
+        key=ApiKey.BEGIN_QUORUM_EPOCH,
+        name="BEGIN_QUORUM_EPOCH",
+        request=BeginQuorumEpochRequest,
+        response=BeginQuorumEpochResponse,
+        min_version=0,
+        max_version=0,
+        flexible_from=1,
     ),
     56: Api(
         key=ApiKey.ALTER_PARTITION,

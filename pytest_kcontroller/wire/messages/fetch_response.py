@@ -1,0 +1,402 @@
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""FetchResponse (API key 1)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from struct import Struct
+
+from pytest_kcontroller.wire.message import Entry, Layout, Response, Write
+from pytest_kcontroller.wire.primitives import (
+    NO_TAGS,
+    NULL,
+    NULL_LENGTH,
+    plain_string,
+    read_array,
+    read_nullable,
+    read_octets,
+    read_plain_array,
+    read_plain_nullable,
+    read_plain_octets,
+    read_plain_string,
+    read_string,
+    skip_tagged_fields,
+    string,
+    write_array,
+    write_plain_array,
+    write_plain_records,
+    write_records,
+)
+
+_i = Struct(">i")
+_ihi = Struct(">ihi")
+_ihqq = Struct(">ihqq")
+_ihqqq = Struct(">ihqqq")
+_qq = Struct(">qq")
+_qqB = Struct(">qqB")
+
+
+@dataclass(slots=True, kw_only=True)
+class AbortedTransaction(Entry):
+    producer_id: int
+    first_offset: int
+
+
+@dataclass(slots=True, kw_only=True)
+class FetchedPartition(Entry):
+    partition_index: int
+    error_code: int
+    high_watermark: int
+    last_stable_offset: int = -1
+    log_start_offset: int = -1
+    aborted_transactions: list[AbortedTransaction] | None = None
+    preferred_read_replica: int = -1
+    records: bytes | None
+
+
+@dataclass(slots=True, kw_only=True)
+class FetchableTopicResponse(Entry):
+    topic: str
+    partitions: list[FetchedPartition]
+
+
+@dataclass(slots=True, kw_only=True)
+class FetchResponse(Response):
+    """The record batches and the high watermark of each partition, or an error."""
+
+    API_KEY = 1
+    throttle_time_ms: int = 0
+    error_code: int = 0
+    session_id: int = 0
+    responses: list[FetchableTopicResponse]
+
+
+def _encode_aborted_transaction_v4(m: AbortedTransaction, write: Write) -> None:
+    write(_qq.pack(m.producer_id, m.first_offset))
+
+
+def _decode_aborted_transaction_v4(data: bytes, at: int) -> tuple[AbortedTransaction, int]:
+    m = object.__new__(AbortedTransaction)
+    m.encoded = None
+    m.producer_id, m.first_offset = _qq.unpack_from(data, at)
+    at += 16
+    return m, at
+
+
+def _encode_fetched_partition_v4(m: FetchedPartition, write: Write) -> None:
+    write(_ihqq.pack(m.partition_index, m.error_code, m.high_watermark, m.last_stable_offset))
+    if m.aborted_transactions is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_array(m.aborted_transactions, _encode_aborted_transaction_v4, write)
+    if m.records is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_records(m.records, write)
+
+
+def _decode_fetched_partition_v4(data: bytes, at: int) -> tuple[FetchedPartition, int]:
+    m = object.__new__(FetchedPartition)
+    m.encoded = None
+    m.log_start_offset = -1
+    m.preferred_read_replica = -1
+    m.partition_index, m.error_code, m.high_watermark, m.last_stable_offset = _ihqq.unpack_from(data, at)
+    at += 22
+    m.aborted_transactions, at = read_plain_nullable(
+        NULL_LENGTH,
+        lambda data, at: read_plain_array(_decode_aborted_transaction_v4, data, at),
+        data,
+        at,
+    )
+    m.records, at = read_plain_nullable(NULL_LENGTH, read_plain_octets, data, at)
+    return m, at
+
+
+def _encode_fetchable_topic_response_v4(m: FetchableTopicResponse, write: Write) -> None:
+    write(plain_string(m.topic))
+    write_plain_array(m.partitions, _encode_fetched_partition_v4, write)
+
+
+def _decode_fetchable_topic_response_v4(data: bytes, at: int) -> tuple[FetchableTopicResponse, int]:
+    m = object.__new__(FetchableTopicResponse)
+    m.encoded = None
+    m.topic, at = read_plain_string(data, at)
+    m.partitions, at = read_plain_array(_decode_fetched_partition_v4, data, at)
+    return m, at
+
+
+def _encode_fetch_response_v4(m: FetchResponse, write: Write) -> None:
+    write(_i.pack(m.throttle_time_ms))
+    write_plain_array(m.responses, _encode_fetchable_topic_response_v4, write)
+
+
+def _decode_fetch_response_v4(data: bytes, at: int) -> tuple[FetchResponse, int]:
+    m = object.__new__(FetchResponse)
+    m.error_code = 0
+    m.session_id = 0
+    (m.throttle_time_ms,) = _i.unpack_from(data, at)
+    at += 4
+    m.responses, at = read_plain_array(_decode_fetchable_topic_response_v4, data, at)
+    return m, at
+
+
+def _encode_fetched_partition_v5(m: FetchedPartition, write: Write) -> None:
+    write(_ihqqq.pack(m.partition_index, m.error_code, m.high_watermark, m.last_stable_offset, m.log_start_offset))
+    if m.aborted_transactions is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_array(m.aborted_transactions, _encode_aborted_transaction_v4, write)
+    if m.records is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_records(m.records, write)
+
+
+def _decode_fetched_partition_v5(data: bytes, at: int) -> tuple[FetchedPartition, int]:
+    m = object.__new__(FetchedPartition)
+    m.encoded = None
+    m.preferred_read_replica = -1
+    (
+        m.partition_index,
+        m.error_code,
+        m.high_watermark,
+        m.last_stable_offset,
+        m.log_start_offset,
+    ) = _ihqqq.unpack_from(data, at)
+    at += 30
+    m.aborted_transactions, at = read_plain_nullable(
+        NULL_LENGTH,
+        lambda data, at: read_plain_array(_decode_aborted_transaction_v4, data, at),
+        data,
+        at,
+    )
+    m.records, at = read_plain_nullable(NULL_LENGTH, read_plain_octets, data, at)
+    return m, at
+
+
+def _encode_fetchable_topic_response_v5(m: FetchableTopicResponse, write: Write) -> None:
+    write(plain_string(m.topic))
+    write_plain_array(m.partitions, _encode_fetched_partition_v5, write)
+
+
+def _decode_fetchable_topic_response_v5(data: bytes, at: int) -> tuple[FetchableTopicResponse, int]:
+    m = object.__new__(FetchableTopicResponse)
+    m.encoded = None
+    m.topic, at = read_plain_string(data, at)
+    m.partitions, at = read_plain_array(_decode_fetched_partition_v5, data, at)
+    return m, at
+
+
+def _encode_fetch_response_v5(m: FetchResponse, write: Write) -> None:
+    write(_i.pack(m.throttle_time_ms))
+    write_plain_array(m.responses, _encode_fetchable_topic_response_v5, write)
+
+
+def _decode_fetch_response_v5(data: bytes, at: int) -> tuple[FetchResponse, int]:
+    m = object.__new__(FetchResponse)
+    m.error_code = 0
+    m.session_id = 0
+    (m.throttle_time_ms,) = _i.unpack_from(data, at)
+    at += 4
+    m.responses, at = read_plain_array(_decode_fetchable_topic_response_v5, data, at)
+    return m, at
+
+
+def _encode_fetch_response_v7(m: FetchResponse, write: Write) -> None:
+    write(_ihi.pack(m.throttle_time_ms, m.error_code, m.session_id))
+    write_plain_array(m.responses, _encode_fetchable_topic_response_v5, write)
+
+
+def _decode_fetch_response_v7(data: bytes, at: int) -> tuple[FetchResponse, int]:
+    m = object.__new__(FetchResponse)
+    m.throttle_time_ms, m.error_code, m.session_id = _ihi.unpack_from(data, at)
+    at += 10
+    m.responses, at = read_plain_array(_decode_fetchable_topic_response_v5, data, at)
+    return m, at
+
+
+def _encode_fetched_partition_v11(m: FetchedPartition, write: Write) -> None:
+    write(_ihqqq.pack(m.partition_index, m.error_code, m.high_watermark, m.last_stable_offset, m.log_start_offset))
+    if m.aborted_transactions is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_array(m.aborted_transactions, _encode_aborted_transaction_v4, write)
+    write(_i.pack(m.preferred_read_replica))
+    if m.records is None:
+        write(NULL_LENGTH)
+    else:
+        write_plain_records(m.records, write)
+
+
+def _decode_fetched_partition_v11(data: bytes, at: int) -> tuple[FetchedPartition, int]:
+    m = object.__new__(FetchedPartition)
+    m.encoded = None
+    (
+        m.partition_index,
+        m.error_code,
+        m.high_watermark,
+        m.last_stable_offset,
+        m.log_start_offset,
+    ) = _ihqqq.unpack_from(data, at)
+    at += 30
+    m.aborted_transactions, at = read_plain_nullable(
+        NULL_LENGTH,
+        lambda data, at: read_plain_array(_decode_aborted_transaction_v4, data, at),
+        data,
+        at,
+    )
+    (m.preferred_read_replica,) = _i.unpack_from(data, at)
+    at += 4
+    m.records, at = read_plain_nullable(NULL_LENGTH, read_plain_octets, data, at)
+    return m, at
+
+
+def _encode_fetchable_topic_response_v11(m: FetchableTopicResponse, write: Write) -> None:
+    write(plain_string(m.topic))
+    write_plain_array(m.partitions, _encode_fetched_partition_v11, write)
+
+
+def _decode_fetchable_topic_response_v11(data: bytes, at: int) -> tuple[FetchableTopicResponse, int]:
+    m = object.__new__(FetchableTopicResponse)
+    m.encoded = None
+    m.topic, at = read_plain_string(data, at)
+    m.partitions, at = read_plain_array(_decode_fetched_partition_v11, data, at)
+    return m, at
+
+
+def _encode_fetch_response_v11(m: FetchResponse, write: Write) -> None:
+    write(_ihi.pack(m.throttle_time_ms, m.error_code, m.session_id))
+    write_plain_array(m.responses, _encode_fetchable_topic_response_v11, write)
+
+
+def _decode_fetch_response_v11(data: bytes, at: int) -> tuple[FetchResponse, int]:
+    m = object.__new__(FetchResponse)
+    m.throttle_time_ms, m.error_code, m.session_id = _ihi.unpack_from(data, at)
+    at += 10
+    m.responses, at = read_plain_array(_decode_fetchable_topic_response_v11, data, at)
+    return m, at
+
+
+def _encode_aborted_transaction_v12(m: AbortedTransaction, write: Write) -> None:
+    write(_qqB.pack(m.producer_id, m.first_offset, 0))
+
+
+def _decode_aborted_transaction_v12(data: bytes, at: int) -> tuple[AbortedTransaction, int]:
+    m = object.__new__(AbortedTransaction)
+    m.encoded = None
+    m.producer_id, m.first_offset, tags = _qqB.unpack_from(data, at)
+    at = at + 17 if tags == 0 else skip_tagged_fields(data, at + 16)
+    return m, at
+
+
+def _encode_fetched_partition_v12(m: FetchedPartition, write: Write) -> None:
+    write(_ihqqq.pack(m.partition_index, m.error_code, m.high_watermark, m.last_stable_offset, m.log_start_offset))
+    if m.aborted_transactions is None:
+        write(NULL)
+    else:
+        write_array(m.aborted_transactions, _encode_aborted_transaction_v12, write)
+    write(_i.pack(m.preferred_read_replica))
+    if m.records is None:
+        write(NULL)
+    else:
+        write_records(m.records, write)
+    write(NO_TAGS)
+
+
+def _decode_fetched_partition_v12(data: bytes, at: int) -> tuple[FetchedPartition, int]:
+    m = object.__new__(FetchedPartition)
+    m.encoded = None
+    (
+        m.partition_index,
+        m.error_code,
+        m.high_watermark,
+        m.last_stable_offset,
+        m.log_start_offset,
+    ) = _ihqqq.unpack_from(data, at)
+    at += 30
+    m.aborted_transactions, at = read_nullable(
+        lambda data, at: read_array(_decode_aborted_transaction_v12, data, at),
+        data,
+        at,
+    )
+    (m.preferred_read_replica,) = _i.unpack_from(data, at)
+    at += 4
+    m.records, at = read_nullable(read_octets, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_fetchable_topic_response_v12(m: FetchableTopicResponse, write: Write) -> None:
+    write(string(m.topic))
+    write_array(m.partitions, _encode_fetched_partition_v12, write)
+    write(NO_TAGS)
+
+
+def _decode_fetchable_topic_response_v12(data: bytes, at: int) -> tuple[FetchableTopicResponse, int]:
+    m = object.__new__(FetchableTopicResponse)
+    m.encoded = None
+    m.topic, at = read_string(data, at)
+    m.partitions, at = read_array(_decode_fetched_partition_v12, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+def _encode_fetch_response_v12(m: FetchResponse, write: Write) -> None:
+    write(_ihi.pack(m.throttle_time_ms, m.error_code, m.session_id))
+    write_array(m.responses, _encode_fetchable_topic_response_v12, write)
+    write(NO_TAGS)
+
+
+def _decode_fetch_response_v12(data: bytes, at: int) -> tuple[FetchResponse, int]:
+    m = object.__new__(FetchResponse)
+    m.throttle_time_ms, m.error_code, m.session_id = _ihi.unpack_from(data, at)
+    at += 10
+    m.responses, at = read_array(_decode_fetchable_topic_response_v12, data, at)
+    at = at + 1 if data[at] == 0 else skip_tagged_fields(data, at)
+    return m, at
+
+
+AbortedTransaction.LAYOUTS = {
+    4: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    5: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    6: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    7: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    8: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    9: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    10: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    11: Layout(_encode_aborted_transaction_v4, _decode_aborted_transaction_v4),
+    12: Layout(_encode_aborted_transaction_v12, _decode_aborted_transaction_v12),
+}
+FetchedPartition.LAYOUTS = {
+    4: Layout(_encode_fetched_partition_v4, _decode_fetched_partition_v4),
+    5: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    6: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    7: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    8: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    9: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    10: Layout(_encode_fetched_partition_v5, _decode_fetched_partition_v5),
+    11: Layout(_encode_fetched_partition_v11, _decode_fetched_partition_v11),
+    12: Layout(_encode_fetched_partition_v12, _decode_fetched_partition_v12),
+}
+FetchableTopicResponse.LAYOUTS = {
+    4: Layout(_encode_fetchable_topic_response_v4, _decode_fetchable_topic_response_v4),
+    5: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    6: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    7: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    8: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    9: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    10: Layout(_encode_fetchable_topic_response_v5, _decode_fetchable_topic_response_v5),
+    11: Layout(_encode_fetchable_topic_response_v11, _decode_fetchable_topic_response_v11),
+    12: Layout(_encode_fetchable_topic_response_v12, _decode_fetchable_topic_response_v12),
+}
+FetchResponse.LAYOUTS = {
+    4: Layout(_encode_fetch_response_v4, _decode_fetch_response_v4),
+    5: Layout(_encode_fetch_response_v5, _decode_fetch_response_v5),
+    6: Layout(_encode_fetch_response_v5, _decode_fetch_response_v5),
+    7: Layout(_encode_fetch_response_v7, _decode_fetch_response_v7),
+    8: Layout(_encode_fetch_response_v7, _decode_fetch_response_v7),
+    9: Layout(_encode_fetch_response_v7, _decode_fetch_response_v7),
+    10: Layout(_encode_fetch_response_v7, _decode_fetch_response_v7),
+    11: Layout(_encode_fetch_response_v11, _decode_fetch_response_v11),
+    12: Layout(_encode_fetch_response_v12, _decode_fetch_response_v12),
+}

@@ -1,0 +1,112 @@
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""FindCoordinatorResponse (API key 10)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from struct import Struct
+
+from pytest_kcontroller.wire.message import Layout, Response, Write
+from pytest_kcontroller.wire.primitives import (
+    NULL,
+    NULL_STRING,
+    plain_string,
+    read_nullable,
+    read_plain_nullable,
+    read_plain_string,
+    read_string,
+    skip_tagged_fields,
+    string,
+)
+
+_hi = Struct(">hi")
+_i = Struct(">i")
+_iB = Struct(">iB")
+_ih = Struct(">ih")
+
+
+@dataclass(slots=True, kw_only=True)
+class FindCoordinatorResponse(Response):
+    """The coordinator's address, or an error."""
+
+    API_KEY = 10
+    throttle_time_ms: int = 0
+    error_code: int
+    error_message: str | None = ""
+    node_id: int
+    host: str
+    port: int
+
+
+def _encode_find_coordinator_response_v0(m: FindCoordinatorResponse, write: Write) -> None:
+    write(_hi.pack(m.error_code, m.node_id))
+    write(plain_string(m.host))
+    write(_i.pack(m.port))
+
+
+def _decode_find_coordinator_response_v0(data: bytes, at: int) -> tuple[FindCoordinatorResponse, int]:
+    m = object.__new__(FindCoordinatorResponse)
+    m.throttle_time_ms = 0
+    m.error_message = ""
+    m.error_code, m.node_id = _hi.unpack_from(data, at)
+    at += 6
+    m.host, at = read_plain_string(data, at)
+    (m.port,) = _i.unpack_from(data, at)
+    at += 4
+    return m, at
+
+
+def _encode_find_coordinator_response_v1(m: FindCoordinatorResponse, write: Write) -> None:
+    write(_ih.pack(m.throttle_time_ms, m.error_code))
+    if m.error_message is None:
+        write(NULL_STRING)
+    else:
+        write(plain_string(m.error_message))
+    write(_i.pack(m.node_id))
+    write(plain_string(m.host))
+    write(_i.pack(m.port))
+
+
+def _decode_find_coordinator_response_v1(data: bytes, at: int) -> tuple[FindCoordinatorResponse, int]:
+    m = object.__new__(FindCoordinatorResponse)
+    m.throttle_time_ms, m.error_code = _ih.unpack_from(data, at)
+    at += 6
+    m.error_message, at = read_plain_nullable(NULL_STRING, read_plain_string, data, at)
+    (m.node_id,) = _i.unpack_from(data, at)
+    at += 4
+    m.host, at = read_plain_string(data, at)
+    (m.port,) = _i.unpack_from(data, at)
+    at += 4
+    return m, at
+
+
+def _encode_find_coordinator_response_v3(m: FindCoordinatorResponse, write: Write) -> None:
+    write(_ih.pack(m.throttle_time_ms, m.error_code))
+    if m.error_message is None:
+        write(NULL)
+    else:
+        write(string(m.error_message))
+    write(_i.pack(m.node_id))
+    write(string(m.host))
+    write(_iB.pack(m.port, 0))
+
+
+def _decode_find_coordinator_response_v3(data: bytes, at: int) -> tuple[FindCoordinatorResponse, int]:
+    m = object.__new__(FindCoordinatorResponse)
+    m.throttle_time_ms, m.error_code = _ih.unpack_from(data, at)
+    at += 6
+    m.error_message, at = read_nullable(read_string, data, at)
+    (m.node_id,) = _i.unpack_from(data, at)
+    at += 4
+    m.host, at = read_string(data, at)
+    m.port, tags = _iB.unpack_from(data, at)
+    at = at + 5 if tags == 0 else skip_tagged_fields(data, at + 4)
+    return m, at
+
+
+FindCoordinatorResponse.LAYOUTS = {
+    0: Layout(_encode_find_coordinator_response_v0, _decode_find_coordinator_response_v0),
+    1: Layout(_encode_find_coordinator_response_v1, _decode_find_coordinator_response_v1),
+    2: Layout(_encode_find_coordinator_response_v1, _decode_find_coordinator_response_v1),
+    3: Layout(_encode_find_coordinator_response_v3, _decode_find_coordinator_response_v3),
+}

@@ -1,0 +1,55 @@
+# Generated from wire/schemas by `make generated`. Do not edit.
+"""InitProducerIdResponse (API key 22)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from struct import Struct
+
+from pytest_kcontroller.wire.message import Layout, Response, Write
+from pytest_kcontroller.wire.primitives import skip_tagged_fields
+
+_ihqh = Struct(">ihqh")
+_ihqhB = Struct(">ihqhB")
+
+
+@dataclass(slots=True, kw_only=True)
+class InitProducerIdResponse(Response):
+    """The producer id and epoch, or an error."""
+
+    API_KEY = 22
+    throttle_time_ms: int = 0
+    error_code: int
+    producer_id: int = -1
+    producer_epoch: int
+
+
+def _encode_init_producer_id_response_v0(m: InitProducerIdResponse, write: Write) -> None:
+    write(_ihqh.pack(m.throttle_time_ms, m.error_code, m.producer_id, m.producer_epoch))
+
+
+def _decode_init_producer_id_response_v0(data: bytes, at: int) -> tuple[InitProducerIdResponse, int]:
+    m = object.__new__(InitProducerIdResponse)
+    m.throttle_time_ms, m.error_code, m.producer_id, m.producer_epoch = _ihqh.unpack_from(data, at)
+    at += 16
+    return m, at
+
+
+def _encode_init_producer_id_response_v2(m: InitProducerIdResponse, write: Write) -> None:
+    write(_ihqhB.pack(m.throttle_time_ms, m.error_code, m.producer_id, m.producer_epoch, 0))
+
+
+def _decode_init_producer_id_response_v2(data: bytes, at: int) -> tuple[InitProducerIdResponse, int]:
+    m = object.__new__(InitProducerIdResponse)
+    m.throttle_time_ms, m.error_code, m.producer_id, m.producer_epoch, tags = _ihqhB.unpack_from(data, at)
+    at = at + 17 if tags == 0 else skip_tagged_fields(data, at + 16)
+    return m, at
+
+
+InitProducerIdResponse.LAYOUTS = {
+    0: Layout(_encode_init_producer_id_response_v0, _decode_init_producer_id_response_v0),
+    1: Layout(_encode_init_producer_id_response_v0, _decode_init_producer_id_response_v0),
+    2: Layout(_encode_init_producer_id_response_v2, _decode_init_producer_id_response_v2),
+    3: Layout(_encode_init_producer_id_response_v2, _decode_init_producer_id_response_v2),
+    4: Layout(_encode_init_producer_id_response_v2, _decode_init_producer_id_response_v2),
+}
