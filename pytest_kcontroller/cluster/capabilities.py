@@ -173,6 +173,10 @@ class Peers(Protocol):
     """
 
 
+class DataLinks(Protocol):
+    """Marks a cluster whose nodes replicate records over links of the `data` plane, apart from the `control` plane."""
+
+
 class Clocks(Protocol):
     """Controls each node's wall clock separately."""
 
@@ -298,6 +302,9 @@ ZOOKEEPERS: Capability[ZooKeepers] = Capability(
 )
 BROKERS: Capability[Brokers] = Capability("brokers", "Kafka-style nodes with a controller and topics")
 PEERS: Capability[Peers] = Capability("links between nodes", "a proxy between each pair of nodes")
+DATA_LINKS: Capability[DataLinks] = Capability(
+    "data links", "separate links for replication, as built-in nodes and Kafka 2.2 or later have"
+)
 CLOCKS: Capability[Clocks] = Capability("per-node clocks", "changing the time of one node", Clocks)
 DISKS: Capability[Disks] = Capability("node disks", "inspecting, failing and wiping a node's data", Disks)
 SIZED_DISKS: Capability[SizedDisks] = Capability("size-limited disks", "filling a node's disk", SizedDisks)
@@ -326,6 +333,7 @@ OPTIONAL: tuple[Capability[object], ...] = (
     CLOCKS,
     ZOOKEEPER_BYTES,
     CONTAINERS,
+    DATA_LINKS,
 )
 """All optional cluster capabilities."""
 PROGRAM_CAPABILITIES: tuple[Capability[object], ...] = (CLIENTS, ZOOKEEPERS, ZOOKEEPER_BYTES, DISKS)

@@ -22,6 +22,8 @@ from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.zookeeper.session import ZkSession
 
+CONTROL_PLANE, DATA_PLANE, CLIENT_PLANE = "control", "data", "client"
+"""The kinds of traffic to a node: to and from the controller, replication, and from clients."""
 ZOOKEEPER = "zookeeper"
 """The name of ZooKeeper as the end of a link. A node's name is its id in decimal."""
 
@@ -161,9 +163,10 @@ class LinkState:
 class Links(Protocol):
     """Injects network faults on links. A link leads from a node to another node or to ZooKeeper.
 
-    It is named by source, target and plane (the kind of traffic). With the `CLIENTS` capability there is also a link
-    from clients to each node. Faults are Toxiproxy toxics. Without the `ZOOKEEPER_BYTES` capability, a link to
-    ZooKeeper only supports cuts, latency and resets.
+    It is named by source, target and plane (the kind of traffic). Between nodes, the `control` plane carries all
+    traffic, except that replication uses the `data` plane with the `DATA_LINKS` capability. There is also a link from
+    clients to each node. Faults are Toxiproxy toxics. Without the `ZOOKEEPER_BYTES` capability, a link to ZooKeeper
+    only supports cuts, latency and resets.
     """
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
@@ -196,8 +199,11 @@ class Links(Protocol):
         """Breaks the open connections at both ends. New connections are still accepted."""
         ...
 
-    def route(self, source: str, target: str) -> tuple[Transport, Address]:
-        """Returns a transport and an address that reach `target` over the control link of `source`."""
+    def route(self, source: str, target: str, plane: str = CONTROL_PLANE) -> tuple[Transport, Address]:
+        """Returns a transport and an address that reach `target` over a link of `source`.
+
+        The transport for `CLIENT` also reaches the addresses in Metadata responses, over the client links.
+        """
         ...
 
     async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:

@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster import capabilities as c
 Capabilities = tuple[c.Capability[object], ...]
 
 _BROKERS: Capabilities = (c.BROKERS, c.PEERS)
-_BUILTIN_NODES: Capabilities = (*_BROKERS, c.HOLDS, c.REPORTS, c.SESSION_CLOSE, c.CLOCKS)
+_BUILTIN_NODES: Capabilities = (*_BROKERS, c.DATA_LINKS, c.HOLDS, c.REPORTS, c.SESSION_CLOSE, c.CLOCKS)
 
 SIMULATED: Capabilities = (*_BUILTIN_NODES, c.DISKS, c.SIZED_DISKS, c.CRASH_POINTS, c.SIMULATOR_FAULTS)
 BUILTIN_LOCAL: Capabilities = (*_BUILTIN_NODES, *c.PROGRAM_CAPABILITIES)

@@ -2,7 +2,7 @@
 
 write         a write is about to be sent to ZooKeeper
 written       ZooKeeper has applied a write, but has not sent the response
-request       a request is about to be sent to another node
+request       a request is about to be sent to another node, on the control plane
 rare-write    like `write`, for a kind of write that occurs at most `count` times in ZooKeeper's log, including this one
 rare-written  like `written`, with the same condition
 
@@ -92,7 +92,7 @@ class CrashPoints:
     def _sent(self, link: Link, _: int) -> None:
         """Counts a request that a node sends. Ignores the harness's, which use the same links from another process."""
         process = getattr(asyncio.get_running_loop(), "name", "")
-        if process.partition(".")[0] == link.source:
+        if process.partition(".")[0] == link.source and not link.plane:
             self._count(link.source, REQUEST, link)
 
     def _count(self, machine: str, point: str, link: Link | None) -> None:

@@ -217,10 +217,12 @@ class OpenConnection(Protocol):
 class Link:
     """The link from a connecting process to a listening one, by name. It outlives both. Its faults are idempotent."""
 
-    def __init__(self, source: str, target: str, loop: SimLoop, rng: Rng) -> None:
-        self.source, self.target = source, target
-        self.upstream = LinkDirection(loop, rng, f"net/{source}-{target}/upstream")
-        self.downstream = LinkDirection(loop, rng, f"net/{source}-{target}/downstream")
+    def __init__(self, source: str, target: str, loop: SimLoop, rng: Rng, plane: str = "") -> None:
+        """`plane` names an additional link between the two processes."""
+        self.source, self.target, self.plane = source, target, plane
+        name = f"net/{source}-{target}/{plane}" if plane else f"net/{source}-{target}"
+        self.upstream = LinkDirection(loop, rng, f"{name}/upstream")
+        self.downstream = LinkDirection(loop, rng, f"{name}/downstream")
         self.enabled = True
         self.requests = 0
         """The number of writes by the source, over all connections."""
@@ -228,7 +230,7 @@ class Link:
         """The open connections, oldest first."""
 
     def __str__(self) -> str:
-        return f"{self.source} -> {self.target}"
+        return f"{self.source} -> {self.target}" + (f" ({self.plane})" if self.plane else "")
 
     def _sides(self, direction: Direction) -> tuple[LinkDirection, ...]:
         if direction == "both":

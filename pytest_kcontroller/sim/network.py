@@ -32,7 +32,8 @@ class SimNetwork:
         """Called before a link sends its n-th request (from 1). The callback may kill, pause or hold the source."""
         self._loop, self._rng = scheduler.process(PROCESS), rng
         self._loop.set_exception_handler(_raise)
-        self._links: dict[tuple[str, str], Link] = {}
+        self._links: dict[tuple[str, str, str], Link] = {}
+        self._aliases: dict[Address, tuple[Address, str]] = {}
         self._listening: dict[Address, SimServerSocket] = {}
         self._owners: dict[Address, str] = {}
         self._next_port = FIRST_FREE_PORT
@@ -41,20 +42,27 @@ class SimNetwork:
         """Returns the transport of the process `loop`, on the links of `machine` (default: the name of the loop)."""
         return SimTransport(self, loop, machine or loop.name)
 
-    def link(self, source: str, target: str) -> Link:
-        """Returns the link between two named processes. The source is the side that connects."""
-        if (link := self._links.get((source, target))) is None:
-            link = self._links[source, target] = Link(source, target, self._loop, self._rng)
+    def link(self, source: str, target: str, plane: str = "") -> Link:
+        """Returns a link between two named processes. The source is the side that connects. For `plane`, see `alias`."""
+        if (link := self._links.get((source, target, plane))) is None:
+            link = self._links[source, target, plane] = Link(source, target, self._loop, self._rng, plane)
         return link
+
+    def alias(self, address: Address, plane: str) -> Address:
+        """Returns a second address for the listener at `address`. Connections to it use the links of `plane`."""
+        alias = Address(f"{address.host}.{plane}", address.port)
+        self._aliases[alias] = address, plane
+        return alias
 
     @property
     def links(self) -> tuple[Link, ...]:
         """All links, in order of creation."""
         return tuple(self._links.values())
 
-    def link_to(self, source: str, address: Address) -> Link:
-        """Returns the link to the current or last listener at `address`, or to the bare address if it never had one."""
-        return self.link(source, self._owners.get(address, str(address)))
+    def resolve(self, source: str, address: Address) -> tuple[Address, Link]:
+        """Returns the listener's own address, and the link to its current or last owner, or else to the bare address."""
+        address, plane = self._aliases.get(address, (address, ""))
+        return address, self.link(source, self._owners.get(address, str(address)), plane)
 
     def bind(self, listening: SimServerSocket, address: Address, owner: str) -> Address:
         """Binds a port. Raises OSError if it is taken."""
@@ -89,7 +97,7 @@ class SimTransport:
         loop.when_killed.append(self._killed)
 
     async def connect(self, address: Address) -> Stream:
-        connection = _Connection(self, address, self.network.link_to(self.machine, address))
+        connection = _Connection(self, *self.network.resolve(self.machine, address))
         try:
             await connection.opened
         except asyncio.CancelledError:

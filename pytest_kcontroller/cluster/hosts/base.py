@@ -98,6 +98,7 @@ class HostConfig:
     relayed: bool
     """Whether links between nodes end at peer relays. For this and `by_name`, see `Links.start`."""
     sized_disks: bool
+    data_links: bool = False
 
     @property
     def logs(self) -> Path:

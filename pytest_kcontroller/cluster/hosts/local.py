@@ -110,7 +110,12 @@ class LocalHost(Host):
         self._relays = relays = await SessionRelays.start(nodes, zookeeper.connect_string, directory=work, logs=logs)
         ends = {node: relays.addresses[node] for node in settings.ids}
         self._links = links = await Links.start(
-            ends, log=logs / "toxiproxy.log", seed=settings.seed, by_name=config.by_name, relayed=config.relayed
+            ends,
+            log=logs / "toxiproxy.log",
+            seed=settings.seed,
+            by_name=config.by_name,
+            relayed=config.relayed,
+            data_links=config.data_links,
         )
         self._infra = Infra(settings.zookeeper_image, environment, zookeeper, relays, links, work)
         check_zookeeper_version(await zookeeper.version())

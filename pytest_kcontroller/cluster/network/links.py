@@ -18,7 +18,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any, Self
 
-from pytest_kcontroller.cluster.contract import CLIENT, ZOOKEEPER
+from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.cluster.network.child import describe_exit
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
@@ -31,7 +31,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.toxics import Direction, Toxic, contains_toxic, cut_toxics
 from pytest_kcontroller.runtime.nursery import shielded
 
-PLANES = {"zk": 1, "control": 2, "client": 4}
+PLANES = {"zk": 1, "control": 2, "data": 3, "client": 4}
 OCTETS = {ZOOKEEPER: 250, CLIENT: 251, f"{ZOOKEEPER}-1": 252, f"{ZOOKEEPER}-2": 253, f"{ZOOKEEPER}-3": 254}
 """The octets in proxy addresses for the link ends that are not nodes: ZooKeeper and clients."""
 
@@ -50,9 +50,12 @@ class Links:
         *,
         by_name: bool,
         relayed: bool,
+        data_links: bool = False,
     ) -> None:
         self._zookeeper, self._client, self._process = dict(zookeeper), client, process
         self._by_name, self._relayed = by_name, relayed
+        self.peer_planes = (CONTROL_PLANE, DATA_PLANE) if data_links else (CONTROL_PLANE,)
+        """The planes on which each pair of nodes has a link."""
         self._addresses: dict[Link, Address] = {}
         self._octets: dict[str, int] = {}
         """Each node's octet in proxy addresses."""
@@ -73,16 +76,18 @@ class Links:
         seed: int,
         by_name: bool = False,
         relayed: bool = False,
+        data_links: bool = False,
     ) -> Self:
         """Starts or finds a Toxiproxy server and creates all proxies. Raises UsageError, StartError or
         MissingExtraError.
 
         `zookeeper` maps each node to the upstream address for each ZooKeeper server. With `by_name`, nodes find each
-        other by host name, so all links to a node use the same port, and clients get a separate port. With `relayed`,
-        links between nodes end at the peer relays.
+        other by host name, so all links to a node on one plane use the same port, and each plane has its own. With
+        `relayed`, links between nodes end at the peer relays. With `data_links`, nodes also have the `data` plane.
         """
         process, url = await find_server(log, seed)
-        return await cls(zookeeper, ToxiproxyClient(url), process, by_name=by_name, relayed=relayed).create_proxies()
+        links = cls(zookeeper, ToxiproxyClient(url), process, by_name=by_name, relayed=relayed, data_links=data_links)
+        return await links.create_proxies()
 
     async def create_proxies(self) -> Self:
         """Creates all proxies. On an error, stops the server and raises EnvironmentFailure."""
@@ -95,7 +100,9 @@ class Links:
 
     def _all(self) -> list[Link]:
         links = [sublink for node in self._zookeeper for sublink in self._to_zookeeper(node)]
-        links += [(str(a), str(b), "control") for a in self._zookeeper for b in self._zookeeper]
+        links += [
+            (str(a), str(b), plane) for plane in self.peer_planes for a in self._zookeeper for b in self._zookeeper
+        ]
         return links + [(CLIENT, str(node), "client") for node in self._zookeeper]
 
     def _to_zookeeper(self, node: int) -> dict[Link, Address]:
@@ -105,7 +112,7 @@ class Links:
         return {(str(node), name, "zk"): end for name, end in zip(names, ends, strict=True)}
 
     def _reserve_all(self, node: int) -> None:
-        others = ("client",) if self._by_name else ("relay",) if self._relayed else ()
+        others = (*self.peer_planes, "client") if self._by_name else ("relay",) if self._relayed else ()
         for plane in ("control", *others):
             if (node, plane) not in self._ports:
                 self._ports[node, plane] = ReservedPort()
@@ -160,7 +167,8 @@ class Links:
     def _listen_at(self, link: Link, end: Address) -> str:
         """Returns HOST:PORT for the link's proxy to bind. Port 0 picks a free one."""
         source, target = (OCTETS.get(name) or self._octets[name] for name in link[:2])
-        return f"127.{PLANES[link[2]]}.{source}.{target}:{end.port if self._by_name and link[2] == 'control' else 0}"
+        port = end.port if self._by_name and link[2] in self.peer_planes else 0
+        return f"127.{PLANES[link[2]]}.{source}.{target}:{port}"
 
     def _reached_at(self, link: Link, listening: Address) -> Address:
         """Returns the address to connect to for a proxy that is bound to `listening`."""
@@ -194,7 +202,8 @@ class Links:
 
     def towards(self, source: int, target: int) -> dict[str, Address]:
         """Returns the addresses of node `target` that node `source` needs, by kind of traffic (plane)."""
-        return {"control": self.address(str(source), str(target), "control"), "client": self.client_address(target)}
+        to_peer = {plane: self.address(str(source), str(target), plane) for plane in self.peer_planes}
+        return to_peer | {"client": self.client_address(target)}
 
     def client_address(self, node: int) -> Address:
         return self.address(CLIENT, str(node), "client")

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any, Self, TypeVar
 
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, gather_all
-from pytest_kcontroller.cluster.capabilities import BROKERS, SIZED_DISKS, Clients, ZooKeeperBytes
-from pytest_kcontroller.cluster.contract import LinkState, NodeSession
+from pytest_kcontroller.cluster.capabilities import BROKERS, DATA_LINKS, SIZED_DISKS, Clients, ZooKeeperBytes
+from pytest_kcontroller.cluster.contract import CLIENT, CONTROL_PLANE, LinkState, NodeSession
 from pytest_kcontroller.cluster.hosts.base import Host, HostConfig, started
 from pytest_kcontroller.cluster.hosts.local import LocalHost
 from pytest_kcontroller.cluster.monitor import FailureMonitor
@@ -104,6 +104,7 @@ class RealCluster(BaseCluster):
                 by_name=kind.by_name,
                 relayed=kind.relayed,
                 sized_disks=self.has(SIZED_DISKS),
+                data_links=self.has(DATA_LINKS),
             )
         )
         for server in host.zookeeper.servers.values():
@@ -229,7 +230,7 @@ class RealCluster(BaseCluster):
     # --- links and sessions
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        if plane == "control":
+        if plane == CONTROL_PLANE:
             self._kind.check_link(source, target)
         await self.links.impair(source, target, plane, toxic)
 
@@ -245,8 +246,9 @@ class RealCluster(BaseCluster):
     async def reset(self, source: str, target: str, plane: str) -> None:
         await self.links.reset(source, target, plane)
 
-    def route(self, source: str, target: str) -> tuple[Transport, Address]:
-        return self._kind.transport(), self.links.address(source, target, "control")
+    def route(self, source: str, target: str, plane: str = CONTROL_PLANE) -> tuple[Transport, Address]:
+        transport = SocketTransport() if source == CLIENT else self._kind.transport()
+        return transport, self.links.address(source, target, plane)
 
     @property
     def session_timeout_ms(self) -> int:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import Self
 
 from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.admin.session import TIMEOUT_MS
 from pytest_kcontroller.cluster.base import BaseCluster, ClusterSettings, NodeTable
-from pytest_kcontroller.cluster.contract import ZOOKEEPER, LinkState, NodeSession
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER, LinkState, NodeSession
 from pytest_kcontroller.cluster.sim.capabilities import SimControl, SimCrashPoints, SimDisks, SimFaults
 from pytest_kcontroller.cluster.sim.node import SimNode
 from pytest_kcontroller.cluster.usage_errors import (
@@ -56,6 +57,9 @@ class SimCluster(BaseCluster):
         self.crash_points = SimCrashPoints(world, self._nodes)
         self._providers = (self.control, self.disks, self.crash_points, SimFaults(world, self._nodes))
         self._routes: dict[str, Transport] = {}
+        self._data_links = {
+            f"{node}/{DATA_PLANE}": str(self._address(str(node), DATA_PLANE)) for node in settings.possible_ids
+        }
         self._loop = loop
         self._stopping = False
 
@@ -81,7 +85,7 @@ class SimCluster(BaseCluster):
 
     def _start_node(self, node: int) -> None:
         settings = self.settings.for_node(node, zookeeper="zookeeper:2181", listen=f"node-{node}:{CONTROL_PORT}")
-        self._nodes[node] = SimNode(self._world, settings, self._exited)
+        self._nodes[node] = SimNode(self._world, replace(settings, links=self._data_links), self._exited)
         self._nodes[node].start(self._plugins)
 
     async def wait_ready(self, node: int) -> None:
@@ -157,24 +161,29 @@ class SimCluster(BaseCluster):
         if ZOOKEEPER in (source, target):
             self._link_node(source, target).impair_zookeeper(toxic)
         else:
-            self._link(source, target).impair(toxic)
+            self._link(source, target, plane).impair(toxic)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         if ZOOKEEPER in (source, target):
             self._link_node(source, target).restore_zookeeper(toxic)
         else:
-            self._link(source, target).restore(toxic)
+            self._link(source, target, plane).restore(toxic)
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
         if ZOOKEEPER in (source, target):
             return LinkState(toxics=self._link_node(source, target).zookeeper_link.toxics)
-        return LinkState(toxics=self._link(source, target).toxics)
+        return LinkState(toxics=self._link(source, target, plane).toxics)
 
     def _link_node(self, source: str, target: str) -> SimNode:
         return self._nodes[int(source if target == ZOOKEEPER else target)]
 
-    def _link(self, source: str, target: str) -> Link:
-        return self._world.network.link(_machine(source), _machine(target))
+    def _link(self, source: str, target: str, plane: str) -> Link:
+        """Control and client links differ in their source, so only the data plane needs a second link."""
+        return self._world.network.link(_machine(source), _machine(target), plane if plane == DATA_PLANE else "")
+
+    def _address(self, node: str, plane: str) -> Address:
+        address = Address(_machine(node), CONTROL_PORT)
+        return self._world.network.alias(address, plane) if plane == DATA_PLANE else address
 
     def session(self, node: int) -> NodeSession | None:
         return self._nodes[node].session
@@ -193,14 +202,14 @@ class SimCluster(BaseCluster):
         if ZOOKEEPER in (source, target):
             self._link_node(source, target).zookeeper_link.reset()
         else:
-            link = self._link(source, target)
+            link = self._link(source, target, plane)
             link.disable()
             link.enable()
 
-    def route(self, source: str, target: str) -> tuple[Transport, Address]:
+    def route(self, source: str, target: str, plane: str = CONTROL_PLANE) -> tuple[Transport, Address]:
         if (transport := self._routes.get(source)) is None:
             transport = self._routes[source] = self._world.network.transport(self._loop, _machine(source))
-        return transport, Address(_machine(target), CONTROL_PORT)
+        return transport, self._address(target, plane)
 
     async def expire_session_server(self, node: int, session_id: int | None = None) -> int:
         session = session_to_close(node, self.session(node), self.sessions(node), session_id)

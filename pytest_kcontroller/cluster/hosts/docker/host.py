@@ -92,7 +92,9 @@ class DockerHost(Host):
                 await process.stop()
             raise
         ends = {node: self.relays.addresses[node] for node in settings.ids}
-        self._links = await ContainerLinks(ends, network, *proxies[0], relayed=config.relayed).create_proxies()
+        self._links = await ContainerLinks(
+            ends, network, *proxies[0], relayed=config.relayed, data_links=config.data_links
+        ).create_proxies()
         check_zookeeper_version(await self.zookeeper.version())
 
     def machine(self, node: int) -> Machine:

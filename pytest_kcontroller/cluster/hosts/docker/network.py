@@ -135,8 +135,11 @@ class ContainerLinks(Links):
         url: str,
         *,
         relayed: bool,
+        data_links: bool,
     ) -> None:
-        super().__init__(zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed)
+        super().__init__(
+            zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed, data_links=data_links
+        )
         self._network, self._published = network, process.container.published
 
     def _reserve_all(self, node: int) -> None:
