@@ -129,7 +129,7 @@ def _section(plugin: str, offer: object) -> Section:
     )
 
 
-def _table(table: Any) -> tuple[list[object], list[tuple[object, ...]]]:
+def _table(table: Any) -> tuple[Sequence[object], list[tuple[object, ...]]]:
     """Returns the column names and the first rows, with one more row than is shown if there is one."""
     if table is None:
         return [], []
