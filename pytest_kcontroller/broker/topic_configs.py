@@ -16,11 +16,13 @@ from dataclasses import dataclass
 from typing import Any
 
 from pytest_kcontroller.model.kafka_config import (
+    DYNAMIC,
     LOG_FLUSH_INTERVAL_MESSAGES,
     LOG_FLUSH_INTERVAL_MS,
     MESSAGE_MAX_BYTES,
     MIN_INSYNC_REPLICAS,
 )
+from pytest_kcontroller.model.topic_config import TOPIC_KEYS
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,
     DEFAULT,
@@ -32,13 +34,8 @@ from pytest_kcontroller.zookeeper.session import SessionEvent, SessionExpiredErr
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError
 
-_TOPIC_NAMES = (
-    (MIN_INSYNC_REPLICAS, MIN_INSYNC_REPLICAS.name),
-    (MESSAGE_MAX_BYTES, "max.message.bytes"),
-    (LOG_FLUSH_INTERVAL_MESSAGES, "flush.messages"),
-    (LOG_FLUSH_INTERVAL_MS, "flush.ms"),
-)
-"""Each broker setting with the topic config that overrides it."""
+_TOPIC_NAMES = {key.synonym: name for name, key in TOPIC_KEYS.items()}
+"""The topic config that overrides each broker setting."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,8 +125,8 @@ class TopicConfigs:
     def _resolve(self, topic: str) -> LogConfig:
         common, own, of_topic = (self._values[path] for path in self._paths(topic))
         config = dict(self._static)
-        for setting, name in _TOPIC_NAMES:
-            for value in (common.get(setting.name), own.get(setting.name), of_topic.get(name)):
+        for setting in DYNAMIC:
+            for value in (common.get(setting.name), own.get(setting.name), of_topic.get(_TOPIC_NAMES[setting.name])):
                 if setting.accepts(value):
                     config[setting.name] = value
         return LogConfig(

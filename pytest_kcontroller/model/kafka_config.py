@@ -252,12 +252,15 @@ class InvalidSetting:
     hint: str
 
 
-def _dotted(name: str, value: object) -> str:
-    """Returns the first dotted key that TOML turned into these nested tables."""
+def unquoted_name(name: str, value: object) -> InvalidSetting:
+    """Returns the error for the first dotted key that TOML turned into these nested tables."""
+    dotted = name
     while isinstance(value, Mapping) and value:
         part, value = next(iter(value.items()))
-        name = f"{name}.{part}"
-    return printable(name)
+        dotted = f"{dotted}.{part}"
+    dotted = printable(dotted)
+    what = f"TOML reads {dotted} as nested tables: a name with dots needs quotes"
+    return InvalidSetting(name, what, f'write "{dotted}" = VALUE')
 
 
 def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
@@ -265,11 +268,9 @@ def find_invalid(config: Mapping[str, Any]) -> InvalidSetting | None:
     known = {setting.name: setting for setting in KAFKA_CONFIG}
     for name, value in config.items():
         if (setting := known.get(name)) is None:
-            invalid = unknown_setting(str(name), KAFKA_CONFIG)
             if isinstance(value, Mapping):
-                dotted = _dotted(str(name), value)
-                what = f"TOML reads {dotted} as nested tables: a name with dots needs quotes"
-                return InvalidSetting(invalid.name, what, f'write "{dotted}" = VALUE')
+                return unquoted_name(str(name), value)
+            invalid = unknown_setting(str(name), KAFKA_CONFIG)
             if others := [safe_repr(other) for other in config if other != name and other not in known]:
                 return replace(invalid, what=f"{invalid.what} (also unsupported: {', '.join(others)})")
             return invalid
@@ -319,7 +320,7 @@ def docs_table() -> str:
     """Returns the Markdown table of docs/kafka-settings.md."""
     lines = ["| Setting | Value | Default | Description |", "|---|---|---|---|"]
     for setting in KAFKA_CONFIG:
-        default = f"`{str(setting.default).lower()}`"
+        default = "no limit" if setting.default == MAX_LONG else f"`{str(setting.default).lower()}`"
         if setting.kafka_default is not None:
             default += f" (Kafka: `{str(setting.kafka_default).lower()}`)"
         what = setting.help + ("; can be changed at run time" if setting.dynamic else "")

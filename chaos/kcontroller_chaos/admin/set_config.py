@@ -22,7 +22,7 @@ _GENERATED = (UNCLEAN_LEADER_ELECTION,)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetConfig(AdminAction):
-    """Changes a dynamic Kafka setting. docs/kafka-settings.md lists which settings are dynamic."""
+    """Changes a topic config, or a dynamic setting of all brokers. docs/kafka-settings.md lists them."""
 
     kind = "set_config"
 
@@ -37,7 +37,7 @@ class SetConfig(AdminAction):
         return ()
 
     def check_cluster_size(self, nodes: int) -> tuple[str, str, str] | None:
-        return check_dynamic(self.setting, self.value)
+        return check_dynamic(self.setting, self.value, of_topic=bool(self.topic))
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:

@@ -1,21 +1,29 @@
-"""Topic and broker configs as clients see them: names, values and sources.
+"""Topic and broker configs as clients see them: values, sources and validation errors.
 
-Topics have only the configs that affect the controller. Brokers have those in model.kafka_config. Sources:
-kafka.server.ConfigHelper, kafka.server.DynamicBrokerConfig (3.9), KIP-226.
+Sources: kafka.server.ConfigHelper, kafka.server.DynamicBrokerConfig (3.9), KIP-226.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import Any
+from typing import Any, NamedTuple
 
 from pytest_kcontroller.broker.clients.errors import RejectedError
-from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, KafkaSetting
+from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
+from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.topic_config import (
+    BROKER_KEYS,
+    DYNAMIC_BROKER_KEYS,
+    THROTTLES,
+    TOPIC_KEYS,
+    ConfigKey,
+    find_conflict,
+    format_config,
+)
 from pytest_kcontroller.wire.errors import ErrorCode
-from pytest_kcontroller.zookeeper.config_znodes import parse_bool
 
 
 class Resource(IntEnum):
@@ -36,94 +44,103 @@ class Source(IntEnum):
     DEFAULT = 5
 
 
-class Type(IntEnum):
-    """The type of a config value (DescribeConfigsResponse.ConfigType)."""
-
-    BOOLEAN = 1
-    INT = 3
-
-
 Values = Mapping[str, str]
-Layer = tuple[Source, Values]
-"""A config source and the values that it sets."""
+
+
+class Synonym(NamedTuple):
+    name: str
+    value: str
+    source: Source
 
 
 @dataclass(frozen=True, slots=True)
 class Entry:
-    """One config. `synonyms` lists its (value, source) pairs, highest precedence first."""
+    """One config. `synonyms` lists the values that apply to it, highest precedence first."""
 
-    setting: KafkaSetting[Any]
-    synonyms: tuple[tuple[str, Source], ...]
+    key: ConfigKey
+    synonyms: tuple[Synonym, ...]
+    read_only: bool = False
 
     @property
     def name(self) -> str:
-        return self.setting.name
+        return self.key.name
 
     @property
-    def value(self) -> str:
-        return self.synonyms[0][0]
+    def value(self) -> str | None:
+        return self.synonyms[0].value if self.synonyms else self.key.default
 
     @property
     def source(self) -> Source:
-        return self.synonyms[0][1]
-
-    @property
-    def type(self) -> Type:
-        return Type.BOOLEAN if isinstance(self.setting.default, bool) else Type.INT
+        return self.synonyms[0].source if self.synonyms else Source.DEFAULT
 
 
-def topic_entries(config: Mapping[str, Any], *layers: Values) -> list[Entry]:
-    """Returns a topic's configs. `layers` are the topic, broker and cluster-wide values; trailing ones are optional."""
-    return _entries(DYNAMIC, config, zip((Source.TOPIC, Source.BROKER, Source.ALL_BROKERS), layers, strict=False))
+def topic_entries(config: Mapping[str, Any], of_topic: Values, own: Values, common: Values) -> list[Entry]:
+    """Returns a topic's configs, from the node's settings and the topic's, the broker's and the cluster-wide values."""
+    inherited = {entry.name: entry.synonyms for entry in broker_entries(config, own, common)}
+    return [
+        Entry(key, _synonyms(name, {Source.TOPIC: of_topic}) + inherited.get(key.synonym, ()))
+        for name, key in TOPIC_KEYS.items()
+    ]
 
 
 def broker_entries(config: Mapping[str, Any], own: Values, common: Values) -> list[Entry]:
-    return _entries(KAFKA_CONFIG, config, [(Source.BROKER, own), (Source.ALL_BROKERS, common)])
+    """Returns a broker's configs. As in Kafka, a throttle is listed only while it is set."""
+    layers = {
+        Source.BROKER: own,
+        Source.ALL_BROKERS: common,
+        Source.NODE: {each.name: format_config(each.of(config)) for each in KAFKA_CONFIG if each.name in config},
+        Source.DEFAULT: {
+            name: key.default for name, key in BROKER_KEYS.items() if key.default is not None and name not in THROTTLES
+        },
+    }
+    entries = [
+        Entry(key, _synonyms(name, layers), read_only=name not in DYNAMIC_BROKER_KEYS)
+        for name, key in BROKER_KEYS.items()
+    ]
+    return [entry for entry in entries if entry.synonyms or entry.name not in THROTTLES]
 
 
 def common_entries(common: Values) -> list[Entry]:
     """Returns only the configs that are set cluster-wide."""
-    return [Entry(each, ((common[each.name], Source.ALL_BROKERS),)) for each in DYNAMIC if each.name in common]
+    layers = {Source.ALL_BROKERS: common}
+    return [Entry(key, _synonyms(name, layers)) for name, key in DYNAMIC_BROKER_KEYS.items() if name in common]
 
 
-def _entries(settings: Iterable[KafkaSetting[Any]], config: Mapping[str, Any], layers: Iterable[Layer]) -> list[Entry]:
-    known = list(layers)
-    found: list[Entry] = []
-    for setting in settings:
-        synonyms = [(values[setting.name], source) for source, values in known if setting.name in values]
-        if setting.name in config:
-            synonyms.append((_format_value(setting.of(config)), Source.NODE))
-        synonyms.append((_format_value(setting.default), Source.DEFAULT))
-        found.append(Entry(setting, tuple(synonyms)))
-    return found
+def _synonyms(name: str, layers: Mapping[Source, Values]) -> tuple[Synonym, ...]:
+    return tuple(Synonym(name, values[name], source) for source, values in layers.items() if name in values)
 
 
-def _format_value(value: bool | int) -> str:
-    return str(value).lower()
+def topic_key(name: str) -> ConfigKey:
+    """Raises RejectedError if Kafka has no such topic config."""
+    if name not in TOPIC_KEYS:
+        raise RejectedError(ErrorCode.INVALID_CONFIG, f"Unknown topic config name: {safe_repr(name, str)}")
+    return TOPIC_KEYS[name]
+
+
+def broker_key(name: str) -> ConfigKey:
+    """Raises RejectedError if a node cannot change this broker config at run time."""
+    if name in DYNAMIC_BROKER_KEYS:
+        return DYNAMIC_BROKER_KEYS[name]
+    if name in BROKER_KEYS or (name in KAFKA_NAMES and name not in TOPIC_KEYS):
+        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {name}")
+    raise RejectedError(ErrorCode.INVALID_CONFIG, f"Unknown broker config name: {safe_repr(name, str)}")
+
+
+def check_value(key: ConfigKey, value: str) -> None:
+    """Raises RejectedError if the value is invalid."""
+    if not key.accepts(value):
+        what = f"Invalid value {safe_repr(value)} for configuration {key.name}: expected {key.values.takes}"
+        raise RejectedError(ErrorCode.INVALID_CONFIG, what)
+
+
+def check_conflicts(values: Values) -> None:
+    """Raises RejectedError if a topic cannot have these configs together."""
+    if (conflict := find_conflict(values)) is not None:
+        raise RejectedError(ErrorCode.INVALID_CONFIG, conflict.what)
 
 
 def check_topic_config(values: Values) -> None:
-    """Raises RejectedError if a topic config is unknown or has an invalid value."""
-    _check(values, "topic ")
-
-
-def check_broker_config(values: Values) -> None:
-    """Raises RejectedError if a broker config is static, unknown or has an invalid value."""
-    static = sorted(each.name for each in KAFKA_CONFIG if not each.dynamic and each.name in values)
-    if static:
-        raise RejectedError(ErrorCode.INVALID_REQUEST, f"Cannot update these configs dynamically: {', '.join(static)}")
-    _check(values, "")
-
-
-def _check(values: Values, prefix: str) -> None:
-    known = {setting.name: setting for setting in DYNAMIC}
+    """Raises RejectedError if a config of a new topic is unknown or invalid."""
     for name, value in values.items():
-        if (setting := known.get(name)) is None:
-            raise RejectedError(
-                ErrorCode.INVALID_CONFIG,
-                f"Unknown {prefix}config name: {safe_repr(name, str)}. Supported configs: {', '.join(known)}.",
-            )
-        if parse_bool(value) is None:
-            raise RejectedError(
-                ErrorCode.INVALID_CONFIG, f"Invalid value {safe_repr(value)} for configuration {name}: {setting.takes}"
-            )
+        check_value(topic_key(name), value)
+    check_conflicts(values)

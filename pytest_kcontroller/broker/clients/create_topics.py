@@ -177,7 +177,7 @@ def _success(context: ClientContext, plan: _Plan, *, with_id: bool) -> Creatable
                 config_source=entry.source,
                 is_sensitive=False,
             )
-            for entry in topic_entries(context.config, plan.config)
+            for entry in topic_entries(context.config, plan.config, {}, {})
         ],
     )
 

@@ -104,13 +104,13 @@ def _describe(entry: Entry, request: DescribeConfigsRequest) -> DescribeConfigsR
     return DescribeConfigsResourceResult(
         name=entry.name,
         value=entry.value,
-        read_only=not entry.setting.dynamic,
+        read_only=entry.read_only,
         is_default=entry.source is Source.DEFAULT,
         config_source=int(entry.source),
         is_sensitive=False,
         synonyms=[
-            DescribeConfigsSynonym(name=entry.name, value=value, source=int(source)) for value, source in synonyms
+            DescribeConfigsSynonym(name=name, value=value, source=int(source)) for name, value, source in synonyms
         ],
-        config_type=int(entry.type),
-        documentation=entry.setting.help if request.include_documentation else None,
+        config_type=int(entry.key.values.type),
+        documentation=entry.key.help if request.include_documentation else None,
     )

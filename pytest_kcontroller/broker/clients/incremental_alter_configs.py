@@ -1,4 +1,4 @@
-"""IncrementalAlterConfigs: sets or deletes individual topic and broker configs (KIP-339).
+"""IncrementalAlterConfigs: changes individual topic and broker configs (KIP-339).
 
 It writes the config znode, then a change notification for the controller.
 
@@ -11,12 +11,13 @@ from collections import Counter
 from collections.abc import Sequence
 from enum import IntEnum
 
-from pytest_kcontroller.broker.clients.configs import Resource, check_broker_config, check_topic_config
+from pytest_kcontroller.broker.clients.configs import Resource, broker_key, check_conflicts, check_value, topic_key
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.describe_configs import check_broker_id
 from pytest_kcontroller.broker.clients.errors import RejectedError
 from pytest_kcontroller.broker.clients.znodes import change, notify
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.topic_config import ConfigKey, ConfigType, split_list
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     AlterableConfig,
@@ -40,10 +41,12 @@ from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, topic_path
 
 
 class Operation(IntEnum):
-    """The type of a config change (org.apache.kafka.clients.admin.AlterConfigOp.OpType), without those for lists."""
+    """The type of a config change (org.apache.kafka.clients.admin.AlterConfigOp.OpType)."""
 
     SET = 0
     DELETE = 1
+    APPEND = 2
+    SUBTRACT = 3
 
 
 async def handle(context: ClientContext, request: IncrementalAlterConfigsRequest) -> IncrementalAlterConfigsResponse:
@@ -70,20 +73,23 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
     """Validates the changes to one resource, and applies them if `write`. Raises RejectedError."""
     _check_operations(resource.configs)
     kind, name = await _entity(context, resource)
-    check = check_topic_config if kind == TOPIC_CONFIGS else check_broker_config
+    key_of = topic_key if kind == TOPIC_CONFIGS else broker_key
     path = config_path(kind, name)
+    expected: dict[str, str | None] = {}
 
     def changed(znode: Node | None) -> bytes:
         try:
             values = {} if znode is None else decode_config(znode.data, path)
         except CorruptZnodeError as error:
             raise RejectedError(ErrorCode.UNKNOWN_SERVER_ERROR, str(error)) from None
-        check({each.name: str(each.value) for each in resource.configs if each.config_operation == Operation.SET})
         for each in resource.configs:
-            if each.config_operation == Operation.SET:
-                values[each.name] = str(each.value)
-            else:
+            if each.config_operation == Operation.DELETE:
                 values.pop(each.name, None)
+            else:
+                values[each.name] = _new_value(key_of(each.name), each, values.get(each.name))
+            expected[each.name] = values.get(each.name)
+        if kind == TOPIC_CONFIGS:
+            check_conflicts(values)
         return encode_config(values)
 
     store = context.session_store()
@@ -92,8 +98,23 @@ async def _alter(context: ClientContext, resource: AlterConfigsResource, *, writ
         return
     await change(store, path, changed)
     await notify(store, CONFIG_CHANGE_PREFIX, encode_config_change(kind, name))
-    expected = {each.name: each.value if each.config_operation == Operation.SET else None for each in resource.configs}
     context.record_response("IncrementalAlterConfigs", path, **expected)
+
+
+def _new_value(key: ConfigKey, config: AlterableConfig, current: str | None) -> str:
+    """Returns the value after SET, APPEND or SUBTRACT. An unset list starts from its default. Raises RejectedError."""
+    value, operation = str(config.value), Operation(config.config_operation)
+    if operation is not Operation.SET:
+        if key.values.type is not ConfigType.LIST:
+            what = f"Config value {operation.name.lower()} is not allowed for config key: {key.name}"
+            raise RejectedError(ErrorCode.INVALID_CONFIG, what)
+        items, given = split_list((key.default or "") if current is None else current), split_list(value)
+        if operation is Operation.APPEND:
+            value = ",".join(items + [item for item in given if item not in items])
+        else:
+            value = ",".join(item for item in items if item not in given)
+    check_value(key, value)
+    return value
 
 
 def _check_operations(configs: Sequence[AlterableConfig]) -> None:
@@ -104,9 +125,9 @@ def _check_operations(configs: Sequence[AlterableConfig]) -> None:
         if each.config_operation not in list(Operation):
             raise RejectedError(
                 ErrorCode.INVALID_REQUEST,
-                f"unsupported operation {each.config_operation} on {safe_repr(each.name, str)}: use 0 (set) or 1 (delete)",
+                f"unsupported operation {each.config_operation} on {safe_repr(each.name, str)}: use 0 to 3",
             )
-        if each.config_operation == Operation.SET and each.value is None:
+        if each.config_operation != Operation.DELETE and each.value is None:
             raise RejectedError(
                 ErrorCode.INVALID_REQUEST, f"Null value not supported for : {safe_repr(each.name, str)}"
             )

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pytest_kcontroller.cluster.usage_errors import unknown_topic
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, unknown_setting
+from pytest_kcontroller.model.kafka_config import DYNAMIC, KAFKA_CONFIG, InvalidSetting, unknown_setting
+from pytest_kcontroller.model.topic_config import DYNAMIC_BROKER_KEYS, TOPIC_KEYS, find_conflict, unknown_topic_config
 from pytest_kcontroller.zookeeper.config_znodes import (
     CONFIG_CHANGE_PREFIX,
     TOPIC_CONFIGS,
@@ -12,7 +13,6 @@ from pytest_kcontroller.zookeeper.config_znodes import (
     decode_config,
     encode_config,
     encode_config_change,
-    parse_bool,
 )
 from pytest_kcontroller.zookeeper.session import (
     Create,
@@ -27,16 +27,26 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
 
-def check_dynamic(setting: str, value: str) -> tuple[str, str, str] | None:
+def check_dynamic(setting: str, value: str, *, of_topic: bool = False) -> tuple[str, str, str] | None:
     """Returns None if the change is valid, and otherwise the invalid key (`setting` or `value`), a message and a hint."""
-    if setting not in [known.name for known in DYNAMIC]:
-        if setting in [known.name for known in KAFKA_CONFIG]:
-            return "setting", f"{setting} cannot be changed while nodes run", "set it in the cluster's `config`"
-        problem = unknown_setting(setting, DYNAMIC)
+    if (key := (TOPIC_KEYS if of_topic else DYNAMIC_BROKER_KEYS).get(setting)) is None:
+        problem = unknown_topic_config(setting) if of_topic else _not_dynamic(setting)
         return "setting", problem.what, problem.hint
-    if value and parse_bool(value) is None:
-        return "value", f"{setting} = {value!r} is not true or false", 'or "", which removes the override'
+    if value and not key.accepts(value):
+        return "value", f"{setting} = {value!r} is not {key.values.takes}", 'or "", which removes the override'
+    if (conflict := find_conflict({setting: value})) is not None:
+        return "value", conflict.what, conflict.hint
     return None
+
+
+def _not_dynamic(setting: str) -> InvalidSetting:
+    if setting in [known.name for known in KAFKA_CONFIG]:
+        what = f"{setting} cannot be changed while nodes run"
+        return InvalidSetting(setting, what, "set it in the cluster's `config`")
+    if (key := TOPIC_KEYS.get(setting)) is not None:
+        default = f", or use `{key.synonym}` for all topics" if key.synonym in DYNAMIC_BROKER_KEYS else ""
+        return InvalidSetting(setting, f"{setting} is a topic config", f"specify `topic`{default}")
+    return unknown_setting(setting, DYNAMIC)
 
 
 async def configure(session: ZkSession, *, kind: str, name: str, setting: str, value: str) -> None:
@@ -44,7 +54,7 @@ async def configure(session: ZkSession, *, kind: str, name: str, setting: str, v
 
     Raises UsageError for an invalid change or an unknown topic, and CorruptZnodeError.
     """
-    if (problem := check_dynamic(setting, value)) is not None:
+    if (problem := check_dynamic(setting, value, of_topic=kind == TOPIC_CONFIGS)) is not None:
         raise UsageError(problem[1], hint=problem[2])
     if kind == TOPIC_CONFIGS and await session.submit(Exists(topic_path(name))) is None:
         raise unknown_topic(name)
@@ -55,7 +65,11 @@ async def configure(session: ZkSession, *, kind: str, name: str, setting: str, v
     except NoNodeError:
         values = {}
     values.pop(setting, None)
-    await _write(session, path, encode_config(values | ({setting: value} if value else {})))
+    if value:
+        values[setting] = value
+        if (conflict := find_conflict(values)) is not None:
+            raise UsageError(conflict.what, hint=conflict.hint)
+    await _write(session, path, encode_config(values))
     await session.submit(Create(CONFIG_CHANGE_PREFIX, encode_config_change(kind, name), sequence=True))
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 
 from pytest_kcontroller.cluster.tree import Tree
@@ -13,6 +12,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.assignment import AssignableBroker, AssignmentRequest, Load, rejection_reason
 from pytest_kcontroller.model.cluster import Assignment, TopicState
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.model.topic_config import find_invalid_topic_config, format_config
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path, encode_config
 from pytest_kcontroller.zookeeper.session import (
@@ -39,6 +39,7 @@ def check_topic(
     replication_factor: object,
     assignment: Mapping[int, Sequence[int]] | None,
     nodes: Sequence[int],
+    config: Mapping[str, object] | None = None,
 ) -> None:
     """Validates a new topic as AdminZkClient.validateTopicCreate does. Raises UsageError."""
     if (problem := topic_name_error(name)) is not None:
@@ -56,6 +57,11 @@ def check_topic(
             f"invalid assignment for the topic {name!r}: {problem}",
             hint="map partitions, numbered from 0, to equally many node ids, as in {0: (0, 1), 1: (1, 2)}",
         )
+    if config is not None and not isinstance(config, Mapping):
+        what = f"invalid config={safe_repr(config)} for the topic {name!r}"
+        raise UsageError(what, hint='use a dict, as in {"min.insync.replicas": 2}')
+    if (invalid := find_invalid_topic_config(config or {})) is not None:
+        raise UsageError(f"invalid config for the topic {name!r}: {invalid.what}", hint=invalid.hint)
 
 
 def _assignment_problem(assignment: object, nodes: Sequence[int]) -> str | None:
@@ -77,6 +83,7 @@ async def write_topic(
     draw: Callable[[int], int],
     *,
     topic_id: bool = True,
+    config: Mapping[str, object] | None = None,
 ) -> TopicState:
     """Writes the config before the topic, so that any reader of the topic finds its config.
 
@@ -92,12 +99,22 @@ async def write_topic(
     try:
         await _check_collision(session, name)
         await _check_deletion(session, name)
-        with suppress(NodeExistsError):
-            await session.submit(Create(config_path(TOPIC_CONFIGS, name), encode_config({})))
+        await _write_config(session, name, config or {})
         await session.submit(Create(topic_path(name), encode_topic(topic)))
     except NodeExistsError:
         raise UsageError(f"the topic {name!r} already exists", hint="choose another name") from None
     return topic
+
+
+async def _write_config(session: ZkSession, name: str, config: Mapping[str, object]) -> None:
+    """Writes a new topic's config. The config of an existing topic is never replaced."""
+    path = config_path(TOPIC_CONFIGS, name)
+    data = encode_config({key: format_config(value) for key, value in config.items()})
+    try:
+        await session.submit(Create(path, data))
+    except NodeExistsError:
+        if config and await session.submit(Exists(topic_path(name))) is None:
+            await session.submit(SetData(path, data))
 
 
 async def read_topic(session: ZkSession, name: str) -> tuple[TopicState, int]:

@@ -14,6 +14,7 @@ from pytest_kcontroller.cluster.admin.configs import check_dynamic
 from pytest_kcontroller.model import kafka_config
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG, MAX_INT, KafkaSetting, find_invalid
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
+from pytest_kcontroller.model.topic_config import DYNAMIC_BROKER_KEYS, TOPIC_KEYS
 
 PACKAGE = Path(pytest_kcontroller.__file__).parent
 DECLARED = {name: value for name, value in vars(kafka_config).items() if isinstance(value, KafkaSetting)}
@@ -67,6 +68,7 @@ def test_setting_names_appear_in_no_other_module() -> None:
         ({"controller.socket.timeout.ms": "1s"}, "= '1s' is not a positive integer (milliseconds)", "timeout of"),
         ({"delete.topic.enable": "1"}, "= '1' is not true or false", "topic deletion"),
         ({"zookeeper.session.timeout.ms": 6000}, "do not support the Kafka setting", "`session_timeout_ms`"),
+        ({"replica.lag.time.max.ms": 400}, "replica.fetch.wait.max.ms = 500 exceeds", "lower replica.fetch.wait"),
         ({"zookeeper.session.timeout": 6000}, "unknown Kafka setting", "`session_timeout_ms`"),
     ],
 )
@@ -120,4 +122,5 @@ def test_no_real_kafka_setting_gets_a_spelling_suggestion() -> None:
         assert found is not None
         assert "do not support the Kafka setting" in found.what
         assert "did you mean" not in found.hint
-        assert check_dynamic(name, "1")[1] == found.what
+        if name not in TOPIC_KEYS and name not in DYNAMIC_BROKER_KEYS:
+            assert check_dynamic(name, "1")[1] == found.what
