@@ -28,19 +28,30 @@ def replicas_of(kcluster: KCluster, topic: str) -> dict[str, list[int]]:
     return found
 
 
+def config_of(kcluster: KCluster, entity: str) -> dict[str, str]:
+    found: dict[str, str] = json.loads(kcluster.zk.get(f"/config/{entity}")[0])["config"]
+    return found
+
+
 def test_tools_of_3_9_1_send_requests(kcluster_module: KCluster, kafka_release: Any, tmp_path: Path) -> None:
     kafka, servers = kafka_release("3.9.1"), ("--bootstrap-server", kcluster_module.bootstrap_servers)
     kcluster_module.wait_until_converged()
-    output = kafka.tool("kafka-topics", *servers, "--create", "--topic", "new", "--replica-assignment", "0:1,1:2")
+    topic = ("--topic", "new", "--replica-assignment", "0:1,1:2", "--config", "retention.ms=60000")
+    output = kafka.tool("kafka-topics", *servers, "--create", *topic)
     assert "Created topic new." in output
     output = kafka.tool("kafka-topics", *servers, "--describe", "--topic", "new")
+    assert "Configs: retention.ms=60000\n" in output
     assert "Partition: 1\tLeader: 1\tReplicas: 1,2\tIsr: 1,2" in output
-    moved = reassignment(tmp_path, "new", 2, 1)
-    output = kafka.tool("kafka-reassign-partitions", *servers, "--execute", "--reassignment-json-file", moved)
+    moved, execute = reassignment(tmp_path, "new", 2, 1), ("--execute", "--throttle", "80000")
+    output = kafka.tool("kafka-reassign-partitions", *servers, *execute, "--reassignment-json-file", moved)
     assert "Successfully started partition reassignment for new-0" in output
+    assert config_of(kcluster_module, "brokers/2")["follower.replication.throttled.rate"] == "80000"
+    assert config_of(kcluster_module, "topics/new")["follower.replication.throttled.replicas"] == "0:2"
     kcluster_module.wait_until_converged()
     output = kafka.tool("kafka-reassign-partitions", *servers, "--verify", "--reassignment-json-file", moved)
     assert "Reassignment of partition new-0 is completed." in output
+    assert config_of(kcluster_module, "brokers/2") == {}
+    assert config_of(kcluster_module, "topics/new") == {"retention.ms": "60000"}
     assert replicas_of(kcluster_module, "new") == {"0": [2, 1], "1": [1, 2]}
     preferred = ("--election-type", "preferred", "--topic", "new", "--partition", "0")
     assert "Valid replica already elected" in kafka.tool("kafka-leader-election", *servers, *preferred)

@@ -36,6 +36,7 @@ from tests.tools.client_world import ClientWorld, run_script
 from tests.tools.wire_messages import inline_structs, random_message
 
 UNCLEAN = "unclean.leader.election.enable"
+RATE = "leader.replication.throttled.rate"
 TOPIC, BROKER = 2, 4
 INTER_BROKER_APIS = (ApiKey.LEADER_AND_ISR, ApiKey.UPDATE_METADATA, ApiKey.STOP_REPLICA, ApiKey.CONTROLLED_SHUTDOWN)
 """Inter-broker APIs, which are not fuzzed: nodes trust any such request with a valid epoch."""
@@ -125,26 +126,65 @@ def test_configs_are_altered_and_described_with_their_source(tmp_path: Path) -> 
     async def script(world: ClientWorld) -> None:
         await world.cluster.create_topic("t", partitions=1, replication_factor=3)
         await world.converge()
-        assert values(await describe(world, TOPIC, "t")) == {UNCLEAN: ("false", 5)}
+        assert values(await describe(world, TOPIC, "t"))[UNCLEAN] == ("false", 5)
         assert await alter(world, TOPIC, "t", (UNCLEAN, 0, "true"), validate_only=True) == ErrorCode.NONE
-        assert values(await describe(world, TOPIC, "t")) == {UNCLEAN: ("false", 5)}
+        assert values(await describe(world, TOPIC, "t"))[UNCLEAN] == ("false", 5)
         assert await alter(world, BROKER, "", (UNCLEAN, 0, "true")) == ErrorCode.NONE
-        assert values(await describe(world, TOPIC, "t")) == {UNCLEAN: ("true", 3)}
+        assert values(await describe(world, TOPIC, "t"))[UNCLEAN] == ("true", 3)
         assert await alter(world, BROKER, "0", (UNCLEAN, 0, "false"), node=0) == ErrorCode.NONE
         assert await alter(world, TOPIC, "t", (UNCLEAN, 0, "true"), node=1) == ErrorCode.NONE
-        (only,) = (await describe(world, TOPIC, "t")).configs
+        (only,) = (each for each in (await describe(world, TOPIC, "t")).configs if each.name == UNCLEAN)
         assert [(s.value, s.source) for s in only.synonyms] == [("true", 1), ("false", 2), ("true", 3), ("false", 5)]
         assert only.documentation and (only.read_only, only.config_type) == (False, 1)
         changes = await world.children("/config/changes")
         reported = [json.loads(await world.data(f"/config/changes/{name}") or b"") for name in sorted(changes)]
         assert [each["entity_path"] for each in reported] == ["brokers/<default>", "brokers/0", "topics/t"]
         assert await alter(world, TOPIC, "t", (UNCLEAN, 1, None), ("retention.ms", 1, None)) == ErrorCode.NONE
-        assert values(await describe(world, TOPIC, "t")) == {UNCLEAN: ("false", 2)}
+        assert values(await describe(world, TOPIC, "t"))[UNCLEAN] == ("false", 2)
         broker = values(await describe(world, BROKER, "0"))
         assert broker["num.partitions"] == ("2", 4)
         assert values(await describe(world, BROKER, "")) == {UNCLEAN: ("true", 3)}
 
     run_script(tmp_path, script, config={"num.partitions": 2})
+
+
+def test_configs_without_an_effect_are_stored_and_inherited(tmp_path: Path) -> None:
+    async def script(world: ClientWorld) -> None:
+        await world.cluster.create_topic("t", partitions=1, replication_factor=3)
+        await world.converge()
+        assert RATE not in values(await describe(world, BROKER, "0"))
+        changes = (RATE, 0, "1000"), ("log.retention.ms", 0, "5")
+        assert await alter(world, BROKER, "0", *changes, node=0) == ErrorCode.NONE
+        assert values(await describe(world, BROKER, "0"))[RATE] == ("1000", 2)
+        assert await alter(world, TOPIC, "t", ("max.compaction.lag.ms", 0, "5")) == ErrorCode.NONE
+        assert await alter(world, TOPIC, "t", ("min.compaction.lag.ms", 0, "6")) == ErrorCode.INVALID_CONFIG
+        described = await describe(world, TOPIC, "t")
+        assert values(described)["max.compaction.lag.ms"] == ("5", 1)
+        assert values(described)["retention.ms"] == ("5", 2)
+        assert values(await describe(world, TOPIC, "t", node=1))["retention.ms"] == ("604800000", 5)
+        (size,) = (each for each in described.configs if each.name == "max.message.bytes")
+        assert [(each.name, each.value, each.source) for each in size.synonyms] == [
+            ("message.max.bytes", "100", 4),
+            ("message.max.bytes", "1048588", 5),
+        ]
+
+    run_script(tmp_path, script, config={"message.max.bytes": 100})
+
+
+def test_list_configs_are_appended_to_and_subtracted_from(tmp_path: Path) -> None:
+    async def script(world: ClientWorld) -> None:
+        await world.cluster.create_topic("t", partitions=1, replication_factor=3)
+        await world.converge()
+        for name, operation, value, expected in (
+            ("cleanup.policy", 2, "compact,delete", "delete,compact"),
+            ("cleanup.policy", 3, "delete", "compact"),
+            ("leader.replication.throttled.replicas", 2, "0:1,0:2", "0:1,0:2"),
+            ("leader.replication.throttled.replicas", 3, "0:2,0:1,5:5", ""),
+        ):
+            assert await alter(world, TOPIC, "t", (name, operation, value)) == ErrorCode.NONE
+            assert values(await describe(world, TOPIC, "t"))[name] == (expected, 1)
+
+    run_script(tmp_path, script)
 
 
 def test_rejects_invalid_configs(tmp_path: Path) -> None:
@@ -157,7 +197,13 @@ def test_rejects_invalid_configs(tmp_path: Path) -> None:
             ((TOPIC, "t", (UNCLEAN, 0, "yes")), ErrorCode.INVALID_CONFIG),
             ((TOPIC, "t", ("no.such", 0, "1")), ErrorCode.INVALID_CONFIG),
             ((TOPIC, "t", (UNCLEAN, 0, None)), ErrorCode.INVALID_REQUEST),
-            ((TOPIC, "t", (UNCLEAN, 2, "true")), ErrorCode.INVALID_REQUEST),
+            ((TOPIC, "t", (UNCLEAN, 2, "true")), ErrorCode.INVALID_CONFIG),
+            ((TOPIC, "t", (UNCLEAN, 4, "true")), ErrorCode.INVALID_REQUEST),
+            ((TOPIC, "t", ("cleanup.policy", 2, None)), ErrorCode.INVALID_REQUEST),
+            ((TOPIC, "t", ("cleanup.policy", 2, "keep")), ErrorCode.INVALID_CONFIG),
+            ((TOPIC, "t", ("remote.storage.enable", 0, "true")), ErrorCode.INVALID_CONFIG),
+            ((BROKER, "", ("retention.ms", 0, "1")), ErrorCode.INVALID_CONFIG),
+            ((BROKER, "", (RATE, 0, "-1")), ErrorCode.INVALID_CONFIG),
             ((TOPIC, "t", (UNCLEAN, 0, "true"), (UNCLEAN, 1, None)), ErrorCode.INVALID_REQUEST),
             ((BROKER, "9", (UNCLEAN, 0, "true")), ErrorCode.INVALID_REQUEST),
             ((BROKER, "../x", (UNCLEAN, 0, "true")), ErrorCode.INVALID_REQUEST),

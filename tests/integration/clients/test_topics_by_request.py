@@ -101,7 +101,7 @@ def test_create_responds_once_leaders_are_in_the_metadata(tmp_path: Path) -> Non
         assert not await world.exists("/config/topics/made")
         response = (await world.send(CreateTopicsRequest(topics=[created]))).topics[0]
         assert (response.error_code, response.num_partitions, response.replication_factor) == (0, 4, 3)
-        assert [(each.name, each.value) for each in response.configs or []] == [
+        assert [(each.name, each.value) for each in response.configs or [] if each.config_source == 1] == [
             ("unclean.leader.election.enable", "true")
         ]
         known = await world.send(MetadataRequest(topics=[MetadataRequestTopic(name="made", topic_id=bytes(16))]))
