@@ -296,8 +296,9 @@ class BaseCluster(Cluster):
         replication_factor: int = 1,
         assignment: Mapping[int, Sequence[int]] | None = None,
         topic_id: bool = True,
+        config: Mapping[str, object] | None = None,
     ) -> StrategyBadAnswer | None:
-        check_topic(name, partitions, replication_factor, assignment, self.nodes)
+        check_topic(name, partitions, replication_factor, assignment, self.nodes, config)
         bad_answer = None
         if assignment is None:
             request = AssignmentRequest(
@@ -307,7 +308,9 @@ class BaseCluster(Cluster):
                 topic=name,
             )
             assignment, bad_answer = self._assign(name, request)
-        create = partial(write_topic, name=name, assignment=assignment, draw=self._randrange, topic_id=topic_id)
+        create = partial(
+            write_topic, name=name, assignment=assignment, draw=self._randrange, topic_id=topic_id, config=config
+        )
         await self.write(f"the topic {name!r} was created", create)
         return bad_answer
 

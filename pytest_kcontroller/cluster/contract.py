@@ -263,6 +263,7 @@ class Coordination(Protocol):
         replication_factor: int = 1,
         assignment: Mapping[int, Sequence[int]] | None = None,
         topic_id: bool = True,
+        config: Mapping[str, object] | None = None,
     ) -> StrategyBadAnswer | None:
         """Creates a topic as Kafka's tools do. Without `assignment`, the configured strategy places the replicas.
 

@@ -173,6 +173,7 @@ TOPICS = Section(
             "default: placed by the assignment strategy",
             maximum=MAX_PARTITIONS,
         ),
+        Key("config", "object", 'Kafka topic configs, such as `{ "min.insync.replicas" = 2 }`', {}),
     ),
     many=True,
 )

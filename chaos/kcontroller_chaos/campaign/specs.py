@@ -48,6 +48,8 @@ class TopicSpec:
     replication_factor: int
     replicas: tuple[tuple[int, ...], ...] = ()
     """The replicas of each partition. If empty, the assignment strategy places them."""
+    config: Mapping[str, Any] = field(default_factory=dict, hash=False)
+    """Kafka topic configs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

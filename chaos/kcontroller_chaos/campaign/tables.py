@@ -18,6 +18,7 @@ from kcontroller_chaos.catalogue.key import REQUIRED, InvalidKeyError, Key
 from kcontroller_chaos.catalogue.placement import FAULT_KEYS, default_target
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
+from pytest_kcontroller.model.topic_config import find_invalid_topic_config
 
 MAX_ENTRIES = 10_000
 """The limit for each array of tables, such as `[[faults]]`."""
@@ -105,6 +106,8 @@ def _split(section: Section, index: int, table: Row, common: tuple[Key, ...]) ->
 def _topic_row(section: Section, index: int, table: Row) -> Row:
     """Reads a `[[topics]]` entry. With `replicas`, the two counts are derived from it."""
     row = _row(section, index, table)
+    if (invalid := find_invalid_topic_config(row["config"])) is not None:
+        raise InvalidEntryError(section.name, index, "config", invalid.what, invalid.hint, inner=invalid.name)
     if not (replicas := tuple(map(tuple, row["replicas"] or ()))):
         return row | {"replicas": ()}
     counts = {"partitions": len(replicas), "replication_factor": len(replicas[0])}

@@ -114,6 +114,7 @@ class Engine:
                 partitions=topic.partitions,
                 replication_factor=topic.replication_factor,
                 assignment=dict(enumerate(topic.replicas)) or None,
+                config=topic.config,
             )
         except UsageError as error:
             strategy = error.by if isinstance(error, AssignmentError) else ""
