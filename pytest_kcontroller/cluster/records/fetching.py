@@ -1,0 +1,156 @@
+"""Single requests that read one partition on one node: Fetch, ListOffsets and OffsetForLeaderEpoch."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pytest_kcontroller.cluster.records.client import NO_EPOCH
+from pytest_kcontroller.cluster.records.connections import Connection
+from pytest_kcontroller.cluster.records.errors import ClientError
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.messages import (
+    EpochEndOffset,
+    FetchPartition,
+    FetchRequest,
+    FetchTopic,
+    ListOffsetsPartition,
+    ListOffsetsRequest,
+    ListOffsetsTopic,
+    OffsetForLeaderEpochRequest,
+    OffsetForLeaderPartition,
+    OffsetForLeaderTopic,
+)
+from pytest_kcontroller.wire.records import InvalidBatchError, decode_records, split_batches
+
+CONSUMER_ID, DEBUGGING_ID = -1, -2
+"""Replica ids. Only a leader serves a consumer, but every replica serves the debugging id."""
+LATEST, EARLIEST = -1, -2
+"""The timestamps that request the end and the start of a log."""
+MAX_BYTES = 2**20
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ConsumedRecord:
+    """A record that was read from a partition. `leader_epoch` is the epoch in which it was appended."""
+
+    topic: str
+    partition: int
+    offset: int
+    key: bytes | None
+    value: bytes | None
+    leader_epoch: int
+    timestamp_ms: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Fetched:
+    """The result of reading from `offset` on `node`. The next read starts at `next_offset`."""
+
+    offset: int
+    next_offset: int
+    node: int
+    leader_epoch: int
+    """The epoch in which the client found `node` to be the leader, or -1."""
+    records: tuple[ConsumedRecord, ...] = ()
+    high_watermark: int = -1
+    reset_to: int | None = None
+    """The new position, if the log no longer had `offset`. There are then no records and no high watermark."""
+    last: bool = False
+    """True for the final chunk of a whole log."""
+
+
+@dataclass(frozen=True, slots=True)
+class Source:
+    """One replica of a partition, as a reader addresses it. Every method raises ClientError."""
+
+    connection: Connection
+    partition: TopicPartition
+    timeout_s: float
+    leader_epoch: int = NO_EPOCH
+    """The node rejects the requests if it has another leader epoch (KIP-320)."""
+    replica_id: int = CONSUMER_ID
+
+    async def fetch(self, offset: int, *, max_wait_s: float, max_bytes: int = MAX_BYTES) -> Fetched:
+        """Reads from `offset`, waiting up to `max_wait_s` for a record. Raises UsageError for an unsupported codec."""
+        wanted = FetchPartition(
+            partition=self.partition.partition,
+            current_leader_epoch=self.leader_epoch,
+            fetch_offset=offset,
+            partition_max_bytes=max_bytes,
+        )
+        request = FetchRequest(
+            replica_id=self.replica_id,
+            max_wait_ms=round(max_wait_s * 1000),
+            min_bytes=1,
+            max_bytes=max_bytes,
+            topics=[FetchTopic(topic=self.partition.topic, partitions=[wanted])],
+        )
+        response = await self.connection.request(request, self.timeout_s + max_wait_s)
+        self._check(response.error_code, f"offset {offset}")
+        result = response.responses[0].partitions[0]
+        self._check(result.error_code, f"offset {offset}")
+        records, next_offset = self._decode(result.records or b"", offset)
+        return Fetched(
+            offset=offset,
+            next_offset=next_offset,
+            node=self.connection.node,
+            leader_epoch=self.leader_epoch,
+            records=records,
+            high_watermark=result.high_watermark,
+        )
+
+    async def list_offset(self, timestamp: int) -> int:
+        """Looks up EARLIEST or LATEST. LATEST is the high watermark for a consumer, and otherwise the log end offset."""
+        wanted = ListOffsetsPartition(
+            partition_index=self.partition.partition, current_leader_epoch=self.leader_epoch, timestamp=timestamp
+        )
+        request = ListOffsetsRequest(
+            replica_id=self.replica_id, topics=[ListOffsetsTopic(name=self.partition.topic, partitions=[wanted])]
+        )
+        result = (await self.connection.request(request, self.timeout_s)).topics[0].partitions[0]
+        self._check(result.error_code, "the offsets")
+        return result.offset
+
+    async def end_of_epoch(self, epoch: int) -> EpochEndOffset:
+        """Returns the leader's newest epoch that is at most `epoch`, with its end offset. Both are -1 if unknown."""
+        wanted = OffsetForLeaderPartition(
+            partition=self.partition.partition, current_leader_epoch=self.leader_epoch, leader_epoch=epoch
+        )
+        request = OffsetForLeaderEpochRequest(
+            replica_id=self.replica_id, topics=[OffsetForLeaderTopic(topic=self.partition.topic, partitions=[wanted])]
+        )
+        result = (await self.connection.request(request, self.timeout_s)).topics[0].partitions[0]
+        self._check(result.error_code, f"the end of epoch {epoch}")
+        return result
+
+    def _check(self, code: int, what: str) -> None:
+        if code:
+            raise ClientError(code, f"node {self.connection.node} did not return {what} of {self.partition}")
+
+    def _decode(self, data: bytes, offset: int) -> tuple[tuple[ConsumedRecord, ...], int]:
+        """Returns the records from `offset` on, and the offset after them. The first batch can start earlier."""
+        records, next_offset = list[ConsumedRecord](), offset
+        try:
+            for header, batch in split_batches(data):
+                records += (
+                    ConsumedRecord(
+                        topic=self.partition.topic,
+                        partition=self.partition.partition,
+                        offset=record.offset,
+                        key=record.key,
+                        value=record.value,
+                        leader_epoch=record.leader_epoch,
+                        timestamp_ms=record.timestamp_ms,
+                    )
+                    for record in decode_records(batch)
+                    if record.offset >= offset
+                )
+                next_offset = max(next_offset, header.next_offset)
+        except InvalidBatchError as error:
+            where = f"{self.partition} at offset {next_offset} on node {self.connection.node}"
+            if error.error in (ErrorCode.UNSUPPORTED_COMPRESSION_TYPE, ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT):
+                raise UsageError(str(error), where=where) from None
+            raise ClientError(error.error, f"{where}: {error}") from None
+        return tuple(records), next_offset

@@ -1,0 +1,190 @@
+"""`Producer`: sends batches, and reports for each whether it was written, was not written, or may have been written."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Literal
+
+from pytest_kcontroller.cluster.records.client import Client
+from pytest_kcontroller.cluster.records.connections import Connection
+from pytest_kcontroller.cluster.records.errors import ClientError, retrying
+from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.messages import (
+    InitProducerIdRequest,
+    PartitionProduceData,
+    ProduceRequest,
+    TopicProduceData,
+)
+from pytest_kcontroller.wire.records import NO_PRODUCER_ID, build_batch
+
+ACKS_ALL = -1
+NO_TIMESTAMP = -1
+NO_ACKNOWLEDGEMENT = "NO_ACKNOWLEDGEMENT"
+"""The `error` of a batch that was sent with acks=0."""
+ACKS_0_METADATA_AGE_S = 1.0
+"""With acks=0, no response reports a leader change, so the metadata expires instead."""
+BROKER_TIMEOUT_SHARE = 0.8
+"""The share of the request timeout that the leader waits for its followers, so that its response arrives in time."""
+_SEQUENCES = 2**31
+
+_SEQUENCE_ERRORS = frozenset(
+    {ErrorCode.OUT_OF_ORDER_SEQUENCE_NUMBER, ErrorCode.UNKNOWN_PRODUCER_ID, ErrorCode.INVALID_PRODUCER_EPOCH}
+)
+"""The leader has lost the producer's earlier batches, for example in an unclean election."""
+_BEFORE_APPEND = _SEQUENCE_ERRORS | {
+    ErrorCode.CORRUPT_MESSAGE,
+    ErrorCode.MESSAGE_TOO_LARGE,
+    ErrorCode.INVALID_TOPIC_EXCEPTION,
+    ErrorCode.RECORD_LIST_TOO_LARGE,
+    ErrorCode.NOT_ENOUGH_REPLICAS,
+    ErrorCode.INVALID_REQUIRED_ACKS,
+    ErrorCode.INVALID_TIMESTAMP,
+    ErrorCode.UNSUPPORTED_FOR_MESSAGE_FORMAT,
+    ErrorCode.INVALID_RECORD,
+}
+_BEFORE_APPEND_UNLESS_WAITING = frozenset({ErrorCode.NOT_LEADER_OR_FOLLOWER, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION})
+"""With acks=all, a leader also returns these if it loses the partition while it waits (kafka.server.DelayedProduce)."""
+
+
+def proves_not_appended(code: int, acks: int) -> bool:
+    """Whether a Produce request that failed with this error certainly appended nothing."""
+    return code in _BEFORE_APPEND or (acks != ACKS_ALL and code in _BEFORE_APPEND_UNLESS_WAITING)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Sent:
+    """The outcome of a batch, in Jepsen's terms: acknowledged (ok), never appended (fail), or unknown (info)."""
+
+    type: Literal["ok", "fail", "info"]
+    offset: int | None = None
+    """For ok: the offset of the first record."""
+    node: int | None = None
+    """For ok: the leader that acknowledged the batch."""
+    leader_epoch: int | None = None
+    """For ok: the epoch of `node` in the client's metadata, or -1. The batch in the log can have another epoch."""
+    error: str | None = None
+    """For fail, the name of the last error. For info, that of the first error that left the outcome unknown."""
+    message: str = ""
+    """`error` with its details."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Sequence:
+    """A producer id with its epoch, and the sequence number of its next record."""
+
+    producer_id: int
+    epoch: int
+    next: int
+
+
+_NO_SEQUENCE = _Sequence(NO_PRODUCER_ID, -1, -1)
+
+
+@dataclass(slots=True)
+class _Batch:
+    partition: TopicPartition
+    values: Sequence[bytes | None]
+    keys: Sequence[bytes | None] | None
+    timestamp_ms: int
+    sequence: _Sequence | None
+    """None: the next attempt needs a new producer id."""
+    doubt: ClientError | None = None
+    """The error of the first attempt that may have appended the batch."""
+
+
+class Producer:
+    """Sends one batch at a time to each partition. `acks` is 0, 1 or -1 (all).
+
+    An idempotent producer has a producer id for each partition. After an unknown outcome it requests a new id. With the
+    old sequence number, the leader could take the next batch for a duplicate, and acknowledge it without appending it.
+    """
+
+    def __init__(self, client: Client, *, acks: int = ACKS_ALL, idempotent: bool = False) -> None:
+        if acks not in (0, 1, ACKS_ALL):
+            raise UsageError(f"acks={acks!r} is invalid", hint="use 0, 1 or -1 (all)")
+        if idempotent and acks != ACKS_ALL:
+            raise UsageError(f"an idempotent producer cannot use acks={acks}", hint="use acks=all")
+        self._client, self._acks, self._idempotent = client, acks, idempotent
+        self._sequences: dict[TopicPartition, _Sequence] = {}
+
+    async def send(
+        self,
+        partition: TopicPartition,
+        values: Sequence[bytes | None],
+        keys: Sequence[bytes | None] | None = None,
+        *,
+        timestamp_ms: int = NO_TIMESTAMP,
+        timeout_s: float = 10.0,
+    ) -> Sent:
+        """Sends `values` as one batch. Retries for `timeout_s`, but only while a retry cannot cause a duplicate."""
+        # Removed for the duration of the call, so that a cancellation counts as an unknown outcome.
+        sequence = self._sequences.pop(partition, None) if self._idempotent else _NO_SEQUENCE
+        batch = _Batch(partition, values, keys, timestamp_ms, sequence)
+        try:
+            sent = await retrying(lambda: self._attempt(batch), timeout_s)
+        except ClientError as error:
+            cause = batch.doubt or error
+            sent = Sent(type="info" if batch.doubt else "fail", error=cause.error, message=str(cause))
+        if self._idempotent and sent.type != "info" and (used := batch.sequence) is not None:
+            following = (used.next + (len(values) if sent.type == "ok" else 0)) % _SEQUENCES
+            self._sequences[partition] = _Sequence(used.producer_id, used.epoch, following)
+        return sent
+
+    async def _attempt(self, batch: _Batch) -> Sent:
+        max_age_s = ACKS_0_METADATA_AGE_S if self._acks == 0 else math.inf
+        async with self._client.leader(batch.partition, max_age_s=max_age_s) as (leader, epoch):
+            batch.sequence = batch.sequence or await self._new_sequence(leader)
+            try:
+                offset = await self._produce(leader, batch, batch.sequence)
+            except ClientError as error:
+                self._classify(batch, error)
+                raise
+        if offset is None:
+            return Sent(type="info", error=NO_ACKNOWLEDGEMENT, message="the batch was sent with acks=0")
+        return Sent(type="ok", offset=offset, node=leader.node, leader_epoch=epoch)
+
+    def _classify(self, batch: _Batch, error: ClientError) -> None:
+        """Notes what a failed Produce request means for the batch, and decides whether it may be sent again."""
+        if not proves_not_appended(error.code, self._acks):
+            batch.doubt = batch.doubt or error
+            error.retriable = error.retriable and self._idempotent
+        elif error.code in _SEQUENCE_ERRORS and self._idempotent:
+            batch.sequence = None
+            error.retriable = batch.doubt is None  # a leader cannot detect a duplicate under another producer id
+
+    async def _new_sequence(self, leader: Connection) -> _Sequence:
+        request = InitProducerIdRequest(transactional_id=None, transaction_timeout_ms=2**31 - 1)
+        response = await leader.request(request, self._client.request_timeout_s)
+        if response.error_code:
+            raise ClientError(response.error_code, f"node {leader.node} did not assign a producer id", retriable=True)
+        return _Sequence(response.producer_id, response.producer_epoch, 0)
+
+    async def _produce(self, leader: Connection, batch: _Batch, sequence: _Sequence) -> int | None:
+        """Sends one Produce request. Returns the offset of the first record, or None with acks=0."""
+        records = build_batch(
+            batch.values,
+            keys=batch.keys,
+            timestamp_ms=batch.timestamp_ms,
+            producer_id=sequence.producer_id,
+            producer_epoch=sequence.epoch,
+            base_sequence=sequence.next,
+        )
+        timeout_s = self._client.request_timeout_s
+        data = PartitionProduceData(index=batch.partition.partition, records=records)
+        request = ProduceRequest(
+            acks=self._acks,
+            timeout_ms=round(timeout_s * BROKER_TIMEOUT_SHARE * 1000),
+            topic_data=[TopicProduceData(name=batch.partition.topic, partition_data=[data])],
+        )
+        if self._acks == 0:
+            await leader.send(request, timeout_s)
+            return None
+        result = (await leader.request(request, timeout_s)).responses[0].partition_responses[0]
+        if result.error_code:
+            details = f" ({result.error_message})" if result.error_message else ""
+            raise ClientError(result.error_code, f"node {leader.node} did not acknowledge the batch{details}")
+        return result.base_offset
