@@ -1,8 +1,9 @@
 """A broker's log directories: replica placement and directory failure (KIP-112).
 
-There are no records, so a log is only an entry in its directory's checkpoint file. With one directory, the checkpoint
-is written periodically and never read. With several, it is also written whenever a log is created or deleted, so that a
-broker that starts with a failed directory knows what the others contain.
+An idle partition, which has never had a record, is only an entry in its directory's checkpoint file. An active one also
+has a Log, whose high watermark is in that entry. The checkpoint is written periodically. With several directories, it
+is also written whenever a partition is created or deleted, so that a broker that starts with a failed directory knows
+what the others contain.
 
 As in Kafka, a broker whose directories have all failed halts without notifying the controller. Sources (3.9):
 kafka.server.ReplicaManager (checkpointHighWatermarks, handleLogDirFailure), OffsetCheckpointFile, kafka.log.LogManager
@@ -12,15 +13,20 @@ kafka.server.ReplicaManager (checkpointHighWatermarks, handleLogDirFailure), Off
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import errno
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import NoReturn
 
+from pytest_kcontroller.broker.log import FlushLimits, Log, LogError
+from pytest_kcontroller.broker.log.layout import METADATA, SEGMENT, decode_metadata, encode_metadata, partition_of
+from pytest_kcontroller.broker.log.segment import DISK_FULL, Segment, storage_error
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerLogDirFailed, BrokerLogDirOffline, Record
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.runtime.ports import Clock, Disk
+from pytest_kcontroller.wire.errors import ErrorCode
 
 CHECKPOINT = "replication-offset-checkpoint"
 VERSION = 0
@@ -38,22 +44,34 @@ def log_dir_names(count: int) -> tuple[str, ...]:
 
 
 def parse_checkpoint(data: bytes) -> list[TopicPartition]:
-    """Returns the partitions in a checkpoint file. Skips the damaged lines of a torn file."""
+    """Returns the partitions in a checkpoint file."""
+    return list(_high_watermarks(data))
+
+
+def _high_watermarks(data: bytes) -> dict[TopicPartition, int]:
+    """Parses a checkpoint file. Skips the damaged lines of a torn file."""
     rows = (line.split(" ") for line in data.decode("utf-8", "replace").split("\n")[2:])
-    named = ((row[0], int_or_none(row[1])) for row in rows if len(row) == 3)
-    return [TopicPartition(topic, number) for topic, number in named if number is not None]
+    named = ((row[0], int_or_none(row[1]), int_or_none(row[2])) for row in rows if len(row) == 3)
+    return {TopicPartition(topic, number): offset or 0 for topic, number, offset in named if number is not None}
 
 
 class LogDir:
-    """One log directory, with the interface of ports.Disk. The first I/O error fails it, and all its logs are lost."""
+    """One log directory, with the interface of ports.Files. The first I/O error fails it, and all its logs are lost."""
 
-    def __init__(self, name: str, disk: Disk, fail: Callable[[LogDir, str, OSError], None]) -> None:
+    def __init__(
+        self,
+        name: str,
+        disk: Disk,
+        fail: Callable[[LogDir, str, OSError], None],
+        flush_limits: Callable[[TopicPartition], FlushLimits],
+    ) -> None:
         """`fail` is called with the directory, the file and the first error."""
         self.name = name
         self.partitions: dict[TopicPartition, str] = {}
         """Partition -> its cached checkpoint line, in creation order. Every change rewrites the whole file."""
+        self.logs: dict[TopicPartition, Log] = {}
         self.failed = False
-        self._disk, self._fail = disk, fail
+        self._disk, self._fail, self._flush_limits = disk, fail, flush_limits
 
     def read(self, name: str) -> bytes | None:
         path = self._path(name)
@@ -74,16 +92,73 @@ class LogDir:
     def _path(self, name: str) -> str:
         return f"{self.name}/{name}" if self.name else name
 
-    def load(self) -> None:
-        for tp in parse_checkpoint(self.read(CHECKPOINT) or b""):
+    def load(self, *, idle_too: bool) -> None:
+        """Recovers the logs. With `idle_too`, also adds the checkpoint's other partitions."""
+        checkpointed = self._read_checkpoint() if idle_too else {}
+        for tp in checkpointed:
             self.add(tp)
+        if (stored := self._stored_partitions()) and not idle_too:
+            checkpointed = self._read_checkpoint()
+        with contextlib.suppress(LogError):  # the directory has failed
+            for tp in stored:
+                if (metadata := self.read(f"{tp}/{METADATA}")) is not None:
+                    segment = self._segment(tp)
+                    topic_id = decode_metadata(metadata, self._path(f"{tp}/{METADATA}"))
+                    segment.recover()
+                    self._add_log(tp, topic_id, segment).high_watermark = checkpointed.get(tp, 0)
+        if any(log.high_watermark < checkpointed.get(tp, 0) for tp, log in self.logs.items()):
+            self.save()  # after another restart, the old value would cover the records that replace the lost ones
 
-    def add(self, tp: TopicPartition) -> None:
-        self.partitions[tp] = f"{tp.topic} {tp.partition} 0\n"
+    def _read_checkpoint(self) -> dict[TopicPartition, int]:
+        return _high_watermarks(self.read(CHECKPOINT) or b"")
+
+    def _stored_partitions(self) -> list[TopicPartition]:
+        try:
+            names = () if self.failed else self._disk.list(self.name)
+        except OSError as error:
+            self._fail(self, self.name or ".", error)
+            return []
+        return [tp for tp in map(partition_of, names) if tp is not None]
+
+    def add(self, tp: TopicPartition, high_watermark: int = 0) -> None:
+        self.partitions[tp] = f"{tp.topic} {tp.partition} {high_watermark}\n"
 
     def save(self) -> None:
+        for tp, log in self.logs.items():
+            self.add(tp, log.high_watermark)
         lines = self.partitions.values()
         self.write(CHECKPOINT, f"{VERSION}\n{len(lines)}\n{''.join(lines)}".encode())
+
+    def create_log(self, tp: TopicPartition, topic_id: str | None) -> Log:
+        """Raises LogError. A full disk does not fail the directory."""
+        path = self._path(f"{tp}/{METADATA}")
+        try:
+            self._disk.delete(self._path(str(tp)))  # a segment without metadata belongs to an unknown topic
+            self._disk.write(path, encode_metadata(topic_id))
+        except OSError as error:
+            if error.errno not in DISK_FULL:
+                self._fail(self, path, error)
+            raise storage_error(path, error) from None
+        return self._add_log(tp, topic_id, self._segment(tp))
+
+    def _segment(self, tp: TopicPartition) -> Segment:
+        return Segment(self._disk, self._path(f"{tp}/{SEGMENT}"), lambda file, error: self._fail(self, file, error))
+
+    def _add_log(self, tp: TopicPartition, topic_id: str | None, segment: Segment) -> Log:
+        self.add(tp)
+        log = self.logs[tp] = Log(tp, topic_id, segment, lambda: self._flush_limits(tp), self.save)
+        return log
+
+    def delete_log(self, tp: TopicPartition) -> None:
+        """Deletes a log's files. Call `save` afterwards, or a new log of that name may inherit the high watermark."""
+        self.logs.pop(tp).close()
+        self.add(tp)
+        for path in (self._path(f"{tp}/{SEGMENT}"), self._path(str(tp))):
+            try:
+                if not self.failed:
+                    self._disk.delete(path)
+            except OSError as error:
+                self._fail(self, path, error)
 
 
 class LogDirs:
@@ -91,7 +166,10 @@ class LogDirs:
 
     def __init__(self, disk: Disk, record: Record, count: int = 1) -> None:
         self._record = record
-        self._all = tuple(LogDir(name, disk, self._fail) for name in log_dir_names(count))
+        self.flush_limits: Callable[[TopicPartition], FlushLimits] = lambda _: FlushLimits()
+        """Called at each append, for the topic's current `flush.messages` and `flush.ms`."""
+        self._all = tuple(LogDir(name, disk, self._fail, self._flush_limits) for name in log_dir_names(count))
+        self._logs: dict[TopicPartition, Log] = {}
         self.several = count > 1
         self.on_offline: Callable[[Iterable[TopicPartition]], list[TopicPartition]] = lambda _: []
         """Called with the partitions of a failed directory, unless it was the last. Returns those that were hosted."""
@@ -103,15 +181,68 @@ class LogDirs:
     def live(self) -> list[LogDir]:
         return [each for each in self._all if not each.failed]
 
+    @property
+    def logs(self) -> Mapping[TopicPartition, Log]:
+        """The logs of the active partitions in live directories."""
+        return self._logs
+
+    def _flush_limits(self, tp: TopicPartition) -> FlushLimits:
+        return self.flush_limits(tp)
+
     def load(self) -> None:
-        """Loads the checkpoints at broker start.
+        """Loads the checkpoints and recovers the logs at broker start. Raises UsageError for an unknown log format.
 
         A failure here needs no notification: the controller sends a newly registered broker all its replicas anyway.
         """
-        if self.several:
-            for each in self._all:
-                each.load()
-            self._unreported = False
+        for each in self._all:
+            each.load(idle_too=self.several)
+            self._logs.update(each.logs)
+        self._unreported = False
+
+    def find_log(self, tp: TopicPartition, topic_id: str | None) -> Log | None:
+        """Returns the partition's log, if it has one. Deletes the log of an earlier topic with the same name.
+
+        A partition that was created again while its directory had failed may have two logs. The newer one is kept.
+        """
+        if (log := self._logs.get(tp)) is None or (log.topic_id == topic_id and not self.several):
+            return log
+        found = [(each, each.logs[tp]) for each in self._all if tp in each.logs]
+        matching = [(each, log) for each, log in found if topic_id is None or log.topic_id in (None, topic_id)]
+        home, kept = max(matching, key=lambda pair: _recency(pair[1]), default=(found[0][0], None))
+        if kept is None:
+            del self._logs[tp]
+        else:
+            self._logs[tp] = kept
+        for each in self._all:
+            if tp in each.partitions and (each is not home or kept is None):
+                if tp in each.logs:
+                    each.delete_log(tp)
+                if each is not home:
+                    each.partitions.pop(tp, None)
+                each.save()
+        if kept is not None and kept.topic_id is None and topic_id is not None:
+            kept.topic_id = topic_id
+            home.write(f"{tp}/{METADATA}", encode_metadata(topic_id))
+        return self._logs.get(tp)
+
+    def open_log(self, tp: TopicPartition, topic_id: str | None) -> Log:
+        """Returns the log of a partition that `create` has placed, and creates it if needed. Raises LogError."""
+        self._raise_if_halted()
+        if (log := self.find_log(tp, topic_id)) is None:
+            if (home := self._dir_of(tp)) is None:
+                raise LogError(ErrorCode.KAFKA_STORAGE_ERROR, f"{tp} is in no live log directory")
+            log = self._logs[tp] = home.create_log(tp, topic_id)
+        return log
+
+    def close(self) -> None:
+        """Flushes the logs and checkpoints their high watermarks, at a clean shutdown."""
+        for each in self.live:
+            with contextlib.suppress(LogError, LogDirFailedError):  # the failure is in the history
+                for log in each.logs.values():
+                    log.flush()
+                    log.close()
+                if each.logs:
+                    each.save()
 
     def create(self, requested: Mapping[TopicPartition, bool]) -> list[TopicPartition]:
         """Creates missing logs in the least loaded live directory. `requested` maps each partition to its isNew flag.
@@ -134,22 +265,29 @@ class LogDirs:
         """Deletes the logs of these partitions, if they exist."""
         self._raise_if_halted()
         changed: dict[str, LogDir] = {}
+        had_logs = False
         for tp in tps:
+            if self._logs.pop(tp, None) is not None:
+                for each in self._all:
+                    if tp in each.logs:
+                        each.delete_log(tp)
+                        each.partitions.pop(tp, None)
+                        changed[each.name] = each
+                        had_logs = True
             if (found := self._dir_of(tp)) is not None:
                 del found.partitions[tp]
                 changed[found.name] = found
-        self._save(changed.values())
+        if had_logs or self.several:
+            for each in changed.values():
+                each.save()
 
     def _dir_of(self, tp: TopicPartition) -> LogDir | None:
         return next((each for each in self._all if tp in each.partitions), None)
 
     def _save_dirs_of(self, tps: Iterable[TopicPartition]) -> None:
         found = (self._dir_of(tp) for tp in tps)
-        self._save({each.name: each for each in found if each is not None}.values())
-
-    def _save(self, changed: Iterable[LogDir]) -> None:
         if self.several:
-            for each in changed:
+            for each in {each.name: each for each in found if each is not None}.values():
                 each.save()
 
     async def checkpoint_periodically(self, clock: Clock, every_us: int) -> NoReturn:
@@ -190,6 +328,11 @@ class LogDirs:
         why, code = error.strerror or str(error), errno.errorcode.get(error.errno or 0, "")
         log_dir.failed = self._unreported = True
         lost, log_dir.partitions = log_dir.partitions, {}
+        for tp, log in log_dir.logs.items():
+            log.close()
+            if self._logs.get(tp) is log:
+                del self._logs[tp]
+        log_dir.logs = {}
         if not self.live:
             self._record(BrokerLogDirFailed(file=file, code=code, why=why))
             self._halted = LogDirFailedError(
@@ -202,3 +345,7 @@ class LogDirs:
         self._notify_due.set()
         offline = [str(tp) for tp in self.on_offline(lost)]
         self._record(BrokerLogDirOffline(directory=log_dir.name, partitions=offline, file=file, code=code, why=why))
+
+
+def _recency(log: Log) -> tuple[int, int]:
+    return -1 if log.latest_epoch is None else log.latest_epoch, log.end_offset

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import Broker
-from pytest_kcontroller.runtime.ports import Clock, Disk, Rng
+from pytest_kcontroller.runtime.ports import Clock, Files, Rng
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.zookeeper.session import (
     ConnectionLossError,
@@ -37,7 +37,7 @@ META_PROPERTIES = "meta.properties"
 RETRY_US = 50_000
 
 
-async def prepare_cluster(store: Store, disks: Sequence[Disk], rng: Rng, broker: int) -> str:
+async def prepare_cluster(store: Store, disks: Sequence[Files], rng: Rng, broker: int) -> str:
     """Creates the persistent paths and /cluster/id if they are missing, and returns the cluster id.
 
     Raises UsageError if a disk belongs to another cluster or broker (Kafka: InconsistentClusterIdException,
@@ -50,7 +50,7 @@ async def prepare_cluster(store: Store, disks: Sequence[Disk], rng: Rng, broker:
     return cluster_id
 
 
-def _check_meta_properties(disk: Disk, cluster_id: str, broker: int) -> None:
+def _check_meta_properties(disk: Files, cluster_id: str, broker: int) -> None:
     stored = _properties(disk.read(META_PROPERTIES))
     for key, expected, kind in (("cluster.id", cluster_id, "cluster"), ("broker.id", str(broker), "broker")):
         if stored.get(key, expected) != expected:

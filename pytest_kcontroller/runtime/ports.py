@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Protocol
 
 from pytest_kcontroller.model.cluster import Address
@@ -86,8 +86,8 @@ class Transport(Protocol):
         ...
 
 
-class Disk(Protocol):
-    """A node's private directory. Names are relative paths with `/`. Failures raise OSError."""
+class Files(Protocol):
+    """Small files that are read and written whole."""
 
     def read(self, name: str) -> bytes | None:
         """Returns the file's content, or None if it does not exist."""
@@ -95,6 +95,34 @@ class Disk(Protocol):
 
     def write(self, name: str, data: bytes) -> None:
         """Replaces the whole file, atomically and durably."""
+        ...
+
+
+class Disk(Files, Protocol):
+    """A node's private directory. Names are relative paths with `/`. Failures raise OSError."""
+
+    def append(self, name: str, data: bytes) -> None:
+        """Appends all of `data` or none, creating the file in an existing directory. Only `flush` makes it durable."""
+        ...
+
+    def read_range(self, name: str, start: int, count: int) -> bytes:
+        """Returns up to `count` bytes from position `start`. A missing file is empty."""
+        ...
+
+    def truncate(self, name: str, size: int) -> None:
+        """Shortens an existing file to `size` bytes."""
+        ...
+
+    def flush(self, name: str) -> None:
+        """Makes the content of an existing file durable."""
+        ...
+
+    def delete(self, name: str) -> None:
+        """Deletes a file, or a directory with its content, if it exists."""
+        ...
+
+    def list(self, directory: str) -> Sequence[str]:
+        """Returns the sorted names in a directory. A missing directory is empty, and "" is the node's directory."""
         ...
 
 

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+import shutil
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -173,6 +175,8 @@ class SocketTransport:
 
 
 class DirectoryDisk:
+    """Implements ports.Disk. It keeps no file open, so it needs one descriptor and notices a replaced directory."""
+
     def __init__(self, root: Path) -> None:
         self._root = root
 
@@ -195,6 +199,44 @@ class DirectoryDisk:
             file.flush()
             os.fsync(file.fileno())
         part.replace(path)
+
+    def append(self, name: str, data: bytes) -> None:
+        with (self._root / name).open("ab", buffering=0) as file:
+            size, rest = file.tell(), memoryview(data)
+            try:
+                while rest:  # a disk that fills up takes a part before it fails
+                    rest = rest[file.write(rest) :]
+            except OSError:
+                file.truncate(size)
+                raise
+
+    def read_range(self, name: str, start: int, count: int) -> bytes:
+        try:
+            with (self._root / name).open("rb", buffering=0) as file:
+                return os.pread(file.fileno(), count, start)
+        except FileNotFoundError:
+            return b""
+
+    def truncate(self, name: str, size: int) -> None:
+        os.truncate(self._root / name, size)
+
+    def flush(self, name: str) -> None:
+        with (self._root / name).open("rb", buffering=0) as file:
+            os.fsync(file.fileno())
+
+    def delete(self, name: str) -> None:
+        path = self._root / name
+        with contextlib.suppress(FileNotFoundError):
+            if path.is_dir():
+                shutil.rmtree(path)
+            else:
+                path.unlink()
+
+    def list(self, directory: str) -> Sequence[str]:
+        try:
+            return sorted(path.name for path in (self._root / directory).iterdir())
+        except FileNotFoundError:
+            return []
 
 
 @dataclass(slots=True)

@@ -1,24 +1,35 @@
 """The simulated disk of one node. It outlives the node's processes.
 
-A full disk rejects writes. A failed disk or directory rejects reads too, and keeps its content until it is repaired. A
-power failure can lose or tear a write that was acknowledged; the caller kills the process at the same instant.
+A full disk rejects writes. A failed disk or directory rejects reads too, and keeps its content until it is repaired.
+
+Appended bytes become durable when the file is flushed, or WRITE_BACK_US after the append. Truncation and deletion are
+durable at once. A power failure loses the appends that are not durable. On a disk without appended files it loses a
+whole-file write instead, as if the disk ignored fsync. The caller kills the process at the same instant.
 """
 
 from __future__ import annotations
 
 import errno
 import os
+from collections import deque
+from collections.abc import Callable, Sequence
 
 from pytest_kcontroller.runtime.ports import Rng
+
+WRITE_BACK_US = 30_000_000
+"""The age at which the operating system writes data back (Linux: the default of vm.dirty_expire_centisecs)."""
 
 
 class SimDisk:
     """Implements ports.Disk in memory, with injectable faults."""
 
-    def __init__(self, rng: Rng, name: str) -> None:
+    def __init__(self, rng: Rng, name: str, now_us: Callable[[], int] = lambda: 0) -> None:
         """The random stream `disk/<name>` decides which write is lost and where it is torn."""
         self._random = rng.stream(f"disk/{name}")
-        self._files: dict[str, bytes] = {}
+        self._now_us = now_us
+        self._files: dict[str, bytearray] = {}
+        self._dirty: dict[str, deque[tuple[int, int]]] = {}
+        """For each appended file, the time and position of the appends that may not be durable yet, oldest first."""
         self._replaced: dict[str, bytes | None] = {}
         """The content of each file before its last write that changed its length. Other writes are not worth losing."""
         self._full = False
@@ -32,12 +43,13 @@ class SimDisk:
 
     def read_durable(self, name: str) -> bytes | None:
         """Returns a file's content even if the disk has failed."""
-        return self._files.get(name)
+        return bytes(self._files[name]) if name in self._files else None
 
     def wipe(self) -> None:
         """Resets the disk to an empty, healthy one."""
         self._files.clear()
         self._replaced.clear()
+        self._dirty.clear()
         self.repair()
 
     def fill(self) -> None:
@@ -63,34 +75,98 @@ class SimDisk:
         self._full, self._failed = False, ()
 
     def lose_last_write(self, *, torn: bool) -> str | None:
-        """Simulates a power failure that loses the last write to a random file. If `torn`, a prefix of it survives.
+        """Simulates a power failure. If `torn`, a prefix of what is lost survives.
 
-        Returns the name of the file, or None if there was no write to lose.
+        Loses the appends that are not durable or, without appended files, the last write to a random file. Returns the
+        name of the first damaged file, or None if there was nothing to lose.
         """
+        if self._dirty:
+            damaged = [name for name in sorted(self._dirty) if self._lose_appends(name, torn=torn)]
+            return damaged[0] if damaged else None
         if not self._replaced:
             return None
         name = self._random.choice(sorted(self._replaced))
         before, data = self._replaced.pop(name), self._files[name]
         if torn:
-            self._files[name] = data[: self._random.randrange(len(data))] if data else b""
+            self._files[name] = data[: self._random.randrange(len(data))] if data else data
         elif before is None:
             self._files.pop(name, None)
         else:
-            self._files[name] = before
+            self._files[name] = bytearray(before)
         return name
+
+    def _lose_appends(self, name: str, *, torn: bool) -> bool:
+        if not (dirty := self._write_back(name)):
+            return False
+        data, (_, durable) = self._files[name], dirty[0]
+        kept = self._random.randrange(durable + 1, len(data)) if torn and len(data) > durable + 1 else durable
+        del data[kept:]
+        dirty.clear()
+        return True
+
+    def _write_back(self, name: str) -> deque[tuple[int, int]]:
+        """Makes the old appends to a file durable, and returns the others."""
+        dirty, due_us = self._dirty.setdefault(name, deque()), self._now_us() - WRITE_BACK_US
+        while dirty and dirty[0][0] <= due_us:
+            dirty.popleft()
+        return dirty
 
     def read(self, name: str) -> bytes | None:
         self._check_not_failed(name)
-        return self._files.get(name)
+        return self.read_durable(name)
 
     def write(self, name: str, data: bytes) -> None:
+        self._check_writable(name)
+        before = self.read_durable(name)
+        if before is None or len(before) != len(data):
+            self._replaced[name] = before
+        self._files[name] = bytearray(data)
+        self._dirty.pop(name, None)
+
+    def append(self, name: str, data: bytes) -> None:
+        self._check_writable(name)
+        file, dirty = self._files.setdefault(name, bytearray()), self._write_back(name)
+        if data:
+            dirty.append((self._now_us(), len(file)))
+            file.extend(data)
+
+    def read_range(self, name: str, start: int, count: int) -> bytes:
+        self._check_not_failed(name)
+        return bytes(self._files.get(name, b"")[start : start + count])
+
+    def truncate(self, name: str, size: int) -> None:
+        del self._existing(name)[size:]
+        dirty = self._dirty.get(name)
+        while dirty and dirty[-1][1] >= size:
+            dirty.pop()
+
+    def flush(self, name: str) -> None:
+        self._existing(name)
+        if name in self._dirty:
+            self._dirty[name].clear()
+
+    def delete(self, name: str) -> None:
+        self._check_not_failed(name)
+        for file in [file for file in self._files if file == name or file.startswith(_prefix(name))]:
+            del self._files[file]
+            self._replaced.pop(file, None)
+            self._dirty.pop(file, None)
+
+    def list(self, directory: str) -> Sequence[str]:
+        prefix = _prefix(directory)
+        self._check_not_failed(prefix)
+        return sorted({file.removeprefix(prefix).partition("/")[0] for file in self._files if file.startswith(prefix)})
+
+    def _existing(self, name: str) -> bytearray:
+        self._check_not_failed(name)
+        if name not in self._files:
+            raise OSError(errno.ENOENT, os.strerror(errno.ENOENT), name)
+        return self._files[name]
+
+    def _check_writable(self, name: str) -> None:
         self._check_not_failed(name)
         if self._full:
             raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), name)
-        before = self._files.get(name)
-        if before is None or len(before) != len(data):
-            self._replaced[name] = before
-        self._files[name] = bytes(data)
 
     def _check_not_failed(self, name: str) -> None:
         if name.startswith(self._failed):

@@ -30,7 +30,7 @@ class World:
     def disk(self, name: str) -> SimDisk:
         """Returns the disk of the named machine. It survives process restarts."""
         if (disk := self._disks.get(name)) is None:
-            disk = self._disks[name] = SimDisk(self._rng, name)
+            disk = self._disks[name] = SimDisk(self._rng, name, self.clock.now_us)
         return disk
 
     def runtime(self, loop: SimLoop, machine: str, *, session_timeout_ms: int) -> SimRuntime:

@@ -1,19 +1,21 @@
-"""The `power_failure` fault, which kills a node and damages its latest disk write."""
+"""The `power_failure` fault, which kills a node and loses data that it has written."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import ClassVar
 
 from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
+from pytest_kcontroller.broker.log.layout import SEGMENT
 from pytest_kcontroller.cluster.capabilities import DISKS, SIMULATOR_FAULTS
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PowerFailure(ProcessDownFault):
-    """Kills the node with SIGKILL, and loses or truncates its latest acknowledged file write."""
+    """Kills the node with SIGKILL, and loses its unflushed records. A node without records loses its latest file write."""
 
     kind = "power_failure"
     example = """\
@@ -30,13 +32,19 @@ duration_s = 1.5
     async def inject(self, on: Injection) -> None:
         on.kept.append(dict(on.cluster.capability(DISKS).files(on.node)))
         await on.cluster.kill(on.node)
-        if on.cluster.capability(SIMULATOR_FAULTS).revert_last_write(on.node, torn=self.torn) is None:
+        damaged = on.cluster.capability(SIMULATOR_FAULTS).revert_last_write(on.node, torn=self.torn)
+        if damaged is None and not _has_logs(dict(*on.kept)):
             raise EnvironmentFailure(f"node {on.node} has written nothing since its last disk failure")
 
     async def observe(self, on: Injection) -> Evidence:
-        """Checks that a file has changed size or is missing, then waits for the same evidence as `kill`."""
+        """Checks that a file has changed size or is missing, then waits for the same evidence as `kill`.
+
+        A node whose records were all flushed loses nothing.
+        """
         files, before = on.cluster.capability(DISKS).files(on.node), dict(*on.kept)
         changed = [name for name, size in before.items() if files.get(name) != size]
+        if not changed and _has_logs(before):
+            return {"file": None, **await wait_killed(on)}
         if not changed:
             raise EnvironmentFailure(f"the disk of node {on.node} has lost no data")
         evidence = {"file": changed[0], "had_bytes": before[changed[0]], "has_bytes": files.get(changed[0])}
@@ -55,9 +63,13 @@ duration_s = 1.5
             await on.cluster.restart(on.node)
 
 
+def _has_logs(files: Iterable[str]) -> bool:
+    return any(name.endswith(SEGMENT) for name in files)
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Lost(PowerFailure):
-    """The write is lost, and the file has its previous content."""
+    """The data is lost, and each file has its previous content."""
 
     mode = "lost"
     exit_statuses = (SIGKILLED,)
@@ -66,7 +78,7 @@ class Lost(PowerFailure):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Torn(PowerFailure):
-    """Only the first bytes of the write survive. If the node then fails to start, it gets an empty disk."""
+    """Only the first bytes of the data survive. If the node then fails to start, it gets an empty disk."""
 
     mode = "torn"
     torn = True
