@@ -10,10 +10,16 @@ MAX_FRAME = 100 * 1024 * 1024
 """Kafka's socket.request.max.bytes."""
 
 
+class FrameLengthError(ConnectionClosedError):
+    """The peer announced a negative or oversized frame, so the connection was closed."""
+
+
 async def read_frame(stream: Stream) -> bytes:
     """Reads one frame. Raises ConnectionClosedError at the end of the stream, or closes it and raises on a bad length."""
     (length,) = struct.unpack(">i", await stream.read_exactly(4))
     if not 0 <= length <= MAX_FRAME:
         stream.close()
-        raise ConnectionClosedError(f"{stream.peer} sent the invalid frame length {length}: not the Kafka protocol")
+        raise FrameLengthError(
+            f"{stream.peer} sent the invalid frame length {length}: not the Kafka protocol, or over {MAX_FRAME} bytes"
+        )
     return await stream.read_exactly(length)

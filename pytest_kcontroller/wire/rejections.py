@@ -1,35 +1,42 @@
 """Error responses for requests of which only the API is known.
 
-If a response has no top-level error code, the error goes into one unnamed topic or resource entry.
+If a response has no top-level error code, the error goes into one unnamed topic, partition or resource entry.
 """
 
 from __future__ import annotations
 
-from dataclasses import MISSING, fields
+from dataclasses import MISSING, fields, is_dataclass
 from typing import Any, TypeVar, cast, get_args, get_origin, get_type_hints
 
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Api, Response
+from pytest_kcontroller.wire.messages import FetchResponse
 
 R = TypeVar("R", bound=Response)
 
 _ERROR = "error_code"
 _BLANK = {int: 0, bool: False, float: 0.0, str: "", bytes: bytes(16)}
-"""The empty value of each field type. The only `bytes` fields of responses are uuids."""
+"""The empty value of each field type. Apart from records, the `bytes` fields of responses are uuids."""
 
 
 def error_response(kind: type[R], error: ErrorCode) -> R:
     """Returns a response of type `kind` that contains only the error."""
-    response, hints = _blank(kind), get_type_hints(kind)
-    if _ERROR in hints:
-        response.error_code = int(error)
-        return cast(R, response)
+    return cast(R, _with_error(kind, error) or _blank(kind))
+
+
+def _with_error(kind: Any, error: ErrorCode) -> Any:
+    """Returns a struct with the error in its outermost error code, or None if it has no error code."""
+    struct, hints = _blank(kind), get_type_hints(kind)
+    if found := _ERROR in hints:
+        struct.error_code = int(error)
+    if found and kind is not FetchResponse:  # before version 7, only its partitions have an error code
+        return struct
     for name, hint in hints.items():
-        if get_origin(hint) is list and _ERROR in get_type_hints(get_args(hint)[0]):
-            entry = _blank(get_args(hint)[0])
-            entry.error_code = int(error)
-            setattr(response, name, [entry])
-    return cast(R, response)
+        inner = get_args(hint)[0] if get_origin(hint) is list else None
+        if is_dataclass(inner) and (entry := _with_error(inner, error)) is not None:
+            setattr(struct, name, [entry])
+            found = True
+    return struct if found else None
 
 
 def nearest_version(api: Api, version: int) -> int:
@@ -41,7 +48,7 @@ def _blank(kind: Any) -> Any:
     """Returns an instance with an empty value in every required field."""
     hints = get_type_hints(kind)
     required = [f.name for f in fields(kind) if f.init and f.default is MISSING and f.default_factory is MISSING]
-    return kind(**{name: _empty_value(hints[name]) for name in required})
+    return kind(**{name: b"" if name == "records" else _empty_value(hints[name]) for name in required})
 
 
 def _empty_value(hint: Any) -> Any:

@@ -10,7 +10,7 @@ from typing import Any
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 from pytest_kcontroller.wire.codec import decode, encode
 from pytest_kcontroller.wire.errors import ErrorCode, MalformedMessageError
-from pytest_kcontroller.wire.frames import read_frame
+from pytest_kcontroller.wire.frames import FrameLengthError, read_frame
 from pytest_kcontroller.wire.headers import framed_response, request_body
 from pytest_kcontroller.wire.message import Api, Request, Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey, ApiVersion, ApiVersionsResponse
@@ -55,8 +55,8 @@ async def serve(stream: Stream, service: Service) -> None:
     """Serves `stream` until it is closed.
 
     An unsupported version gets UNSUPPORTED_VERSION in the nearest supported version; Kafka would close the connection.
-    A malformed request or an unsupported API closes the connection, as in Kafka. So does an exception in a handler,
-    which is re-raised unless it is a ConnectionClosedError.
+    A malformed or oversized request or an unsupported API closes the connection, as in Kafka. So does an exception in a
+    handler, which is re-raised unless it is a ConnectionClosedError.
     """
     try:
         while True:
@@ -64,6 +64,8 @@ async def serve(stream: Stream, service: Service) -> None:
             if (response := await _respond(payload, service)) is not None:
                 stream.write(response)
                 await stream.drain()
+    except FrameLengthError as error:
+        service.on_rejected(str(error))
     except ConnectionClosedError:
         return
     except RequestRejectedError as reason:

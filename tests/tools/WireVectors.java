@@ -10,6 +10,7 @@
 import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.ObjectMapper;
 import com.fasterxml.jackson.databind.node.ArrayNode;
+import com.fasterxml.jackson.databind.node.BinaryNode;
 import com.fasterxml.jackson.databind.node.BooleanNode;
 import com.fasterxml.jackson.databind.node.IntNode;
 import com.fasterxml.jackson.databind.node.JsonNodeFactory;
@@ -109,6 +110,10 @@ public class WireVectors {
                 (random.nextInt(5) == 0 ? Uuid.ZERO_UUID : new Uuid(random.nextLong(), random.nextLong())).toString());
             case "string": return new TextNode(
                 new String[] {"t", "orders.eu-1", "", "\u00fc\u20ac", "x".repeat(127), "y".repeat(249)}[random.nextInt(6)]);
+            case "records": // opaque to the codec; the lengths need a varint of one and of two bytes
+                byte[] records = new byte[new int[] {0, 61, 127}[random.nextInt(3)]];
+                random.nextBytes(records);
+                return new BinaryNode(records);
             default: throw new IllegalArgumentException("teach this program the type " + type);
         }
     }
@@ -117,10 +122,10 @@ public class WireVectors {
         String name = schema.get("name").asText();
         Class<?> data = Class.forName("org.apache.kafka.common.message." + name + "Data");
         Class<?> converter = Class.forName("org.apache.kafka.common.message." + name + "DataJsonConverter");
-        Message made = (Message) converter.getMethod("read", JsonNode.class, short.class)
-            .invoke(null, struct(schema.get("fields"), version, maxLength), (short) version);
+        JsonNode input = struct(schema.get("fields"), version, maxLength);
+        Message made = (Message) converter.getMethod("read", JsonNode.class, short.class).invoke(null, input, (short) version);
         JsonNode json = (JsonNode) converter.getMethod("write", data, short.class).invoke(null, made, (short) version);
-        add(name, version, made, json);
+        add(name, version, made, input.findValue("records") == null ? json : input); // Kafka's JSON omits the records
     }
 
     static void headers() {

@@ -11,12 +11,19 @@ from pytest_kcontroller.infra.timing import scaled
 
 with warnings.catch_warnings():
     warnings.simplefilter("ignore", DeprecationWarning)
-    from kafka import KafkaAdminClient, TopicPartition
+    from kafka import KafkaAdminClient, KafkaConsumer, KafkaProducer, TopicPartition
     from kafka.admin import ConfigResource, NewPartitions, NewTopic
+    from kafka.errors import KafkaError
+    from kafka.record.default_records import DefaultRecordBatch, DefaultRecordBatchBuilder
 
 __all__ = [
     "AdminClient",
     "ConfigResource",
+    "DefaultRecordBatch",
+    "DefaultRecordBatchBuilder",
+    "KafkaConsumer",
+    "KafkaError",
+    "KafkaProducer",
     "NewPartitions",
     "NewTopic",
     "TopicPartition",

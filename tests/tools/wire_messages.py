@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import re
 import types
 import warnings
@@ -36,7 +37,10 @@ TEXTS = ("", "t", "orders.eu-1", "h\u00f6st\u20ac", "x" * 126, "x" * 127, "y" * 
 def from_json(kind: Any, value: Mapping[str, Any]) -> Any:
     """Builds a message from Kafka's JSON form."""
     hints = get_type_hints(kind)
-    return kind(**{snake_case(key): _value_of(hints[snake_case(key)], content) for key, content in value.items()})
+    values = {snake_case(key): _value_of(hints[snake_case(key)], content) for key, content in value.items()}
+    if values.get("records") is not None:
+        values["records"] = base64.b64decode(values["records"])
+    return kind(**values)
 
 
 def _value_of(hint: Any, content: Any) -> Any:

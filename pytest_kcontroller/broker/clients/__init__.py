@@ -21,6 +21,8 @@ from pytest_kcontroller.broker.clients import (
 )
 from pytest_kcontroller.broker.clients.context import ClientContext
 from pytest_kcontroller.broker.clients.errors import NoSessionError
+from pytest_kcontroller.broker.clients.find_coordinator import NoCoordinator
+from pytest_kcontroller.broker.clients.init_producer_id import ProducerIds
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.message import Response
 from pytest_kcontroller.wire.messages import APIS, ApiKey
@@ -53,8 +55,13 @@ CONTROLLER_ONLY_APIS: tuple[ApiKey, ...] = (
 
 
 def handlers_of(context: ClientContext) -> Mapping[int, Handler]:
-    """Returns the handlers for wire.server.serve."""
-    return {key: partial(_handle, handle, context) for key, handle in HANDLERS.items()}
+    """Returns the handlers for wire.server.serve. Two of them keep state, so a node calls this once."""
+    coordinator = NoCoordinator(context)
+    return {
+        **{key: partial(_handle, handle, context) for key, handle in HANDLERS.items()},
+        ApiKey.FIND_COORDINATOR: coordinator.handle,
+        ApiKey.INIT_PRODUCER_ID: ProducerIds(context, coordinator).handle,
+    }
 
 
 async def _handle(

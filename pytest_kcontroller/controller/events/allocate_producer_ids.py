@@ -1,6 +1,6 @@
 """AllocateProducerIds: a broker requests a block of producer ids (KIP-730).
 
-Built-in nodes have no producers. This serves Kafka brokers whose controller is a built-in node.
+This serves Kafka brokers whose controller is a built-in node. Built-in brokers reserve their blocks in ZooKeeper.
 """
 
 from __future__ import annotations

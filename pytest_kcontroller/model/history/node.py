@@ -42,10 +42,10 @@ class ZkState(HistoryEvent):
 
 @event
 class NodeRefusedRequest(HistoryEvent):
-    """The node closed a connection because it received a malformed or unsupported request."""
+    """The node rejected a malformed, oversized or unsupported request."""
 
     kind = "node.refused-request"
-    text = "closed a connection: {why}"
+    text = "rejected a request: {why}"
     why: Why
 
 

@@ -13,9 +13,10 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.wire.codec import encode
 from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.frames import MAX_FRAME
 from pytest_kcontroller.wire.generate.schema import SCHEMAS
 from pytest_kcontroller.wire.headers import framed_request
-from pytest_kcontroller.wire.messages import APIS
+from pytest_kcontroller.wire.messages import APIS, ProduceRequest
 from pytest_kcontroller.wire.rejections import error_response
 from pytest_kcontroller.wire.server import Service, serve
 from tests.tools.wire_messages import inline_structs, random_message
@@ -98,6 +99,22 @@ def test_random_bytes_close_the_connection(data: bytes) -> None:
     stream, rejected = served(data)
     assert stream.closed
     assert len(rejected) <= 1
+
+
+def test_oversized_request_is_rejected_before_it_is_read() -> None:
+    stream, rejected = served((MAX_FRAME + 1).to_bytes(4, "big") + b"more")
+    assert (stream.closed, stream.answered) == (True, 0)
+    assert [f"frame length {MAX_FRAME + 1}" in why for why in rejected] == [True]
+
+
+def test_request_without_a_response_does_not_block_the_next() -> None:
+    async def no_response(request: Any) -> None:
+        assert request.acks == 0
+
+    produce = framed_request(0, 9, 7, b"c", encode(ProduceRequest(acks=0, timeout_ms=0, topic_data=[]), 9))
+    stream = CannedStream(produce + produce + framed_request(18, 0, 8, b"c", b"", tagged=False))
+    asyncio.run(serve(stream, Service(handlers={0: no_response})))
+    assert stream.answered == 1
 
 
 def test_nothing_is_read_after_a_rejected_request() -> None:
