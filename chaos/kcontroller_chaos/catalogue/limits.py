@@ -35,6 +35,9 @@ class Limit:
 LIMITS = (
     Limit("recovery_ms", "the recovery time of each fault", "ms", needs_elections=True),
     Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s"),
+    Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records"),
+    Limit("offsets_rewritten", "the records that a consumer read and that are then replaced or removed", "records"),
+    Limit("client_unavailable_s", "the time in which a producer was not served", "s"),
 )
 
 

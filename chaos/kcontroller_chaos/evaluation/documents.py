@@ -11,6 +11,8 @@ from typing import Any, Literal, NotRequired, TypedDict, cast
 
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
+from kcontroller_chaos.records.analysis import RecordCounts
+from kcontroller_chaos.records.availability import ClientSpan
 
 
 class Part(TypedDict):
@@ -113,6 +115,7 @@ class Verdicts(Findings):
     expected: list[str]
     lapsed: list[str]
     did_not_come: list[str]
+    records: NotRequired[RecordCounts]
 
 
 class Span(TypedDict):
@@ -182,6 +185,7 @@ class Timeline(TypedDict):
     sessions: list[SessionSpan]
     faults: list[FaultSpan]
     windows: list[FailureWindow]
+    clients: NotRequired[list[ClientSpan]]
 
 
 def read_verdicts(path: Path) -> Verdicts:

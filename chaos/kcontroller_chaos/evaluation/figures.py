@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from heapq import merge
 from operator import itemgetter
+from typing import Any
 
 from kcontroller_chaos.evaluation.documents import Recovery
 from kcontroller_chaos.evaluation.placement import Placement
@@ -35,14 +36,28 @@ FIGURES = (
     Figure("replica_imbalance", "replica imbalance", "replicas"),
     Figure("rack_replica_imbalance", "replica imbalance over racks", "replicas"),
     Figure("replicas_moved", "replicas moved", "replicas"),
+    Figure("records_lost", "records lost", "records"),
+    Figure("client_unavailable_s", "time unavailable to producers", "s"),
 )
+"""The figures that comparisons and reports show."""
+_RECORD_FIGURES = {
+    "records_acknowledged": "acknowledged",
+    "records_lost": "lost",
+    "offsets_rewritten": "rewritten",
+    "client_unavailable_s": "client_unavailable_s",
+}
+"""Figure -> its key in `records` of verdicts.json."""
 
 Figures = dict[str, float | None]
 """Figure name -> value, or None if the run cannot measure it."""
 
 
 def unmeasured() -> Figures:
-    return dict.fromkeys(figure.name for figure in FIGURES)
+    return dict.fromkeys((*(figure.name for figure in FIGURES), *_RECORD_FIGURES))
+
+
+def record_figures(counts: Mapping[str, Any]) -> Figures:
+    return {figure: counts[key] for figure, key in _RECORD_FIGURES.items()}
 
 
 def figures(history: History, recovery: Sequence[Recovery]) -> Figures:

@@ -12,6 +12,7 @@ from kcontroller_chaos.evaluation.documents import Recovery
 from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us
 from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.records.analysis import RecordCounts
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunEnded, RunStarted
 
@@ -24,6 +25,7 @@ class Measurements:
     history: History
     figures: Figures
     recovery: Sequence[Recovery]
+    records: RecordCounts | None = None
 
 
 def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[InvariantEntry]:
@@ -49,6 +51,9 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
 
 def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
     value = measured.figures[limit.figure]
+    causes = _causes(limit, measured.records)
+    if value is None and causes is not None:
+        return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
     if value is None:
         return Verdict.of(0, f"the run has no value for {limit.figure}")
     if value <= maximum:
@@ -57,7 +62,18 @@ def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdi
     if (exceeded_us := _EXCEEDED_US.get(limit.figure)) is not None:
         witness["t_us"] = exceeded_us(measured.history, maximum)
     seen = f"{limit.figure} is {_amount(value, limit)}; the limit is {_amount(maximum, limit)}"
+    if causes:
+        witness["causes"] = causes
+        seen += f" ({', '.join(f'{cause}: {count}' for cause, count in causes.items())})"
     return Verdict.violated(1, seen=seen, where=f"figures.{limit.figure}", witness=witness)
+
+
+def _causes(limit: Limit, records: RecordCounts | None) -> dict[str, int] | None:
+    """Returns the figure's counts by cause, or None if it has no causes or the run has no data workload."""
+    if records is None:
+        return None
+    by_figure = {"records_lost": records["lost_by_cause"], "offsets_rewritten": records["rewritten_by_cause"]}
+    return by_figure.get(limit.figure)
 
 
 def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> Verdict:

@@ -22,6 +22,7 @@ from kcontroller_chaos.evaluation.documents import (
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.upgrade import SCHEMA
+from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.znode_invariants.leadership_claims import claims
 from kcontroller_chaos.znode_invariants.ownership import owned_paths
 from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
@@ -41,7 +42,7 @@ from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, pa
 
 def timeline(history: History, findings: Findings) -> Timeline:
     nodes = nodes_of_sessions(history)
-    return {
+    result: Timeline = {
         "schema": SCHEMA,
         "started_us": min((int(event["t_us"]) for event in history.of(RunStarted)), default=None),
         "ended_us": max((int(event["t_us"]) for event in history.of(RunEnded)), default=None),
@@ -53,6 +54,9 @@ def timeline(history: History, findings: Findings) -> Timeline:
         "faults": [_fault_span(fault) for fault in findings["faults"]],
         "windows": failure_windows(history, findings, nodes),
     }
+    if has_records(history):
+        result["clients"] = analyse(history).clients
+    return result
 
 
 def _controllers_by_zookeeper(history: History) -> list[ControllerSpan]:

@@ -21,7 +21,7 @@ from kcontroller_chaos.evaluation.coverage import (
     unexercised_notes,
 )
 from kcontroller_chaos.evaluation.documents import Operation, Part, Verdicts
-from kcontroller_chaos.evaluation.figures import figures, unmeasured
+from kcontroller_chaos.evaluation.figures import figures, record_figures, unmeasured
 from kcontroller_chaos.evaluation.known_failures import mark_known
 from kcontroller_chaos.evaluation.limits import Measurements, check_limits
 from kcontroller_chaos.evaluation.outcome import invariants_verdict, overall_verdict
@@ -35,6 +35,7 @@ from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run
+from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import ClockStepped, HostOverload, RunEnded, RunFailed, RunStarted
@@ -116,7 +117,9 @@ def evaluate_history(
     # The harness cannot tell when a user's program has recovered.
     recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
     measured = unmeasured() if run.get("system") else figures(history, recovery)
-    limits = check_limits(run, Measurements(history, measured, recovery))
+    records = analyse(history).counts if history.log_error is None and has_records(history) else None
+    measured |= {} if records is None else record_figures(records)
+    limits = check_limits(run, Measurements(history, measured, recovery, records))
     entries = sorted((*entries, *limits), key=lambda entry: entry["name"])
     for entry in entries:
         entry["began_us"] = violation_start_us(history, entry)
@@ -154,6 +157,8 @@ def evaluate_history(
         lapsed=[],
         did_not_come=[],
     )
+    if records is not None:
+        verdicts["records"] = records
     verdicts["overall"] = overall_verdict(verdicts)
     mark_known(verdicts, run, shortfall)
     return verdicts

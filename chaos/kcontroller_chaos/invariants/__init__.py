@@ -21,6 +21,7 @@ from typing import Any, ClassVar
 from kcontroller_chaos.checking import VERDICTS, InvariantEntry, Outcome, Verdict
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.records.analysis import has_records
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.infra.timing import scale_timeout
@@ -51,6 +52,8 @@ class Invariant(ABC):
     """Where the rule comes from, such as a KIP, a Kafka issue or a Kafka class."""
     any_program: ClassVar[bool] = False
     """Whether the invariant also applies to a user's program (`[system]`), which need not be a broker."""
+    needs_records: ClassVar[bool] = False
+    """Whether the invariant applies only to runs with a data workload. Other runs do not list it."""
 
     @abstractmethod
     def check(self, history: History) -> Verdict:
@@ -114,8 +117,13 @@ def named(name: str) -> Invariant:
 
 
 def check_all(history: History, invariants: Sequence[Invariant] | None = None) -> list[InvariantEntry]:
-    """Returns each invariant's entry in verdicts.json, sorted by name. `invariants` defaults to the built-in ones."""
+    """Returns the entry in verdicts.json of each invariant that applies to the history, sorted by name.
+
+    `invariants` defaults to the built-in ones.
+    """
     chosen = [cls() for cls in kcontroller_invariants()] if invariants is None else invariants
+    if not has_records(history):
+        chosen = [one for one in chosen if not one.needs_records]
     return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]
 
 

@@ -1,0 +1,20 @@
+"""Every acknowledged record is in the final log, unless Kafka's protocol allows its loss."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.records.analysis import analyse
+
+
+class AcknowledgedRecordsSurvive(Invariant):
+    name = "acknowledged-records-survive"
+    kind = SAFETY
+    expected = "every acknowledged record is in the final log, unless the protocol allows its loss"
+    source = "Kafka's replication protocol; KIP-101, KIP-966"
+    needs_records = True
+
+    def check(self, history: History) -> Verdict:
+        analysis = analyse(history)
+        return analysis.verdict(analysis.survival)

@@ -1,0 +1,20 @@
+"""A consumer receives consecutive offsets, and goes back only after a loss that Kafka's protocol allows."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.records.analysis import analyse
+
+
+class MonotonicReads(Invariant):
+    name = "monotonic-reads"
+    kind = SAFETY
+    expected = "a consumer receives consecutive offsets, and goes back only after a loss that the protocol allows"
+    source = "KIP-320; Jepsen's Kafka workload (nonmonotonic poll, poll skip)"
+    needs_records = True
+
+    def check(self, history: History) -> Verdict:
+        analysis = analyse(history)
+        return analysis.verdict(analysis.order, "no record was read")

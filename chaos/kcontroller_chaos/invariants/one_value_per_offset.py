@@ -1,0 +1,20 @@
+"""An offset keeps the value that was acknowledged or read there, unless Kafka's protocol allows its loss."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.records.analysis import analyse
+
+
+class OneValuePerOffset(Invariant):
+    name = "one-value-per-offset"
+    kind = SAFETY
+    expected = "an offset keeps the value that was acknowledged or read there, unless the protocol allows its loss"
+    source = "KIP-101, KIP-279; Jepsen's Kafka workload (inconsistent offsets)"
+    needs_records = True
+
+    def check(self, history: History) -> Verdict:
+        analysis = analyse(history)
+        return analysis.verdict(analysis.values)

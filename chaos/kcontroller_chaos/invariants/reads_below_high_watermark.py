@@ -1,0 +1,20 @@
+"""A consumer receives only committed records: those below the high watermark of the same response."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.records.analysis import analyse
+
+
+class ReadsBelowHighWatermark(Invariant):
+    name = "reads-below-high-watermark"
+    kind = SAFETY
+    expected = "every record that a consumer receives is below the response's high watermark"
+    source = "Kafka's replication protocol (FetchIsolation.HIGH_WATERMARK)"
+    needs_records = True
+
+    def check(self, history: History) -> Verdict:
+        analysis = analyse(history)
+        return analysis.verdict(analysis.high_watermark, "no record was read")

@@ -1,0 +1,94 @@
+"""Measures what producers experienced: their latency and errors over time, and how long they were not served."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from dataclasses import dataclass
+from statistics import median_low
+from typing import TypedDict
+
+from kcontroller_chaos.history.operations import INVOKE, OK, Operation
+
+SLOW_US = 500_000
+"""A longer wait for an acknowledgement is an outage even without an error, because a producer may retry silently."""
+MAX_BUCKETS = 200
+MIN_BUCKET_US = 100_000
+
+
+class ClientSpan(TypedDict):
+    """The produce operations that completed in one period. The latencies are those of the acknowledged ones."""
+
+    from_us: int
+    to_us: int
+    ok: int
+    errors: int
+    p50_ms: float | None
+    max_ms: float | None
+
+
+@dataclass(slots=True)
+class _Wait:
+    """One producer's time on one partition since its first invocation after an acknowledgement."""
+
+    from_us: int
+    to_us: int
+    failed: bool = False
+
+    @property
+    def is_outage(self) -> bool:
+        return self.failed or self.to_us - self.from_us > SLOW_US
+
+
+class Availability:
+    """Receives the steps of the produce operations that expect an acknowledgement."""
+
+    def __init__(self) -> None:
+        self._waits: dict[tuple[str, int, str, int], _Wait] = {}
+        self._outages: list[_Wait] = []
+        self._latencies: list[tuple[int, int]] = []
+        """The completion time and the latency of each acknowledged operation."""
+        self._errors_us: list[int] = []
+
+    def add(self, step: Operation, invoked_us: int) -> None:
+        key, t_us = (step["workload"], step["process"], step["topic"], step["partition"]), step["t_us"]
+        wait = self._waits.setdefault(key, _Wait(invoked_us, t_us))
+        wait.to_us = t_us
+        if step["type"] == OK:
+            self._latencies.append((t_us, t_us - invoked_us))
+            if self._waits.pop(key).is_outage:
+                self._outages.append(wait)
+        elif step["type"] != INVOKE:
+            self._errors_us.append(t_us)
+            wait.failed = True
+
+    def unavailable_s(self) -> float | None:
+        """Returns the length of the union of all outages, or None if no operation completed."""
+        if not self._latencies and not self._errors_us:
+            return None
+        outages = [*self._outages, *(wait for wait in self._waits.values() if wait.is_outage)]
+        total_us = covered_us = 0
+        for outage in sorted(outages, key=lambda outage: outage.from_us):
+            total_us += max(0, outage.to_us - max(outage.from_us, covered_us))
+            covered_us = max(covered_us, outage.to_us)
+        return total_us / 1e6
+
+    def spans(self) -> list[ClientSpan]:
+        """Returns at most `MAX_BUCKETS` equal periods, from the start of the run to the last completion."""
+        last_us = max((*self._errors_us, *(t_us for t_us, _ in self._latencies)), default=None)
+        if last_us is None:
+            return []
+        width_us = (last_us // (MAX_BUCKETS * MIN_BUCKET_US) + 1) * MIN_BUCKET_US
+        errors, latencies = Counter(t_us // width_us for t_us in self._errors_us), defaultdict[int, list[float]](list)
+        for t_us, latency_us in self._latencies:
+            latencies[t_us // width_us].append(latency_us / 1000)
+        return [
+            ClientSpan(
+                from_us=bucket * width_us,
+                to_us=(bucket + 1) * width_us,
+                ok=len(latencies[bucket]),
+                errors=errors[bucket],
+                p50_ms=median_low(latencies[bucket]) if latencies[bucket] else None,
+                max_ms=max(latencies[bucket], default=None),
+            )
+            for bucket in range(last_us // width_us + 1)
+        ]
