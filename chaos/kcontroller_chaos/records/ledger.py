@@ -115,7 +115,9 @@ class Ledger:
                 self._read(tp, partition, step)
 
     def _produce(self, partition: PartitionLedger, step: Operation) -> None:
-        produced = partition.produced.setdefault(step["value"], Produced(step["t_us"], step["acks"], step["idempotent"]))
+        produced = partition.produced.setdefault(
+            step["value"], Produced(step["t_us"], step["acks"], step["idempotent"])
+        )
         produced.outcome, produced.t_us = step["type"], step["t_us"]
         if step["type"] == OK:
             produced.offset, produced.node = step["offset"], step.get("node")
