@@ -61,6 +61,7 @@ class Analysis:
     def __init__(self, history: History) -> None:
         ledger = Ledger(history.operations())
         causes = Causes(history, frozenset(tp.topic for tp in ledger.partitions))
+        self._idle = not ledger.partitions
         self.order, self.high_watermark = ledger.order, ledger.high_watermark
         self.survival, self.duplicates, self.values, self.origin, self.replicas = (Tally() for _ in range(5))
         self._lost, self._rewritten, self._duplicated = Counter[str](), Counter[str](), 0
@@ -95,6 +96,8 @@ class Analysis:
 
     def verdict(self, tally: Tally, idle: str = "") -> Verdict:
         """Returns the verdict for one of the tallies. Without an acknowledgement, only a violation is conclusive."""
+        if self._idle:
+            return Verdict.of(0, "the run has no data workload")
         if tally.first is None and not self.counts["acknowledged"]:
             return Verdict.unknown("no record was acknowledged")
         return tally.verdict(idle)

@@ -18,6 +18,7 @@ from tests.tools.histories import ended, engine, made, write
 from tests.tools.stored_runs import RUNS
 
 TOPIC, MARKER = "/brokers/topics/t", "/admin/delete_topics/t"
+RECORD_FIGURES = {"records_acknowledged", "records_lost", "offsets_rewritten", "client_unavailable_s"}
 
 
 def broker(number, **value):
@@ -68,6 +69,7 @@ def test_a_balanced_cluster_without_racks_or_faults():
         "replica_imbalance": 0,
         "rack_replica_imbalance": None,
         "replicas_moved": 0,
+        **dict.fromkeys(RECORD_FIGURES),
     }
 
 
@@ -160,7 +162,7 @@ def test_recovery_time_is_the_longest_if_all_are_known(entries, expected):
 
 
 def test_runs_that_measure_nothing():
-    assert set(unmeasured().items()) == {(figure.name, None) for figure in FIGURES}
+    assert set(unmeasured().items()) == {(name, None) for name in (*(one.name for one in FIGURES), *RECORD_FIGURES)}
     assert figures(build_history([]), []) == unmeasured()
     assert figures(replace(history(), log_error="unreadable"), []) == unmeasured()
     assert measure((0, ended(0, "0xa", TOPIC))) == unmeasured()
@@ -212,4 +214,4 @@ def test_a_simulated_run_shows_the_effect_of_a_selector():
     assert stock["figures"]["leader_moves"] == spread["figures"]["leader_moves"] == 2
     # The survivors lead (4, 2, 2) or (3, 3, 2) partitions.
     assert stock["figures"]["leader_imbalance"] > 2 * spread["figures"]["leader_imbalance"] > 0
-    assert None not in stock["figures"].values()
+    assert {name for name, value in stock["figures"].items() if value is None} == RECORD_FIGURES
