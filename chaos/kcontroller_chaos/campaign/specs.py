@@ -101,6 +101,9 @@ class Thresholds:
     invariants_exercised: int = 1
     max_recovery_ms: float | None = None
     max_leaderless_partition_s: float | None = None
+    max_records_lost: float | None = None
+    max_offsets_rewritten: float | None = None
+    max_client_unavailable_s: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -35,6 +35,10 @@ _FIGURES_OF_SCHEMA_3 = (
     "replica_imbalance",
     "rack_replica_imbalance",
     "replicas_moved",
+    "records_lost",
+    "client_unavailable_s",
+    "records_acknowledged",
+    "offsets_rewritten",
 )
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""

@@ -18,7 +18,7 @@ FOOTER = """\
 Safety invariants must hold at all times; ZooKeeper's transaction log is the evidence.
 Liveness invariants must hold once the last fault is healed.
 All are checked after every campaign run and by kcluster.check(), except that names with underscores
-apply only if a campaign's [[invariants]] or a plugin adds them.
+apply only if a campaign's [[invariants]] or a plugin adds them. Those about records need a data workload.
 To see how to check one on a stored run: kcontroller invariants NAME"""
 
 _ZNODE_PLUGIN = "kcontroller_chaos.znode_invariants"

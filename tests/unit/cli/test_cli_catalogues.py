@@ -14,7 +14,6 @@ from kcontroller_chaos.campaign.file import Campaign, load_campaign
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.placement import FAULT_KEYS
 from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.invariants import check_all
 from kcontroller_chaos.mutants import kcontroller_mutants
 from kcontroller_chaos.runner.run import Options, check
 from pytest_kcontroller.cli import main
@@ -134,7 +133,7 @@ def test_invariant_example_runs(
     exec(entries(capsys, "invariants", name)[name]["example"], namespace)
     verdict = namespace["verdict"]
     assert isinstance(verdict, Verdict)
-    (checked,) = [entry for entry in check_all(namespace["read_history"](history)) if entry["name"] == name]
+    checked = BUILTIN.invariant(name).evaluate(namespace["read_history"](history))
     assert verdict.entry(name, checked["kind"], checked["expected"]) == checked
     assert verdict.verdict in (("violated",) if name == "dead-leave-isr-at-failover" else ("held", "never exercised"))
 
