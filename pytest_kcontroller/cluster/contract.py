@@ -12,7 +12,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol, TypeVar
 
-from pytest_kcontroller.cluster.capabilities import Capability
+from pytest_kcontroller.cluster.capabilities import DATA_LINKS, Capability
 from pytest_kcontroller.cluster.tree import Tree
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.model.cluster import Address, TopicPartition
@@ -363,3 +363,8 @@ class Cluster(Nodes, Processes, Links, Sessions, Coordination, Protocol):
     async def stop(self) -> None:
         """Stops all nodes and infrastructure. Idempotent."""
         ...
+
+
+def peer_planes(cluster: Cluster) -> tuple[str, ...]:
+    """Returns the planes that together carry all traffic between the cluster's nodes."""
+    return (CONTROL_PLANE, DATA_PLANE) if cluster.has(DATA_LINKS) else (CONTROL_PLANE,)

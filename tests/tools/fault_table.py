@@ -1,6 +1,6 @@
 """Runs every built-in fault on a backend, in sequence on one cluster, and measures how soon each is observed.
 
-    python -m tests.tools.fault_table [sim process ...] [--write]
+    python -m tests.tools.fault_table [sim process ...] [--only KIND:MODE,...] [--write]
 
 With `--write` the times go to tests/data/faults_seen.json, from which `make generated` writes the table in
 docs/performance.md. A fault may be missing on a backend only if it declares a capability that the backend lacks.
@@ -99,10 +99,12 @@ def cluster_for(name: str, backend: Backend) -> tuple[int, int]:
     return 3 if ZOOKEEPERS in FAULTS[name].needs else 1, SESSION_MS[backend.name]
 
 
-def groups(backend: Backend) -> list[list[str]]:
-    """Groups the faults that can share a cluster."""
+def groups(backend: Backend, only: Sequence[str] = ()) -> list[list[str]]:
+    """Groups the faults that can share a cluster. `only` restricts them."""
     found: dict[tuple[int, int], list[str]] = {}
     for name in supported(backend):
+        if only and name not in only:
+            continue
         found.setdefault(cluster_for(name, backend), []).append(name)
     return list(found.values())
 
@@ -135,10 +137,12 @@ def id_of(fault: type[Fault]) -> str:
     return f"{fault.kind}-{fault.mode or 'it'}".replace("_", "-")
 
 
-def run_faults(directory: Path, backend: Backend, *, noop: bool = False, image: str | None = None) -> list[RunResult]:
+def run_faults(
+    directory: Path, backend: Backend, *, noop: bool = False, image: str | None = None, only: Sequence[str] = ()
+) -> list[RunResult]:
     """`noop` omits every injection. `image` is the ZooKeeper container image."""
     results = []
-    for names in groups(backend):
+    for names in groups(backend, only):
         loaded = campaign(directory, backend, names, at_once=noop)
         options = Options(out=directory / "runs", backend=backend.name, noop_fault=",".join(names) if noop else None)
         options = replace(options, zookeeper_image=image)
@@ -187,16 +191,19 @@ def main() -> int:
     parser.add_argument("backends", nargs="*", default=["sim", "process"], metavar="BACKEND")
     parser.add_argument("--zookeeper-image", help="of the containers that ZooKeeper runs in")
     parser.add_argument("--write", action="store_true", help=f"keep the times in {TIMES.name}")
+    parser.add_argument("--only", default="", help="measure only these faults, and keep the other stored times")
     args = parser.parse_args()
+    only = [name for name in args.only.split(",") if name]
     status, times = 0, json.loads(TIMES.read_text(encoding="utf-8")) if TIMES.exists() else {}
     for backend in map(backends.backend, args.backends):
         with tempfile.TemporaryDirectory() as directory:
-            results = run_faults(Path(directory), backend, image=args.zookeeper_image)
-        times[backend.name] = found = observation_times(results)
-        print(f"{backend.name}: {len(found)} of {len(supported(backend))} faults observed and healed")
+            results = run_faults(Path(directory), backend, image=args.zookeeper_image, only=only)
+        found, wanted = observation_times(results), sum(map(len, groups(backend, only)))
+        times[backend.name] = (times.get(backend.name, {}) if only else {}) | found
+        print(f"{backend.name}: {len(found)} of {wanted} faults observed and healed")
         print(textwrap.indent(format_results(results), "  "))
         held = all(result.verdict == "held" for result in results)
-        status = status or (0 if held and len(found) == len(supported(backend)) else 1)
+        status = status or (0 if held and len(found) == wanted else 1)
     if args.write:
         TIMES.write_text(json.dumps(times, indent=1, sort_keys=True) + "\n", encoding="utf-8")
     return status

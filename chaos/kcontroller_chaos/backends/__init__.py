@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import importlib
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, cast
 
@@ -57,6 +57,8 @@ class Backend:
     """Maps a version key in run.json to the environment variable that selects that version."""
     default_version_patterns: Mapping[str, str] = field(default_factory=dict)
     """Maps a version key to a pattern for its default values, which depend on the Python version."""
+    check_version_has: Callable[[Collection[Capability[object]], str], None] | None = None
+    """Like `check_has`, for the capabilities that depend on the selected version."""
 
     @property
     def lacks(self) -> support.Capabilities:
@@ -108,11 +110,14 @@ class Backend:
 
     def check_has(self, needed: Iterable[Capability[object]], *, where: str = "") -> None:
         """Raises NotOnThisBackend for the first missing capability, and names the backends that have it."""
+        needed = tuple(needed)
         for capability in needed:
             if capability in self.lacks:
                 others = [backend.name for backend in BACKENDS if capability not in backend.lacks]
                 hint = f"use backend {' or '.join(others)}" if others else "no backend supports it"
                 raise NotOnThisBackend(f"backend {self.name!r} does not support {capability}", where=where, hint=hint)
+        if self.check_version_has is not None:
+            self.check_version_has(needed, where)
 
 
 BACKENDS = (
@@ -141,6 +146,7 @@ BACKENDS = (
         records_elections=False,
         requirement="kafka",
         version_variables={"kafka": RELEASE_VARIABLE},
+        check_version_has=support.check_kafka_release_has,
     ),
     Backend(
         name="docker",

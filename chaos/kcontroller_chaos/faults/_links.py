@@ -6,7 +6,7 @@ node at the far end responds or, for a user's program, the relay in front of it 
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -22,7 +22,6 @@ from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import ApiVersionsRequest
 
-CONTROL = "control"
 PROBE_US = 300_000
 WAKEUPS_PER_PROBE = 4
 """How often the proxy and the server must get a CPU for one probe response. Each may be starved like this process."""
@@ -97,11 +96,11 @@ def with_peer(on: Injection, pairs: list[Pair], peer: int) -> list[Pair]:
     return links
 
 
-def peer_streams(opened: Iterable[Pair], accepted: Iterable[Pair], direction: str) -> list[LinkStream]:
+def peer_streams(opened: Iterable[Pair], accepted: Iterable[Pair], direction: str, plane: str) -> list[LinkStream]:
     """Returns the link directions that carry `direction`, on links that the node's side has opened or accepted."""
     reverse = {BOTH: BOTH, FROM_NODE: TO_NODE, TO_NODE: FROM_NODE}[direction]
-    return [LinkStream(*pair, CONTROL, stream) for pair in opened for stream in STREAMS_OF[direction]] + [
-        LinkStream(*pair, CONTROL, stream) for pair in accepted for stream in STREAMS_OF[reverse]
+    return [LinkStream(*pair, plane, stream) for pair in opened for stream in STREAMS_OF[direction]] + [
+        LinkStream(*pair, plane, stream) for pair in accepted for stream in STREAMS_OF[reverse]
     ]
 
 
@@ -144,11 +143,11 @@ async def _is_responsive(on: Injection, node: int) -> bool:
     return not on.cluster.has(REPORTS) or await on.cluster.capability(REPORTS).status(node) is not None
 
 
-async def round_trips(on: Injection, pairs: list[Pair], timeout_us: int = PROBE_US) -> dict[Pair, int | None]:
+async def round_trips(on: Injection, pairs: list[Pair], planes: Sequence[str], timeout_us: int) -> list[int | None]:
     """Returns the time of a connect plus a request on each link, in microseconds, or None on timeout."""
 
-    async def probe(pair: Pair) -> int | None:
-        client, began = RequestClient(*on.cluster.route(*pair)), on.clock.now_us()
+    async def probe(pair: Pair, plane: str) -> int | None:
+        client, began = RequestClient(*on.cluster.route(*pair, plane)), on.clock.now_us()
         try:
             await client.request(ApiVersionsRequest(), timeout_us=timeout_us)
         except ConnectionClosedError:
@@ -157,17 +156,17 @@ async def round_trips(on: Injection, pairs: list[Pair], timeout_us: int = PROBE_
             client.close()
         return on.clock.now_us() - began
 
-    return dict(zip(pairs, await gather_all([probe(pair) for pair in pairs]), strict=True))
+    return await gather_all([probe(pair, plane) for plane in planes for pair in pairs])
 
 
-async def wait_links_silent(on: Injection, pairs: list[Pair]) -> int:
-    """Waits until probes fail on all the links, and returns the number of links probed."""
+async def wait_links_silent(on: Injection, pairs: list[Pair], planes: Sequence[str]) -> int:
+    """Waits until probes fail on all the links, and returns the number of links probed on each plane."""
     probed: list[Pair] = []
 
     async def unanswered(limit_us: int) -> bool:
         probed[:] = await responsive_links(on, pairs)
-        trips = await round_trips(on, probed, limit_us)
-        return bool(probed) and all(trip is None for trip in trips.values())
+        trips = await round_trips(on, probed, planes, limit_us)
+        return bool(probed) and all(trip is None for trip in trips)
 
     await wait_for_timeout(on.clock, unanswered)
     return len(probed)

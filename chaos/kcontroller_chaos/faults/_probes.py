@@ -58,6 +58,7 @@ class LinkProbe:
 
     on: Injection
     pair: Pair
+    plane: str
     streams: tuple[Stream, ...]
 
     @property
@@ -177,7 +178,7 @@ class LinkProbe:
     def _route(self) -> tuple[Transport, Address]:
         if self.to_zookeeper:
             return self.on.cluster.capability(ZOOKEEPER_BYTES).zookeeper_route(self.on.node)
-        return self.on.cluster.route(*self.pair)
+        return self.on.cluster.route(*self.pair, self.plane)
 
 
 def _request(id_length: int) -> bytes:

@@ -1,6 +1,6 @@
 """Base classes for faults that put one toxic on a node's links.
 
-Each kind defines its toxic and the probe that detects it. The two modes select the links.
+Each kind defines its toxic and the probe that detects it. The modes select the links.
 """
 
 from __future__ import annotations
@@ -29,7 +29,8 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.faults._probes import LinkProbe
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import PEERS, ZOOKEEPER_BYTES, Capability
+from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS, ZOOKEEPER_BYTES, Capability
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.model.toxics import Stream, Toxic
 from pytest_kcontroller.runtime.nursery import Nursery
 
@@ -70,11 +71,12 @@ class ToxicFault(Fault):
         """
         link_streams = self.link_streams(on)
         pairs = list(dict.fromkeys(each.pair for each in link_streams))
+        (plane,) = {each.plane for each in link_streams}
         observed: dict[Pair, Evidence] = {}
         usable: list[Pair] = []
         async with Nursery() as tasks:
             for pair in pairs:
-                link = LinkProbe(on, pair, tuple(each.stream for each in link_streams if each.pair == pair))
+                link = LinkProbe(on, pair, plane, tuple(each.stream for each in link_streams if each.pair == pair))
                 tasks.start(self._probe_until_observed(link, observed), name=f"probe {pair}")
             while not (usable := await self.usable_links(on, pairs)) or not (
                 any(observed.values()) and all(pair in observed for pair in usable)
@@ -104,12 +106,13 @@ class ToxicFault(Fault):
 
 @dataclass(frozen=True, kw_only=True)  # slots here would conflict with those of the kind's class
 class OnControl(ToxicFault):
-    """The fault mode that affects the connections between the node and other nodes."""
+    """The fault mode that affects the control plane between the node and other nodes."""
 
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs: ClassVar[tuple[Capability[object], ...]] = (PEERS,)
+    plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()
 
@@ -118,10 +121,19 @@ class OnControl(ToxicFault):
 
     def link_streams(self, on: Injection) -> list[LinkStream]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
-        return peer_streams(opened, accepted, self.direction)
+        return peer_streams(opened, accepted, self.direction, self.plane)
 
     async def usable_links(self, on: Injection, pairs: list[Pair]) -> list[Pair]:
         return await responsive_links(on, pairs)
+
+
+@dataclass(frozen=True, kw_only=True)
+class OnData(OnControl):
+    """The fault mode that affects replication between the node and other nodes."""
+
+    mode = "data"
+    needs = (DATA_LINKS,)
+    plane = DATA_PLANE
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -8,7 +8,7 @@ from typing import Self
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import LinkProbe
-from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
+from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.link_faults import TRANSFER_S, bandwidth_toxic, is_throttled, transfer_size, transfer_us
 from pytest_kcontroller.infra.timing import scaled
@@ -61,7 +61,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BandwidthControl(Bandwidth, OnControl):
-    """Affects the connections between the node and other nodes."""
+    """Affects the control plane between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,3 +69,8 @@ class BandwidthZooKeeper(Bandwidth, OnZooKeeper):
     """Affects the node's ZooKeeper connection. Large writes and long child lists may expire the session."""
 
     rate_kb_s: int = parameter(5, "maximum rate per connection", unit="kB/s", least=1, most=10)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BandwidthData(Bandwidth, OnData):
+    """Affects replication to and from the node. A follower that cannot keep up leaves the ISR."""

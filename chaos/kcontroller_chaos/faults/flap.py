@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from dataclasses import dataclass
+from typing import ClassVar
 
 from kcontroller_chaos.faults import Fault, _background, parameter
 from kcontroller_chaos.faults._links import (
@@ -25,7 +26,8 @@ from kcontroller_chaos.faults._links import (
     zookeeper_streams,
 )
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import PEERS
+from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.infra.timing import cpu_wait_s
 
 PROBE_TIMEOUT_US = 100_000
@@ -110,12 +112,13 @@ duration_s = 5
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class FlapControl(Flap):
-    """Affects the links to and from all other nodes, or one `peer`."""
+    """Affects the control plane to and from all other nodes, or one `peer`."""
 
     mode = "control"
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs = (PEERS,)
+    plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()
 
@@ -124,11 +127,11 @@ class FlapControl(Flap):
 
     def link_streams(self, on: Injection) -> list[LinkStream]:
         opened, accepted = (with_peer(on, pairs, self.peer) for pairs in (outbound(on), inbound(on)))
-        return peer_streams(opened, accepted, self.direction)
+        return peer_streams(opened, accepted, self.direction, self.plane)
 
     async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
         pairs = await responsive_links(on, with_peer(on, outbound(on) + inbound(on), self.peer))
-        return [trip is not None for trip in (await round_trips(on, pairs, timeout_us=limit_us)).values()]
+        return [trip is not None for trip in await round_trips(on, pairs, (self.plane,), limit_us)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -144,3 +147,12 @@ class FlapZooKeeper(Flap):
 
     async def probe_links(self, on: Injection, limit_us: int) -> list[bool]:
         return [await on.cluster.zookeeper_round_trip_us(on.node, limit_s=limit_us / 1e6) is not None]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FlapData(FlapControl):
+    """Affects replication to and from all other nodes, or one `peer`."""
+
+    mode = "data"
+    needs = (DATA_LINKS,)
+    plane = DATA_PLANE

@@ -8,7 +8,7 @@ from typing import ClassVar, Self
 
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.faults._probes import LinkProbe
-from kcontroller_chaos.faults._toxics import OnControl, OnZooKeeper, ToxicFault
+from kcontroller_chaos.faults._toxics import OnControl, OnData, OnZooKeeper, ToxicFault
 from kcontroller_chaos.injection import Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.infra.link_faults import min_delay_us
 from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
@@ -80,7 +80,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LatencyControl(Latency, OnControl):
-    """Affects the connections between the node and other nodes."""
+    """Affects the control plane between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -89,3 +89,8 @@ class LatencyZooKeeper(Latency, OnZooKeeper):
 
     needs = ()
     random_delay_ms = (20, 250)  # pings must return before the client drops the connection
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class LatencyData(Latency, OnData):
+    """Affects replication to and from the node. Produce requests with `acks=all` wait for the delayed followers."""

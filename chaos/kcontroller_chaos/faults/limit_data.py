@@ -45,7 +45,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class LimitDataControl(LimitData, OnControl):
-    """Affects the connections between the node and other nodes."""
+    """Affects the control plane between the node and other nodes."""
 
     async def probe(self, link: LinkProbe) -> Evidence | None:
         """Checks that a busy connection is closed once the limit is reached."""

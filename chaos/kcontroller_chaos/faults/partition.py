@@ -28,7 +28,8 @@ from kcontroller_chaos.faults._links import (
 )
 from kcontroller_chaos.feed import writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
-from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS, Capability
+from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS, REPORTS, Capability
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, peer_planes
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import ZkState
 
@@ -56,6 +57,10 @@ duration_s = 3
 
     direction: str = direction_parameter()
 
+    def planes(self, on: Injection) -> tuple[str, ...]:
+        """Returns the affected planes between nodes."""
+        return peer_planes(on.cluster)
+
     def opened(self, on: Injection) -> list[Pair]:
         """Returns the affected links between nodes on which the target's side is the client."""
         return outbound(on) if self.to_nodes else []
@@ -69,9 +74,8 @@ duration_s = 3
         opened, accepted = self.opened(on), self.accepted(on)
         if not self.to_zookeeper or self.to_nodes:
             require_links(opened + accepted)
-        return peer_streams(opened, accepted, self.direction) + (
-            zookeeper_streams(on, self.direction) if self.to_zookeeper else []
-        )
+        between = [each for plane in self.planes(on) for each in peer_streams(opened, accepted, self.direction, plane)]
+        return between + (zookeeper_streams(on, self.direction) if self.to_zookeeper else [])
 
     async def inject(self, on: Injection) -> None:
         on.kept += self.link_streams(on)
@@ -85,7 +89,7 @@ duration_s = 3
         """
         evidence: Evidence = {}
         if pairs := self.opened(on) + self.accepted(on):
-            evidence["silent_links"] = await wait_links_silent(on, pairs)
+            evidence["silent_links"] = await wait_links_silent(on, pairs, self.planes(on))
         if not self.to_zookeeper:
             return evidence
         if not on.cluster.has(REPORTS):
@@ -113,7 +117,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Control(Partition):
-    """Cuts the node off from all other nodes, or from one `peer`. ZooKeeper is not affected."""
+    """Cuts the control plane between the node and all other nodes, or one `peer`. ZooKeeper is not affected."""
 
     mode = "control"
     mode_aliases = ("one",)
@@ -123,6 +127,9 @@ class Control(Partition):
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         return Partition.check_placement(self, at) or check_peer(self.peer, at)
+
+    def planes(self, on: Injection) -> tuple[str, ...]:
+        return (CONTROL_PLANE,)
 
     def opened(self, on: Injection) -> list[Pair]:
         return with_peer(on, outbound(on), self.peer)
@@ -247,3 +254,15 @@ class Bridge(Shape):
 
     def split(self, on: Injection) -> _shapes.Split:
         return _shapes.bridge(on.node, on.others)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Data(Control):
+    """Cuts replication between the node and all other nodes, or one `peer`. The controller still reaches the node."""
+
+    mode = "data"
+    mode_aliases = ()
+    needs = (DATA_LINKS,)
+
+    def planes(self, on: Injection) -> tuple[str, ...]:
+        return (DATA_PLANE,)

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from typing import ClassVar
 
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._links import (
-    CONTROL,
     RETRY_US,
     check_peer,
     inbound,
@@ -18,8 +18,8 @@ from kcontroller_chaos.faults._links import (
 from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.base import gather_all
-from pytest_kcontroller.cluster.capabilities import PEERS, REPORTS
-from pytest_kcontroller.cluster.contract import ZOOKEEPER
+from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS, REPORTS
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, ZOOKEEPER
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import cpu_wait_s
 from pytest_kcontroller.model.cluster import Address
@@ -86,7 +86,7 @@ class ResetZooKeeper(Reset):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ResetControl(Reset):
-    """Resets the connections to and from all other nodes, or one `peer`. In-flight requests and responses are lost.
+    """Resets the control connections to and from all other nodes, or one `peer`. In-flight requests and responses are lost.
 
     The evidence is a probe connection on each link, opened before the reset.
     """
@@ -95,6 +95,7 @@ class ResetControl(Reset):
     min_cluster_nodes = 2
     claims = (NETWORK, PROCESS)
     needs = (PEERS,)
+    plane: ClassVar[str] = CONTROL_PLANE
 
     peer: int = peer_parameter()
 
@@ -103,11 +104,11 @@ class ResetControl(Reset):
 
     async def inject(self, on: Injection) -> None:
         pairs = with_peer(on, outbound(on) + inbound(on), self.peer)
-        routes = [on.cluster.route(*pair) for pair in await responsive_links(on, pairs)]
+        routes = [on.cluster.route(*pair, self.plane) for pair in await responsive_links(on, pairs)]
         probes = await gather_all([_connect(transport, address) for transport, address in routes])
         on.kept += [stream for stream in probes if stream is not None]
         for source, target in pairs:
-            await on.cluster.reset(source, target, CONTROL)
+            await on.cluster.reset(source, target, self.plane)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until every probe connection is closed."""
@@ -119,6 +120,15 @@ class ResetControl(Reset):
     async def heal(self, on: Injection) -> None:
         for stream in on.kept:
             stream.close()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResetData(ResetControl):
+    """Resets the replication connections to and from all other nodes, or one `peer`."""
+
+    mode = "data"
+    needs = (DATA_LINKS,)
+    plane = DATA_PLANE
 
 
 def _reports_state(event: Event, node: int, state: str) -> bool:

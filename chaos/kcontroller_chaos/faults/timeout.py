@@ -53,7 +53,7 @@ duration_s = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TimeoutControl(Timeout, OnControl):
-    """Affects the connections between the node and other nodes."""
+    """Affects the control plane between the node and other nodes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -3,6 +3,9 @@
 A broker registers one address for all its peers, but each link needs its own proxy. So a broker registers a host name, and
 each JVM has a hosts file that maps the name to the proxy of that link. Clients use a separate listener, which advertises
 the proxy of the client link.
+
+From Kafka 2.2, the controller has its own listener, so the listener between brokers is the `data` plane. In older
+releases, that listener carries both kinds of traffic and is the `control` plane.
 """
 
 from __future__ import annotations
@@ -15,6 +18,7 @@ from pathlib import Path
 from pytest_kcontroller.broker.log_dir import log_dir_names
 from pytest_kcontroller.cluster import support
 from pytest_kcontroller.cluster.base import NodeTraits
+from pytest_kcontroller.cluster.contract import CLIENT_PLANE, CONTROL_PLANE, DATA_PLANE
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
@@ -23,7 +27,7 @@ from pytest_kcontroller.infra.jvm.java import UTF_8, find_java
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 from pytest_kcontroller.infra.kafka.broker import JVM, START_S, BrokerSettings, property_text
 from pytest_kcontroller.infra.kafka.jars import KafkaJarPaths, release_jars
-from pytest_kcontroller.infra.kafka.releases import check_log_dirs, check_release
+from pytest_kcontroller.infra.kafka.releases import check_log_dirs, check_release, has_control_plane
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.embedded import TERMINATED
 
@@ -32,6 +36,8 @@ STOP_S = 30.0
 """The timeout for stopping a broker: long enough to retry controlled shutdown and close its logs."""
 STARTUP_FAILED = 1
 """The exit status of a broker that cannot start, for example because another session owns its registration."""
+INTER_BROKER, CONTROL, CLIENT = "PLAINTEXT", "CONTROL", "CLIENT"
+"""The names of the listeners."""
 
 
 def selected_release() -> str:
@@ -66,7 +72,6 @@ class KafkaNode(SupervisedNode):
 class KafkaNodes(NodeKind[KafkaNode]):
     """Brokers of the selected release. `ClusterSettings.config` goes into their properties files."""
 
-    capabilities = support.KAFKA_LOCAL
     traits = NodeTraits(stop_s=STOP_S, stop_statuses=(TERMINATED,), conflict_statuses=(STARTUP_FAILED,))
     by_name = True
     _jars: Path
@@ -82,6 +87,10 @@ class KafkaNodes(NodeKind[KafkaNode]):
                 raise NotOnThisBackend(f"Apache Kafka brokers do not support {feature}: {value}", hint=hint)
         self._version = selected_release()
         check_log_dirs(self._version, self._settings.log_dirs)
+        self.capabilities = support.of_kafka_release(self._version)
+        separate = has_control_plane(self._version)
+        self._planes = {INTER_BROKER: DATA_PLANE, CONTROL: CONTROL_PLANE} if separate else {INTER_BROKER: CONTROL_PLANE}
+        """The plane of each listener that other brokers connect to."""
 
     async def prepare(self) -> None:
         self._jars = await release_jars(self._version, KafkaJarPaths.of())
@@ -108,23 +117,31 @@ class KafkaNodes(NodeKind[KafkaNode]):
 
     def _write_hosts(self, machine: Machine, peers: Iterable[int]) -> Path:
         """Writes a broker's hosts file, which its JVM reads on every lookup."""
-        proxies = {peer: self._host.links.address(str(machine.node), str(peer), "control") for peer in peers}
-        lines = ["127.0.0.1 localhost", *(f"{proxy.host} kafka-{peer}" for peer, proxy in proxies.items())]
+        lines = ["127.0.0.1 localhost"] + [
+            f"{self._host.links.address(str(machine.node), str(peer), plane).host} {_host_name(peer, plane)}"
+            for peer in peers
+            for plane in self._planes.values()
+        ]
         hosts = machine.work / "hosts"
         hosts.write_text("".join(f"{line}\n" for line in lines), encoding="utf-8")
         return hosts
 
     def _config(self, node: int) -> dict[str, str]:
         links = self._host.links
-        listen = links.listen(node)
-        port = listen.rpartition(":")[2]
+        listeners = {name: links.listen(node, plane) for name, plane in (self._planes | {CLIENT: CLIENT_PLANE}).items()}
+        advertised = {
+            name: f"{_host_name(node, plane)}:{listeners[name].rpartition(':')[2]}"
+            for name, plane in self._planes.items()
+        } | {CLIENT: str(links.client_address(node))}
         defaults = {
             "zookeeper.session.timeout.ms": str(self._settings.session_timeout_ms),
-            "listeners": f"PLAINTEXT://{listen},CLIENT://{links.listen(node, 'client')}",
-            "advertised.listeners": f"PLAINTEXT://kafka-{node}:{port},CLIENT://{links.client_address(node)}",
-            "listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CLIENT:PLAINTEXT",
-            "inter.broker.listener.name": "PLAINTEXT",
+            "listeners": ",".join(f"{name}://{address}" for name, address in listeners.items()),
+            "advertised.listeners": ",".join(f"{name}://{address}" for name, address in advertised.items()),
+            "listener.security.protocol.map": ",".join(f"{name}:PLAINTEXT" for name in listeners),
+            "inter.broker.listener.name": INTER_BROKER,
         }
+        if CONTROL in listeners:
+            defaults["control.plane.listener.name"] = CONTROL
         if (rack := self._settings.rack_of(node)) is not None:
             defaults["broker.rack"] = rack
         return defaults | {key: property_text(value) for key, value in self._settings.config.items()}
@@ -143,3 +160,7 @@ class KafkaNodes(NodeKind[KafkaNode]):
             timeout_s = scaled(2 * self.session_timeout_ms / 1000 + STOP_S)
             await self._cluster.wait_until(f"node {node}'s old registration expires", registered, timeout_s=timeout_s)
         await super().restart(node)
+
+
+def _host_name(node: int, plane: str) -> str:
+    return f"kafka-{node}-{plane}"

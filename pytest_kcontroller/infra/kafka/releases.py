@@ -31,6 +31,8 @@ class Requirements:
 
 FIRST_WITH_OFFLINE_LOG_DIRS = (1, 0)
 """The first release that survives a failed log directory (KIP-112). Older brokers halt without a notification."""
+FIRST_WITH_CONTROL_PLANE = (2, 2)
+"""The first release with a separate listener for the controller's requests (KIP-291)."""
 
 _LOG4J, _RELOAD4J = "org.slf4j:slf4j-log4j12:1.7.25", "org.slf4j:slf4j-reload4j:1.7.36"
 
@@ -84,6 +86,12 @@ def check_log_dirs(version: str, count: int) -> None:
             f"brokers of Kafka {version} halt when any log directory fails, so log_dirs = {count} has no benefit",
             hint="use Kafka 1.0 or newer (KIP-112), or remove log_dirs",
         )
+
+
+def has_control_plane(version: str) -> bool:
+    """Returns whether the release has the setting `control.plane.listener.name`. Raises UsageError."""
+    check_release(version)
+    return tuple(map(int, version.split("."))) >= FIRST_WITH_CONTROL_PLANE
 
 
 def artifacts(version: str) -> tuple[str, ...]:

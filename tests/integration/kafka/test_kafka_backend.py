@@ -21,6 +21,7 @@ import pytest
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.catalogue import load_catalogue
+from pytest_kcontroller.cluster.network.connections import established
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -39,6 +40,13 @@ def wait_until_hosted(log, partition):
         time.sleep(0.05)
 
 
+def wait_until_connected(kcluster, node, prefix):
+    pid, deadline = kcluster.backend.run.cluster.process(node).pid, time.monotonic() + scaled(60)
+    while not any(prefix in remote.host for _, remote in established(pid)):
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
 @pytest.mark.kcontroller(nodes=3)
 def test_a_failover(kcluster, kafka_release, chaos):
     kcluster.create_topic("orders", partitions=3, replication_factor=3)
@@ -47,6 +55,13 @@ def test_a_failover(kcluster, kafka_release, chaos):
     other = next(node for node in kcluster.nodes if node != first)
     said = kafka_release("3.9.1").tool("kafka-topics", "--bootstrap-server", kcluster.bootstrap_servers, "--describe")
     assert "Topic: orders" in said
+    for node in kcluster.nodes:  # every broker follows a partition, so it connects to a proxy of the data plane
+        wait_until_connected(kcluster, node, "127.3.")
+    wait_until_connected(kcluster, first, "127.2.")
+    with chaos.fault("partition", mode="data", target=f"node:{other}") as fault:
+        assert fault.observed()["silent_links"] == 4
+        kcluster.create_topic("apart", assignment={0: (other,)})
+        wait_until_hosted(kcluster.directory / "logs" / f"node-{other}.log", "apart-0")  # the controller reaches it
     kcluster.net.cut(first, "zookeeper")
     second = kcluster.wait_for_controller(other_than=first)
     kcluster.net.heal()

@@ -36,7 +36,8 @@ from pytest_kcontroller.wire.messages import APIS
 from pytest_kcontroller.wire.server import Service, serve
 
 BUILTIN = [fault_class for kind in load_catalogue(installed=False).kinds.values() for fault_class in kind.classes]
-LINKS = [fault_class for fault_class in BUILTIN if issubclass(fault_class, ToxicFault)]
+LINKS = [fault_class for fault_class in BUILTIN if issubclass(fault_class, ToxicFault) and fault_class.mode != "data"]
+"""The mode `data` has the same parameters and probes as `control`."""
 AT = Placement(nodes=2, session_timeout_ms=6000)
 PORT = 9092
 RESPONSE_BYTES: Mapping[bytes, int] = {b"srvr": 200, b"envi": 5_900, b"mntr": 16_500}
@@ -82,11 +83,11 @@ class Links:
     clock: Clock
     nodes = (0, 1)
 
-    def route(self, source: str, target: str) -> tuple[Transport, Address]:
+    def route(self, source: str, target: str, plane: str) -> tuple[Transport, Address]:
         return self.transports[source], Address(target, PORT)
 
     def zookeeper_route(self, node: int) -> tuple[Transport, Address]:
-        return self.route(str(node), ZOOKEEPER)
+        return self.route(str(node), ZOOKEEPER, "zk")
 
     async def zookeeper_round_trip_us(self, node: int, *, limit_s: float) -> int | None:
         transport, address = self.zookeeper_route(node)
