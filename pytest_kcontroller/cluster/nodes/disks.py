@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import shutil
 from collections.abc import Collection, Mapping
 from pathlib import Path
@@ -22,7 +23,8 @@ class NodeDisks(Disks):
         root = disk_faults.contents(self._nodes[node].data)
         moved = {disk_faults.contents(root / name).name: name for name in self._nodes[node].log_dirs if name}
         sizes: dict[Path, int] = {}
-        for path in root.rglob("*"):
+        # Unlike rglob, os.walk skips a directory that a running node has just deleted.
+        for path in (Path(directory, name) for directory, _, names in os.walk(root) for name in names):
             if path.is_file() and not path.is_symlink() and path.name not in moved.values():
                 first, *rest = path.relative_to(root).parts
                 with contextlib.suppress(FileNotFoundError):  # a running node has just renamed it
