@@ -11,7 +11,7 @@ from pytest_kcontroller.cluster.capabilities import SIZED_DISKS
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DiskFull(HaltingFault):
-    """Fills the node's disk, so that its next write fails and it halts. Healing frees the space and restarts the node."""
+    """Fills the node's disk, so that it halts at its next checkpoint. Healing frees the space and restarts the node."""
 
     kind = "disk_full"
     example = """\
