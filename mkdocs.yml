@@ -78,6 +78,7 @@ nav:
       - Test your own service: guides/service.md
       - Split brain and fencing: leaders.md
       - Compare plugins and settings: comparing.md
+      - Produce and consume during faults: workloads.md
       - Hunt for bugs in simulation: hunting.md
       - Run campaigns from Python: python-campaigns.md
   - Reference:
@@ -112,6 +113,7 @@ nav:
       - Selectors and strategies: api/plugins.md
       - Testing plugins: api/testing.md
       - Faults: api/faults.md
+      - Workloads: api/workloads.md
       - Invariants and mutants: api/invariants.md
       - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md

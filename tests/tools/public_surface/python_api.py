@@ -39,6 +39,7 @@ MODULES = (
     "kcontroller_chaos.history",
     "kcontroller_chaos.injection",
     "kcontroller_chaos.invariants",
+    "kcontroller_chaos.workloads",
     "kcontroller_chaos.search",
     "kcontroller_chaos.znode_invariants",
     "kcontroller_reports",
