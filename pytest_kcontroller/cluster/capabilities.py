@@ -237,10 +237,10 @@ class SimulatorFaults(Protocol):
     """Faults that only the simulator can inject."""
 
     def revert_last_write(self, node: int, *, torn: bool) -> str | None:
-        """Loses the node's last disk write, or truncates it if `torn`, as a power failure can if the disk ignores
-        fsync.
+        """Loses the node's unflushed records, or all but a prefix if `torn`, as in a power failure.
 
-        Returns the file's name, or None if nothing was ever written.
+        A node without records loses its last file write instead, as if the disk ignored fsync. Returns the name of a
+        damaged file, or None if there was nothing to lose.
         """
         ...
 
