@@ -29,4 +29,4 @@ def without_numbers(text: str) -> str:
 
 def without_times(text: str) -> str:
     """Masks durations and timestamps."""
-    return re.sub(r"\d{8}T\d{6}", "WHEN", re.sub(r"in [\d.]+ s", "in N s", text))
+    return re.sub(r"\d{8}T\d{6}(-seed-\d+)?(-\d+)?", r"WHEN\1", re.sub(r"in [\d.]+ s", "in N s", text))

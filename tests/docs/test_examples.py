@@ -12,6 +12,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+import duckdb
 import pytest
 from examples import OF_TESTS, of, passed
 from pages import PAGES, ROOT, Block, Command, blocks, commands
@@ -102,7 +103,14 @@ def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
 def test_every_kind_of_block_is_known() -> None:
     """A block in another language would never be checked. Mermaid blocks are generated, and text blocks are output."""
     seen = Counter(block.language for block in blocks())
-    assert set(seen) <= {"python", "toml", "ini", "json", "console", "text", "mermaid"}, seen
+    assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text", "mermaid"}, seen
+
+
+def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (query,) = (block.text for block in blocks() if block.language == "sql")
+    (tmp_path / "store").symlink_to(ROOT / "tests/data/stored_stores/format-1")
+    monkeypatch.chdir(tmp_path)
+    assert duckdb.sql(query).fetchall() == [("stored", "violated", 1)]
 
 
 def test_json_blocks_parse() -> None:

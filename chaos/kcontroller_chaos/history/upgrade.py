@@ -40,6 +40,13 @@ _FIGURES_OF_SCHEMA_3 = (
     "records_acknowledged",
     "offsets_rewritten",
 )
+_LIMITS_OF_SCHEMA_3 = (
+    "max_recovery_ms",
+    "max_leaderless_partition_s",
+    "max_records_lost",
+    "max_offsets_rewritten",
+    "max_client_unavailable_s",
+)
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""
 _EXIT_STATUSES = {"kill": (-9,), "graceful_stop": (0, -9)}
@@ -95,6 +102,8 @@ def upgrade_document(document: Json, file: Path) -> Json:
         document = upgrade(document, file.parent)
     if file.name == "verdicts.json":
         document = _with(document, figures=dict.fromkeys(_FIGURES_OF_SCHEMA_3), plugin_calls=[])
+    if file.name == "run.json" and isinstance(thresholds := document.get("thresholds"), dict):
+        document = {**document, "thresholds": _with(thresholds, **dict.fromkeys(_LIMITS_OF_SCHEMA_3))}
     return {**document, "schema": SCHEMA}
 
 
