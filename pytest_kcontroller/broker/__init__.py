@@ -1,4 +1,4 @@
-"""The broker half of a node. It stores no records, so a live follower counts as caught up.
+"""The broker half of a node.
 
 broker        assembles the parts below
 metadata      the metadata cache
@@ -6,7 +6,10 @@ replicas      the hosted replicas and the validation of controller requests, wit
 state         the metadata cache, the replicas and the broker epoch
 handlers/     one module per controller request
 clients/      one module per client request
-isr           sends AlterPartition to add live followers back to the ISR
+replication/  Produce, Fetch, the followers' fetchers, the high watermark and the ISR of partitions with records
+log/          one replica's records on disk
+topic_configs the topic configs that affect records
+isr           sends ISR changes to the controller
 shutdown      requests a controlled shutdown
 log_dir       log directories and their failure
 registration  /brokers/ids, /cluster/id and meta.properties

@@ -1,4 +1,4 @@
-"""Sends AlterPartition requests that add live followers back to the ISR (KIP-497).
+"""Sends AlterPartition requests for the ISR changes of led partitions (KIP-497).
 
 One request with all pending changes is in flight at a time. Failures are retried with backoff, against the current
 controller. Source: kafka.server.DefaultAlterPartitionManager and NodeToControllerChannelManager (3.9).
@@ -104,6 +104,7 @@ class IsrSender:
                 done = False
             elif (replica := self._replicas.complete(item, partition)) is not None:
                 changed.append(replica)
+        self._state.on_replicas_changed(item.tp for item in pending)
         if changed:
             rows = ((r.tp.topic, (r.tp.partition, r.isr, r.partition_epoch)) for r in changed)
             self._state.record(BrokerIsrChanged(topics=by_topic(BrokerIsrChanged.columns, rows)))

@@ -7,7 +7,7 @@ makeFollower, handleAlterPartitionUpdate, handleAlterPartitionError), kafka.serv
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from dataclasses import dataclass, replace
 
 from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE, NO_LEADER, UNKNOWN_EPOCH, TopicPartition
@@ -53,6 +53,13 @@ class Replica:
     pending: PendingIsr | None = None
     outdated: bool = False
     """The controller rejected an ISR change as stale. Only a new LeaderAndIsr clears this."""
+    unconfirmed: tuple[int, ...] = ()
+    """The ISR of that stale change. An earlier attempt may have been applied, with its response lost."""
+
+    @property
+    def maximal_isr(self) -> tuple[int, ...]:
+        """The brokers that the controller may count as in sync, with repetitions (KIP-497)."""
+        return self.isr + (self.unconfirmed if self.pending is None else self.pending.isr)
 
 
 Online = Callable[[Replica, int], bool | None]
@@ -200,19 +207,36 @@ class Replicas:
 
     # --- ISR changes of led partitions
 
+    def propose(self, tp: TopicPartition, isr: tuple[int, ...]) -> Replica | None:
+        """Makes a change of a led partition's ISR pending, and returns the replica. None if it must wait."""
+        replica = self._hosted[tp]
+        if replica.pending is not None or (pending := _change_to(replica, isr)) is None:
+            return None
+        self._host(replica := replace(replica, pending=pending))
+        return replica
+
     def pending(
-        self, live: Callable[[int], bool], online: Online | None = None, with_offline: Iterable[TopicPartition] = ()
+        self,
+        live: Callable[[int], bool],
+        online: Online | None = None,
+        with_offline: Iterable[TopicPartition] = (),
+        active: Container[TopicPartition] = (),
     ) -> tuple[PendingIsr, ...]:
         """Returns the ISR changes to send: retries, and expansions by assigned followers that are `live` again.
 
         The controller removes dead followers, not the leader. With `online`, only replicas known to be online are
         added, and live members known to be offline are removed. Only the partitions in `with_offline` can have those.
+        These rules are for idle partitions. The ISR of an `active` partition changes only through `propose`.
         """
         changes: list[PendingIsr] = []
         for tp in sorted({**self._under_replicated, **{tp: None for tp in with_offline if tp in self._led}}):
             replica = self._hosted[tp]
             pending = replica.pending
-            if pending is None and (pending := _next_isr_change(replica, live, online)) is not None:
+            if (
+                pending is None
+                and tp not in active
+                and (pending := _next_isr_change(replica, live, online)) is not None
+            ):
                 self._host(replace(replica, pending=pending))
             if pending is not None:
                 changes.append(pending)
@@ -224,7 +248,7 @@ class Replicas:
         if replica is None:
             return None
         if result.leader_epoch != replica.leader_epoch or result.partition_epoch < replica.partition_epoch:
-            self._host(replace(replica, pending=None, outdated=True))
+            self._host(replace(replica, pending=None, outdated=True, unconfirmed=pending.isr))
             return None
         changed = (result.partition_epoch, result.isr) != (replica.partition_epoch, replica.isr)
         replica = replace(replica, isr=result.isr, partition_epoch=result.partition_epoch, pending=None)
@@ -236,7 +260,7 @@ class Replicas:
         if (replica := self._waiting_for(pending)) is None:
             return
         if error in OUTDATED_ERRORS:
-            self._host(replace(replica, pending=None, outdated=True))
+            self._host(replace(replica, pending=None, outdated=True, unconfirmed=pending.isr))
         elif error in WITHDRAWN_ERRORS:
             self._host(replace(replica, pending=None))
 
@@ -290,8 +314,6 @@ def _is_under_replicated(replica: Replica) -> bool:
 
 
 def _next_isr_change(replica: Replica, live: Callable[[int], bool], online: Online | None) -> PendingIsr | None:
-    if replica.outdated or replica.topic_id is None:  # AlterPartition names topics by id only
-        return None
     joining = tuple(
         r for r in replica.replicas if r not in replica.isr and live(r) and (online is None or online(replica, r))
     )
@@ -302,10 +324,16 @@ def _next_isr_change(replica: Replica, live: Callable[[int], bool], online: Onli
     )
     if not joining and not leaving:
         return None
+    return _change_to(replica, tuple(r for r in replica.isr if r in replica.replicas and r not in leaving) + joining)
+
+
+def _change_to(replica: Replica, isr: tuple[int, ...]) -> PendingIsr | None:
+    if replica.outdated or replica.topic_id is None:  # AlterPartition names topics by id only
+        return None
     return PendingIsr(
         tp=replica.tp,
         topic_id=replica.topic_id,
         leader_epoch=replica.leader_epoch,
         partition_epoch=replica.partition_epoch,
-        isr=tuple(r for r in replica.isr if r in replica.replicas and r not in leaving) + joining,
+        isr=isr,
     )

@@ -36,6 +36,10 @@ class BrokerState:
         """The czxid of the current registration, or -1 before the first."""
         self.on_change: Callable[[], None] = lambda: None
         """Called when replicas or metadata may have changed."""
+        self.on_replicas_changed: Callable[[Iterable[TopicPartition]], None] = lambda _: None
+        """Called with the partitions whose role, ISR or log may have changed."""
+        self.on_isr_proposed: Callable[[], None] = lambda: None
+        """Called when the leader of an active partition has made an ISR change pending."""
 
     @property
     def several_dirs(self) -> bool:
@@ -49,19 +53,22 @@ class BrokerState:
         """
         hosted = [tp for tp in tps if self.replicas.get(tp) is not None]
         self.replicas.go_offline(hosted)
+        self.on_replicas_changed(hosted)
         return hosted
 
     def pending_isrs(self) -> tuple[PendingIsr, ...]:
         """Returns the ISR changes to send; see Replicas.pending.
 
-        A live follower counts as caught up, unless the controller reports its replica as offline.
+        A live follower of an idle partition counts as caught up, unless the controller reports its replica as offline.
         """
+        active = () if self.log_dirs is None else self.log_dirs.logs
         if not self.several_dirs:
-            return self.replicas.pending(self.metadata.live)
+            return self.replicas.pending(self.metadata.live, active=active)
         return self.replicas.pending(
             self.metadata.live,
             lambda replica, broker: self.metadata.online(replica.tp, replica.leader_epoch, broker),
             self.metadata.with_offline,
+            active,
         )
 
     def admit(self, request: ControllerRequest) -> ErrorCode:

@@ -19,7 +19,10 @@ from pytest_kcontroller.broker.clients.znodes import notify
 from pytest_kcontroller.broker.handlers import MIN_VERSIONS
 from pytest_kcontroller.broker.log_dir import LogDirFailedError, LogDirs
 from pytest_kcontroller.broker.registration import prepare_cluster, register
+from pytest_kcontroller.broker.replication.manager import ReplicaManager
+from pytest_kcontroller.broker.replication.settings import ReplicationSettings
 from pytest_kcontroller.broker.shutdown import ShutdownLimits
+from pytest_kcontroller.broker.topic_configs import TopicConfigs
 from pytest_kcontroller.controller.controller import Controller
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.assignment import AssignmentRequest
@@ -57,7 +60,7 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.store import Store
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, LOG_DIR_EVENT, encode_log_dir_event
 
-CONTROL_PLANE, CLIENT_PLANE = "control", "client"
+CONTROL_PLANE, DATA_PLANE, CLIENT_PLANE = "control", "data", "client"
 
 
 class Node:
@@ -76,6 +79,15 @@ class Node:
             address_of=lambda broker: self._link(broker, CONTROL_PLANE),
             request_timeout_us=CONTROLLER_SOCKET_TIMEOUT_MS.of(settings.config) * 1000,
             log_dirs=self._log_dirs,
+        )
+        self._topic_configs = TopicConfigs(settings.node_id, settings.config)
+        self._broker.replica_manager = ReplicaManager(
+            runtime,
+            self._broker.state,
+            self._log_dirs,
+            self._topic_configs,
+            ReplicationSettings.of(settings.config),
+            lambda broker: self._link(broker, DATA_PLANE),
         )
         self._controller = Controller(
             runtime,
@@ -173,7 +185,9 @@ class Node:
             self._halted = True
             raise
         finally:
+            self._topic_configs.set_store(None)
             if not self._halted:
+                self._log_dirs.close()
                 await self._close()
 
     def stop(self, task: asyncio.Task[Any], *, controlled: bool = True) -> None:
@@ -227,6 +241,7 @@ class Node:
                 self._clients.cluster_id = await prepare_cluster(store, self._log_dirs.live, rng, node)
                 epoch = await self._register(store, previous)
                 self._clients.store = store
+                self._topic_configs.set_store(store)
                 self._log_dirs.retry_notification()
                 self._broker.on_registered(epoch)
                 self._registered.set()
@@ -240,6 +255,7 @@ class Node:
                 await self._session_ended.wait()
             self._phase = "expired"
             self._clients.store = None
+            self._topic_configs.set_store(None)
             await self._controller.on_session_expired()
             previous = store.session.session_id
             self._phase = "connecting"
@@ -275,6 +291,7 @@ class Node:
                 self._watch_count += 1
             if ended is self._session_ended:
                 self._controller.on_zookeeper_event(event)
+                self._topic_configs.on_zookeeper_event(event)
 
         store = await Store.open(self._runtime.zookeeper, on_event)
         self._session = session = store.session

@@ -31,6 +31,11 @@ async def handle(state: BrokerState, request: LeaderAndIsrRequest) -> LeaderAndI
         for topic in request.topic_states
     ]
     _record_roles(state, changed, request)
+    state.on_replicas_changed(
+        TopicPartition(topic.topic_name, entry.partition_index)
+        for topic in request.topic_states
+        for entry in topic.partition_states
+    )
     state.on_change()
     return LeaderAndIsrResponse(error_code=ErrorCode.NONE, topics=topics)
 

@@ -23,6 +23,7 @@ async def handle(state: BrokerState, request: StopReplicaRequest) -> StopReplica
         for entry in topic.partition_states:
             tp = TopicPartition(topic.topic_name, entry.partition_index)
             stopped.append((tp, entry, state.replicas.stop(tp, entry)))
+    state.on_replicas_changed(tp for tp, _, _ in stopped)
     if state.log_dirs is not None:
         state.log_dirs.delete(tp for tp, entry, error in stopped if entry.delete_partition and error == ErrorCode.NONE)
     rows = (

@@ -6,7 +6,17 @@ from collections.abc import Mapping
 from typing import Annotated, Any
 
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Batch, Focus, HistoryEvent, Rank, event
-from pytest_kcontroller.model.history.fields import BrokerEpoch, Columns, Epoch, ErrorName, Why
+from pytest_kcontroller.model.history.fields import (
+    Broker,
+    BrokerEpoch,
+    Columns,
+    Epoch,
+    ErrorName,
+    LeaderEpoch,
+    Partition,
+    Topic,
+    Why,
+)
 from pytest_kcontroller.model.text import format_value
 
 
@@ -62,6 +72,25 @@ class BrokerIsrChanged(Batch):
     text = "the ISR of {count} partitions has changed"
     each = "{tp} to {isr}"
     topics: Columns
+
+
+@event
+class BrokerLogTruncated(HistoryEvent):
+    """A follower removed the records that its leader does not have."""
+
+    kind = "broker.log-truncated"
+    rank = Rank.LEADERSHIP
+    text = "truncated {topic}-{partition} from offset {from_offset} to {to_offset} to follow broker {leader}"
+    topic: Topic
+    partition: Partition
+    leader: Broker
+    leader_epoch: LeaderEpoch
+    from_offset: Annotated[int, About("the log end offset before the truncation")]
+    to_offset: Annotated[int, About("the log end offset after the truncation")]
+    high_watermark: Annotated[int, About("the follower's high watermark before the truncation")]
+
+    def concerns(self, partition: str) -> bool:
+        return partition == f"{self.topic}-{self.partition}"
 
 
 @event

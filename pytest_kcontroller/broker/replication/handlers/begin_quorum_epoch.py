@@ -1,0 +1,36 @@
+"""BeginQuorumEpoch: the leader of an active partition tells this follower to fetch."""
+
+from __future__ import annotations
+
+from pytest_kcontroller.broker.replication.manager import PartitionError, ReplicaManager
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.wire.errors import ErrorCode
+from pytest_kcontroller.wire.messages import (
+    BeginQuorumEpochPartition,
+    BeginQuorumEpochPartitionResult,
+    BeginQuorumEpochRequest,
+    BeginQuorumEpochResponse,
+    BeginQuorumEpochTopicResult,
+)
+
+
+async def handle(manager: ReplicaManager, request: BeginQuorumEpochRequest) -> BeginQuorumEpochResponse:
+    topics = [
+        BeginQuorumEpochTopicResult(
+            topic_name=topic.topic_name,
+            partitions=[_begin(manager, topic.topic_name, entry) for entry in topic.partitions],
+        )
+        for topic in request.topics
+    ]
+    return BeginQuorumEpochResponse(error_code=ErrorCode.NONE, topics=topics)
+
+
+def _begin(manager: ReplicaManager, topic: str, entry: BeginQuorumEpochPartition) -> BeginQuorumEpochPartitionResult:
+    number, leader, epoch, code = entry.partition_index, entry.leader_id, entry.leader_epoch, ErrorCode.NONE
+    try:
+        manager.start_fetching(TopicPartition(topic, number), leader, epoch)
+    except PartitionError as error:
+        leader, epoch, code = -1, -1, error.code
+    return BeginQuorumEpochPartitionResult(
+        partition_index=number, error_code=code, leader_id=leader, leader_epoch=epoch
+    )

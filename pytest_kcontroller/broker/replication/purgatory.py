@@ -1,0 +1,59 @@
+"""Requests that wait for partitions to change, like Kafka's DelayedOperationPurgatory."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection
+
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.runtime.timeouts import within
+
+
+class Purgatory:
+    """The waiting requests by partition, so that a change wakes only the requests that it concerns."""
+
+    def __init__(self) -> None:
+        self._waiting: dict[TopicPartition, dict[asyncio.Event, None]] = {}
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._waiting
+
+    def wake(self, tp: TopicPartition) -> None:
+        for event in self._waiting.get(tp, ()):
+            event.set()
+
+    async def wait_until(self, ready: Callable[[], bool], tps: Collection[TopicPartition], timeout_ms: int) -> None:
+        """Returns when `ready()` is true or the timeout expires. Polls `ready` whenever one of `tps` changes."""
+        if timeout_ms <= 0 or ready():
+            return
+        changed = asyncio.Event()
+        for tp in tps:
+            self._waiting.setdefault(tp, {})[changed] = None
+        try:
+            async with within(timeout_ms / 1000):
+                while True:
+                    await changed.wait()
+                    changed.clear()
+                    if ready():
+                        return
+        except TimeoutError:
+            return
+        finally:
+            for tp in tps:
+                self._remove(tp, changed)
+
+    def _remove(self, tp: TopicPartition, event: asyncio.Event) -> None:
+        events = self._waiting.get(tp, {})
+        events.pop(event, None)
+        if not events:
+            self._waiting.pop(tp, None)
+
+
+async def sleep_until_set(event: asyncio.Event, duration_us: int) -> None:
+    """Sleeps for the duration, or until `event` is set."""
+    try:
+        async with within(duration_us / 1e6):
+            await event.wait()
+    except TimeoutError:
+        return
