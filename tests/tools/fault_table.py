@@ -153,7 +153,7 @@ def run_faults(
 def observation_times(results: Sequence[RunResult]) -> dict[str, float]:
     """Maps each healed KIND[:MODE] to the seconds between `fault.asked` and `fault.observed`."""
     found: dict[str, float] = {}
-    for entry in (entry for result in results for entry in result.details.get("faults", ())):
+    for entry in (entry for result in results for entry in (result.details or {}).get("faults", ())):
         if entry["status"] == "healed" and entry["observed_us"] is not None:
             name = entry["kind"] if entry["mode"] is None else f"{entry['kind']}:{entry['mode']}"
             found[name] = round((entry["observed_us"] - entry["asked_us"]) / 1e6, 3)
@@ -164,7 +164,7 @@ def format_results(results: Sequence[RunResult]) -> str:
     """Returns each run's verdict and failure details as a string, which pytest does not truncate."""
     lines: list[str] = []
     for result in results:
-        parts = result.details.get("parts", {}).values()
+        parts = (result.details or {}).get("parts", {}).values()
         lines += [f"{result.verdict} {result.error}", *(part["detail"] for part in parts if part["detail"])]
     return "\n".join(lines)
 
