@@ -156,6 +156,22 @@ def kcontroller_invariants() -> Sequence[object]:  # type: ignore[empty-body]
 
 
 @hookspec
+def kcontroller_workloads() -> Sequence[type]:  # type: ignore[empty-body]
+    """Registers workloads: clients that a campaign runs during its faults, as kinds of `[[workload]]`.
+
+    Called when campaigns and tests are prepared, not in nodes. Takes no arguments. Returns subclasses of
+    `kcontroller_chaos.workloads.Workload`: frozen dataclasses whose fields are the keys of the entry. An invalid class
+    or an exception becomes a usage error (status 2) that names the plugin.
+
+    If `run` raises, that run gets the verdict `environment`, and the other runs continue.
+
+        @hookimpl
+        def kcontroller_workloads():
+            return [WatchController]
+    """
+
+
+@hookspec
 def kcontroller_mutants() -> Sequence[Mutant]:  # type: ignore[empty-body]
     """Registers mutants: lists of seam replacements that reintroduce a known bug.
 

@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.feed import Event, Feed
+from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.transactions import ZOOKEEPER, txn_event
@@ -103,7 +104,8 @@ class SimRun(Run):
 
     def history(self) -> History:
         # The JSON round trip turns tuples into lists, as reading a file does.
-        return build_history(json.loads(encoded(event)) for event in self.events)
+        events = (json.loads(encoded(event)) for event in self.events)
+        return build_history(events, operations=OperationsFile(self.directory / FILE_NAME))
 
     async def stop(self) -> None:
         if self._cluster is not None:

@@ -24,9 +24,11 @@ from kcontroller_chaos.campaign.specs import (
     GeneratorSpec,
     Thresholds,
     TopicSpec,
+    WorkloadSpec,
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
+from kcontroller_chaos.campaign.workloads import workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.catalogue.placement import is_crash_point
@@ -65,6 +67,8 @@ class Campaign:
     text: str = field(default="", repr=False)
     catalogue: Catalogue = field(repr=False, compare=False)
     """The faults and invariants that the file was validated against."""
+    client_workloads: tuple[WorkloadSpec, ...] = ()
+    """The `[[workload]]` entries that run clients. `workload` has the admin actions."""
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
@@ -138,6 +142,7 @@ class Campaign:
         generated = () if self.generator is None else self.generator.admin
         for used in (*self.fault_classes, *(type(spec.does) for spec in self.workload), *map(ACTIONS.get, generated)):
             needed += () if used is None else used.needs
+        needed += [capability for spec in self.client_workloads for capability in spec.does.needs]
         return tuple(dict.fromkeys(needed))
 
 
@@ -206,6 +211,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         expected=_expected(rows["expected"], [*(one.name for one in (*catalogue.invariants, *own)), *limits]),
         text=text,
         catalogue=catalogue,
+        client_workloads=workload_specs(rows, catalogue),
     )
 
 

@@ -9,6 +9,7 @@ from kcontroller_chaos.catalogue import Catalogue, actions, invariants
 from kcontroller_chaos.catalogue.key import REQUIRED, Key, merged
 from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.catalogue.placement import AT_S_HELP, DAY_S, FAULT_KEYS
+from kcontroller_chaos.catalogue.workloads import RESERVED_KINDS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
 from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
@@ -178,17 +179,26 @@ TOPICS = Section(
     many=True,
 )
 WORKLOAD_KEYS = (
-    Key("kind", "string", "admin runs one action; none does nothing", REQUIRED, choices=("admin", "none")),
+    Key(
+        "kind",
+        "string",
+        "admin runs one action; none does nothing; the others run clients (docs/workloads.md)",
+        REQUIRED,
+        choices=RESERVED_KINDS,
+    ),
     Key("action", "string", "for admin: the action to run", None, choices=tuple(ACTIONS)),
     Key("at_s", "number", f"for admin: {AT_S_HELP}", None, "s", minimum=0),
 )
 """The keys that all workload entries have."""
 
 
-def workload_section() -> Section:
-    """Returns the section with the common keys, followed by those of all admin actions."""
-    own = merged({kind: actions.keys_of(kind) for kind in ACTIONS}, "for")
-    return Section("workload", "admin actions to run during the campaign", (*WORKLOAD_KEYS, *own), many=True)
+def workload_section(catalogue: Catalogue) -> Section:
+    """Returns the section with the common keys, followed by those of all admin actions and client workloads."""
+    kind, *rest = WORKLOAD_KEYS
+    kind = replace(kind, choices=(*kind.choices, *catalogue.workloads))
+    clients = {name: workload.keys for name, workload in catalogue.workloads.items()}
+    own = merged({name: actions.keys_of(name) for name in ACTIONS} | clients, "for")
+    return Section("workload", "admin actions and clients to run during the campaign", (kind, *rest, *own), many=True)
 
 
 def invariants_section() -> Section:
@@ -291,4 +301,15 @@ def sections(catalogue: Catalogue) -> tuple[Section, ...]:
     """Returns all sections of a campaign file, in the order of the docs."""
     generator, expected = generator_section(catalogue), expected_section(catalogue)
     faults, znodes = faults_section(catalogue), invariants_section()
-    return CAMPAIGN, CLUSTER, SYSTEM, TOPICS, workload_section(), faults, generator, znodes, THRESHOLDS, expected
+    return (
+        CAMPAIGN,
+        CLUSTER,
+        SYSTEM,
+        TOPICS,
+        workload_section(catalogue),
+        faults,
+        generator,
+        znodes,
+        THRESHOLDS,
+        expected,
+    )

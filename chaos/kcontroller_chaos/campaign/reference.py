@@ -64,6 +64,8 @@ def _key_schema(key: Key) -> dict[str, Any]:
     elif key.type == "range":
         numbers = {"type": "number", "minimum": key.minimum or 0, "maximum": key.maximum}
         return schema | {"type": "array", "items": numbers, "minItems": 2, "maxItems": 2, "default": key.default}
+    elif key.type == "integer or string":
+        schema["type"] = ["integer", "string"]
     elif key.type == "date":
         schema |= {"type": "string", "format": "date"}
     else:
@@ -73,6 +75,8 @@ def _key_schema(key: Key) -> dict[str, Any]:
             "additionalProperties": False,
             "properties": {name: {"type": ["string", "object"]} for name in key.choices},
         }
+    elif key.type == "integer or string" and key.choices:
+        schema["enum"] = [*(int(choice) for choice in key.choices if choice.lstrip("-").isdigit()), *key.choices]
     elif key.choices:
         schema["enum"] = [int(choice) if key.type == "integer" else choice for choice in key.choices]
     if key.minimum is not None:

@@ -14,7 +14,7 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.generator import generate, no_fault_reason
 from kcontroller_chaos.campaign.ordering import admin_id, during, follows
-from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec
+from kcontroller_chaos.campaign.specs import AdminSpec, FaultSpec, TopicSpec, WorkloadSpec
 from kcontroller_chaos.history.schedule_file import read_actions
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED, NamedRng
@@ -37,6 +37,8 @@ class Schedule:
     """Maps each fault to the faults that the campaign file puts before it, regardless of jitter."""
     during: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Maps each action to the faults that the campaign file has active at its time, regardless of jitter."""
+    workloads: tuple[WorkloadSpec, ...] = ()
+    """The campaign's client workloads. They are not stored in schedule.jsonl."""
 
     def rng(self, action: Action) -> random.Random:
         """Returns the random stream that picks this action's target."""
@@ -72,7 +74,15 @@ class Schedule:
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as error:
                 raise UsageError(f"invalid action: {error.what}", where=where, hint=error.hint) from None
-        return cls(seed, tuple(actions), campaign.topics, no_room, follows(campaign), during(campaign))
+        return cls(
+            seed,
+            tuple(actions),
+            campaign.topics,
+            no_room,
+            follows(campaign),
+            during(campaign),
+            campaign.client_workloads,
+        )
 
 
 def build_schedule(campaign: Campaign, seed: int) -> Schedule:
@@ -91,6 +101,7 @@ def build_schedule(campaign: Campaign, seed: int) -> Schedule:
         no_fault_reason(campaign, actions),
         follows(campaign),
         during(campaign),
+        campaign.client_workloads,
     )
 
 

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
+from kcontroller_chaos.workloads import Workload
+from pytest_kcontroller.model.cluster import TopicPartition
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,10 +56,27 @@ class TopicSpec:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AdminSpec:
-    """A `[[workload]]` entry. `at_s` counts from the start of the schedule."""
+    """A `[[workload]]` entry of the kind `admin`. `at_s` counts from the start of the schedule."""
 
     at_s: float
     does: AdminAction
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WorkloadSpec:
+    """A `[[workload]]` entry that runs clients, with the results of its `Workload` methods."""
+
+    id: str
+    does: Workload
+    plugin: str
+    partitions: tuple[TopicPartition, ...]
+    topics: tuple[str, ...]
+    processes: int
+    stop_s: float
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        return asdict(self.does)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -44,6 +44,9 @@ def check_program_support(
     for index, row in enumerate(document.get("workload", ())):
         if row.get("action") in ACTIONS:
             _check_action(("workload", index, "action"), row["action"], has)
+        if (kind := catalogue.workloads.get(row["kind"])) and (missing := _missing(kind.declared.needs, has)):
+            what = _unsupported(f"the workload {row['kind']}", missing)
+            raise InvalidEntryError("workload", index, "kind", what, "remove it")
     for index, spec in enumerate(faults):
         table = document["faults"][index]
         _check_fault(("faults", index, "mode" if "mode" in table else "kind"), type(spec.fault), catalogue, has)

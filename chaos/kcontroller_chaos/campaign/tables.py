@@ -53,7 +53,7 @@ def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequen
     readers: dict[str, Callable[[Section, int, Row], Row]] = {
         "faults": partial(_fault_row, catalogue, kinds),
         "topics": _topic_row,
-        "workload": _workload_row,
+        "workload": partial(_workload_row, catalogue),
         "invariants": _invariant_row,
     }
     rows: dict[str, list[Row]] = {name: [] for name in sections}
@@ -118,10 +118,17 @@ def _topic_row(section: Section, index: int, table: Row) -> Row:
     return row | counts | {"replicas": replicas}
 
 
-def _workload_row(section: Section, index: int, table: Row) -> Row:
-    """Reads a `[[workload]]` entry. Its AdminAction, or None for the kind `none`, goes under `does`."""
+def _workload_row(catalogue: Catalogue, section: Section, index: int, table: Row) -> Row:
+    """Reads a `[[workload]]` entry. Its AdminAction, or else None, goes under `does`; its Workload under `clients`."""
+    common = section.keys[: len(keys.WORKLOAD_KEYS)]
+    if isinstance(kind := table.get("kind"), str) and kind not in common[0].choices:
+        hint = f"{nearest(kind, common[0].choices)} (or is a --plugin missing?)"
+        raise InvalidEntryError("workload", index, "kind", f"{kind!r} is not known", hint)
+    if isinstance(kind, str) and kind in catalogue.workloads:
+        arguments = {name: value for name, value in table.items() if name != "kind"}
+        return {"does": None, "clients": catalogue.workloads[kind].workload(arguments)}
     _reject_unknown_keys(section, index, table)
-    row, parameters = _split(section, index, table, keys.WORKLOAD_KEYS)
+    row, parameters = _split(section, index, table, common)
     if row["kind"] == "none":
         return {"does": None}
     for name in ("action", "at_s"):

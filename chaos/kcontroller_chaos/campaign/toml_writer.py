@@ -20,13 +20,15 @@ ACTION_SECTIONS = ("faults", "workload", "generator")
 
 
 def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, about: str) -> str:
-    """Returns the campaign's TOML with only these actions, and with `about` as a comment on the first line.
+    """Returns the campaign's TOML with its client workloads, only these actions, and `about` as a first-line comment.
 
     Thresholds are lowered to what the actions can reach. The seed adds jitter again, so the times may differ from
     these.
     """
     actions = _without_jitter(actions, campaign)
-    document = {name: value for name, value in tomllib.loads(campaign.text).items() if name not in ACTION_SECTIONS}
+    original = tomllib.loads(campaign.text)
+    clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
+    document = {name: value for name, value in original.items() if name not in ACTION_SECTIONS}
     faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]
     document["campaign"] = {**document["campaign"], "seeds": f"{seed}"}
     workload = [_admin(action, campaign.duration_s) for action in actions if action.what == ADMIN]
@@ -35,7 +37,7 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
         "operations_ok": min(campaign.thresholds.operations_ok, len(workload)),
     }
     document["faults"] = faults
-    document["workload"] = workload
+    document["workload"] = [*clients, *workload]
     return "".join(f"{line}\n" for line in [f"# {about}", *document_lines(document)])
 
 

@@ -37,6 +37,7 @@ _TYPES: Mapping[str, tuple[type, ...]] = {
     "names": (list,),
     "nodes": (list,),
     "integer or ids": (int, list),
+    "integer or string": (int, str),
     "replicas": (list,),
     "range": (list,),
     "date": (datetime.date,),
@@ -45,11 +46,13 @@ _TYPE_NAMES = {"string": "a string", "integer": "an integer", "number": "a numbe
 _TYPE_NAMES |= {"object": "a table", "plugin": "a name or a table", "seeds": '"1..20" or a list of integers'}
 _TYPE_NAMES |= {"names": "a list of names", "nodes": "a list of node ids", "range": "[min, max]"}
 _TYPE_NAMES |= {"integer or ids": "an integer or a list of node ids", "replicas": "a list of replica lists"}
-_TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)"}
+_TYPE_NAMES |= {"date": "a date (without quotes: 2027-03-01)", "integer or string": "an integer or a string"}
 PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "number", bool: "boolean"}
 """The types allowed for a fault's parameters."""
 ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes"}
 """The types allowed for an admin action's parameters."""
+WORKLOAD_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, int | str: "integer or string"}
+"""The types allowed for a workload's keys."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +125,7 @@ class Key:
 
 
 def parameters(declared: type, types: Mapping[Any, str] = PARAMETER_TYPES) -> tuple[Key, ...]:
-    """Returns the keys for the fields of a fault or, with ACTION_TYPES, an admin action.
+    """Returns the keys for the fields of a fault or, with other `types`, of an admin action or a workload.
 
     Raises TypeError for a field that a campaign file cannot express.
     """

@@ -1,4 +1,4 @@
-"""Loads the faults and invariants of all plugins into a `Catalogue`.
+"""Loads the faults, invariants and workloads of all plugins into a `Catalogue`.
 
 An invalid class raises a UsageError that names its plugin, before anything starts. FaultRunner and `Invariant.evaluate`
 handle errors that only show at run time.
@@ -13,6 +13,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.checks import fault_problem, invariant_problem
 from kcontroller_chaos.catalogue.kind import Kind
+from kcontroller_chaos.catalogue.workloads import WorkloadKind, workload_kinds
 from kcontroller_chaos.compat.names import former_modes
 from kcontroller_chaos.compat.plugins import current_fault_classes, current_invariant
 from kcontroller_chaos.faults import Fault
@@ -21,14 +22,14 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 
-BUILTIN_PLUGINS = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants")
+BUILTIN_PLUGINS = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants", "kcontroller_chaos.workloads")
 MUTANTS = "kcontroller_chaos.mutants"
 """The plugin with the built-in mutants. It is loaded only when a mutant is named."""
 
 
 @dataclass(frozen=True, slots=True)
 class Catalogue:
-    """The faults and invariants that campaigns can use, by name."""
+    """The faults, invariants and workloads that campaigns can use, by name."""
 
     kinds: Mapping[str, Kind]
     invariants: tuple[Invariant, ...]
@@ -36,6 +37,7 @@ class Catalogue:
     """Maps each invariant's name to its plugin."""
     plugins: Plugins = field(repr=False, compare=False)
     """The loaded plugins, for their selectors, assignment strategies and mutants."""
+    workloads: Mapping[str, WorkloadKind] = field(default_factory=dict)
 
     @property
     def fault_names(self) -> tuple[str, ...]:
@@ -67,17 +69,22 @@ def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Ca
 
 
 def catalogue_of(plugins: Plugins) -> Catalogue:
-    """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault or invariant."""
+    """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault, invariant or workload."""
     offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
     invariants, plugin_of = _invariants(offered)
     faults = [(by, one) for by, offer in plugins.offered("kcontroller_faults") for one in current_fault_classes(offer)]
-    return Catalogue(_kinds(faults), invariants, plugin_of, plugins)
+    workloads = workload_kinds(plugins.offered("kcontroller_workloads"))
+    return Catalogue(_kinds(faults), invariants, plugin_of, plugins, workloads)
 
 
 def offers(plugins: Plugins) -> list[tuple[str, str]]:
-    """Returns ("fault" or "invariant", name) pairs for `kcontroller plugins list`. Raises UsageError."""
+    """Returns ("fault", "invariant" or "workload", name) pairs for `kcontroller plugins list`. Raises UsageError."""
     known = catalogue_of(plugins)
-    return [*(("fault", name) for name in known.kinds), *(("invariant", one.name) for one in known.invariants)]
+    return [
+        *(("fault", name) for name in known.kinds),
+        *(("invariant", one.name) for one in known.invariants),
+        *(("workload", name) for name in known.workloads),
+    ]
 
 
 def _kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, Kind]:

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.runtime.real import RunStart
@@ -104,6 +105,10 @@ class RunDirectory:
     @property
     def zookeeper(self) -> Path:
         return self.path / "zookeeper"
+
+    @property
+    def operations(self) -> Path:
+        return self.path / FILE_NAME
 
     @property
     def schedule(self) -> Path:

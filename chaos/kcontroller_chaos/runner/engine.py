@@ -15,6 +15,7 @@ from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
+from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
@@ -22,6 +23,7 @@ from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.order import Order
 from kcontroller_chaos.runner.triggers import wait_for
+from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS, ZOOKEEPERS
 from pytest_kcontroller.cluster.contract import Cluster
@@ -72,6 +74,8 @@ class Engine:
     """The campaign's duration, which is also the timeout of `when` triggers."""
     awaited: tuple[ZnodeInvariant, ...] = ()
     """Znode invariants that get time to become true at the end of the run."""
+    operations: OperationLog = field(default_factory=lambda: OperationLog(None))
+    """Receives the operations of the client workloads."""
     _excused: list[int] = field(init=False, default_factory=list)
     """Sessions that a fault may have ended. Any other expiry indicates an overloaded host."""
     _order: Order = field(init=False)
@@ -88,10 +92,16 @@ class Engine:
             await self.converge()
             self._order = Order(schedule, self.clock)
             self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
+            workloads = WorkloadRunner(self.cluster, self.clock, self.record, self.operations, tasks)
+            workloads.start(schedule.workloads, schedule.seed)
             running = [tasks.start(self._run_action(action), name=f"action {action.id}") for action in schedule.actions]
             for task in running:
                 await task
+            if schedule.workloads:
+                await self._order.wait_until(round(self.duration_s * 1e6))
+                await workloads.stop()
             await (self.converge() if self.cluster.has(BROKERS) else self._wait_for_programs())
+            await workloads.read_back()
             await self.settle()
             self.feed.poll()
             self._record_overload()

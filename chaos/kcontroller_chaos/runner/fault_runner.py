@@ -153,7 +153,7 @@ class FaultRunner:
         try:
             timeout_s: Any = call_guarded(lambda: self._fault.within_s(self._on))
         except (Exception, SystemExit, CallAborted) as error:
-            raise _StepFailedError(_describe("within_s", error)) from error
+            raise _StepFailedError(describe_exception("within_s", error)) from error
         if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not 0 < timeout_s <= MAX_OBSERVE_S:
             raise _StepFailedError(
                 f"within_s() returned {safe_repr(timeout_s)}, not a number of seconds up to {MAX_OBSERVE_S:g}"
@@ -211,12 +211,12 @@ async def _run_step(step: str, timeout_s: float, work: Callable[[], Awaitable[T]
         raise _StepFailedError(str(error), reported=True) from error
     except (Exception, SystemExit, CallAborted) as error:
         if not limit.expired():
-            raise _StepFailedError(_describe(step, error)) from error
+            raise _StepFailedError(describe_exception(step, error)) from error
         raise _StepFailedError(f"{TIMED_OUT[step]} {timeout_s:g} s", timed_out=True) from None
 
 
-def _describe(step: str, error: BaseException) -> str:
-    """Describes an exception from a fault's method, with file and line, for the fault's author."""
+def describe_exception(step: str, error: BaseException) -> str:
+    """Describes an exception from a plugin's method, with file and line, for the plugin's author."""
     error = error.__cause__ or error if isinstance(error, ContainedError) else error
     try:
         summary = f"raised {type(error).__name__}: {error}" if str(error) else f"raised {type(error).__name__}"

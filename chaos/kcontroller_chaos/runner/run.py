@@ -7,6 +7,7 @@ import importlib
 import platform
 import subprocess
 from collections.abc import Mapping
+from contextlib import closing
 from dataclasses import asdict, dataclass, field, replace
 from functools import cache
 from pathlib import Path
@@ -23,6 +24,7 @@ from kcontroller_chaos.compat.names import current_noop
 from kcontroller_chaos.evaluation.documents import Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.evaluation.verdict import evaluate_run
+from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.runner.engine import Engine
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
@@ -174,7 +176,8 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
     invariants = campaign.invariants
 
     async def work(run: Run) -> None:
-        await run_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited)
+        with closing(OperationLog(directory.operations)) as log:
+            await run_schedule(run, schedule, options.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
 
     def evaluate() -> Verdicts:
         """Evaluates the run. A violation in the history stands, however the run ended."""
@@ -228,10 +231,16 @@ def run_facts(
 
 
 async def run_schedule(
-    run: Run, schedule: Schedule, noop: str | None, duration_s: float, awaited: tuple[ZnodeInvariant, ...] = ()
+    run: Run,
+    schedule: Schedule,
+    noop: str | None,
+    duration_s: float,
+    awaited: tuple[ZnodeInvariant, ...] = (),
+    operations: OperationLog | None = None,
 ) -> None:
-    """Runs a schedule on a started cluster. See `Engine` for `noop`, `duration_s` and `awaited`."""
-    engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s=duration_s, awaited=awaited)
+    """Runs a schedule on a started cluster. See `Engine` for the other arguments."""
+    log = operations or OperationLog(None)
+    engine = Engine(run.cluster, run.feed(), run.clock, run.record, noop, duration_s, awaited, log)
     await engine.run(schedule)
 
 

@@ -36,6 +36,9 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     for name, label in (("injected", "faults applied"), ("operations", "operations succeeded")):
         if (part := run.parts.get(name)) and part.get("of"):
             items.append(f"{part['count']} of {part['of']} {label}")
+    if run.details and (records := run.details.get("records")):
+        lost = "loss unknown" if records["lost"] is None else f"{records['lost']:,} lost"
+        items.append(f"{records['acknowledged']:,} records acknowledged, {lost}")
     return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
 
 

@@ -5,10 +5,13 @@ from __future__ import annotations
 import json
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
 from kcontroller_chaos.catalogue.key import short_repr
+from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.read import Event, History, read_history
 from kcontroller_chaos.history.rundir import read_json
 from pytest_kcontroller.errors import UsageError
@@ -52,12 +55,12 @@ def simulation_difference(original: Path, replay: Path, decision: str) -> list[s
         cause = f"the runs may differ, because of a change in {', '.join(changes)}"
     else:
         # Only here must all events be equal. Another release may record other events for the same behaviour.
-        text, cause = text or _event_difference(old, new), _unexplained(new_run)
+        text, cause = text or _event_difference(old, new) or _operation_difference(old, new), _unexplained(new_run)
     return [text, cause] if text else []
 
 
 def _history_files(run: Path) -> dict[str, bytes]:
-    return {file.name: file.read_bytes() for file in (run / "history").glob("*.jsonl")}
+    return {file.name: file.read_bytes() for file in (*(run / "history").glob("*.jsonl"), *run.glob(FILE_NAME))}
 
 
 def _changes(old: Mapping[str, Any], new: Mapping[str, Any]) -> list[str]:
@@ -108,6 +111,14 @@ def _event_difference(old: History, new: History) -> str:
     for longer, shorter, name in ((old, new, "original"), (new, old, "replay")):
         if extra := longer.events[len(shorter.events) :]:
             return f"the first event that differs: {_event(extra[0])}, only in the {name}"
+    return ""
+
+
+def _operation_difference(old: History, new: History) -> str:
+    with suppress(UsageError):  # a damaged file cannot be compared
+        for line, (original, step) in enumerate(zip_longest(old.operations(), new.operations()), start=1):
+            if original != step:
+                return f"the first client operation that differs is in line {line} of {FILE_NAME}"
     return ""
 
 

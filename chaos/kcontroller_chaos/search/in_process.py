@@ -15,6 +15,7 @@ from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.evaluation.coverage import Plan
 from kcontroller_chaos.evaluation.verdict import evaluate_history
+from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import new_run_document, utc_timestamp
 from kcontroller_chaos.runner.run import check, run_facts, run_once, run_schedule
@@ -87,9 +88,10 @@ class _InMemoryRunner(_Runner):
         from kcontroller_chaos.backends.sim import Simulation, simulate_within
 
         campaign, start, elapsed_s = self.campaign, RunStart.now(), stopwatch()
+        log = OperationLog(None)
 
         async def scenario(run: Run) -> None:
-            await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited)
+            await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
 
         settings, no_directory = replace(self._settings, seed=spec.seed), Path("(no run directory)")
         simulation = Simulation(
@@ -105,7 +107,7 @@ class _InMemoryRunner(_Runner):
         events = json.loads(json.dumps(raw_events))
         metadata = json.loads(json.dumps(new_run_document(**run_facts(campaign, schedule, settings, spec, start))))
         plan = Plan.of([action.entry for action in schedule.actions], metadata)
-        details = evaluate_history(build_history(events), plan, campaign.invariants, run=metadata)
+        details = evaluate_history(build_history(events, operations=log), plan, campaign.invariants, run=metadata)
         seconds = elapsed_s()
         ending = {"ended": utc_timestamp(start.wall_ns + int(seconds * 1e9)), "verdict": details["overall"]}
         return RunSummary(

@@ -140,7 +140,15 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
     if (stored := spec.schedule) is None:
         return build_schedule(campaign, spec.seed)
     actions = tuple(Action.of_entry(dict(entry), campaign.catalogue) for entry in stored.actions)
-    return Schedule(stored.seed, actions, campaign.topics, stored.no_room, follows(campaign), during(campaign))
+    return Schedule(
+        stored.seed,
+        actions,
+        campaign.topics,
+        stored.no_room,
+        follows(campaign),
+        during(campaign),
+        campaign.client_workloads,
+    )
 
 
 @contextmanager

@@ -37,6 +37,7 @@ def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.schedule import JITTER_US, build_schedule
+    from kcontroller_chaos.catalogue.key import format_literal
     from kcontroller_chaos.search import RunSpec, describe
 
     arguments.check_seed(args.seed, "--seed")
@@ -46,14 +47,24 @@ def run(args: argparse.Namespace) -> int:
     remarks = [*filter(None, [schedule.no_room]), *campaign.remarks]
     if args.json:
         head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}
-        print_json({**head, "actions": [action.entry for action in schedule.actions], "remarks": remarks})
+        workloads = [
+            {"id": one.id, "kind": one.does.kind, "processes": one.processes, "parameters": one.parameters}
+            for one in schedule.workloads
+        ]
+        actions = [action.entry for action in schedule.actions]
+        print_json({**head, "actions": actions, "remarks": remarks} | ({"workloads": workloads} if workloads else {}))
         return ExitCode.OK
     print(f"{campaign.name}, seed {spec.seed}: {campaign.duration_s:g} s on {campaign.cluster.nodes} nodes")
     for topic in campaign.topics:
         print(f"  initial topic {topic.name}: {topic.partitions} partitions, {topic.replication_factor} replicas each")
+    for one in schedule.workloads:
+        keys = "".join(f" {key}={format_literal(value)}" for key, value in one.parameters.items())
+        print(f"  workload {one.id}: {one.processes} client{'' if one.processes == 1 else 's'}{keys and ','}{keys}")
     print()
     if schedule.actions:
         print("\n".join(table(schedule.actions)))
+    elif schedule.workloads:
+        print("The file has no faults and no admin actions.")
     elif not schedule.no_room:
         print("Nothing happens: the file has no faults and no workload.")
     for remark in remarks:

@@ -58,6 +58,7 @@ from pytest_kcontroller.model.history.engine import (
     StrategyCalled,
     TestAction,
     TriggerMissed,
+    WorkloadStarted,
     ZkTree,
 )
 from pytest_kcontroller.model.history.event import HistoryEvent, Record, encoded, line_of
@@ -157,6 +158,7 @@ __all__ = [
     "TestAction",
     "TopicDeletionComplete",
     "TriggerMissed",
+    "WorkloadStarted",
     "ZkState",
     "ZkTree",
     "encoded",

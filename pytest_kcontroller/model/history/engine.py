@@ -197,6 +197,17 @@ class TriggerMissed(EngineEvent):
     waited_s: Annotated[float, About("the time waited", unit="seconds")]
 
 
+@event
+class WorkloadStarted(EngineEvent):
+    """A client workload started. Its operations are in operations.jsonl."""
+
+    kind = "workload.started"
+    text = "the workload {workload} starts"
+    workload: Annotated[str, About("the id of the workload, such as produce-0")]
+    name: Annotated[str, About("the kind of the workload")]
+    arguments: Annotated[Mapping[str, Any], About("the keys of the workload, with their defaults")]
+
+
 # --- admin and test actions
 
 

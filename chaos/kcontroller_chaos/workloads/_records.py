@@ -1,0 +1,65 @@
+"""What the `produce` and `consume` workloads share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass
+from typing import Any
+
+from pytest_kcontroller.cluster.records import Client, Fetched
+
+from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.injection import KeyProblem
+from kcontroller_chaos.workloads.process import Process
+from kcontroller_chaos.workloads.workload import Workload
+from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.suggestions import nearest
+
+MAX_RATE = 10_000
+
+
+@dataclass(frozen=True, kw_only=True)
+class RecordWorkload(Workload):
+    """Gives each partition its own clients, so that an unavailable partition does not delay the others."""
+
+    needs = (BROKERS,)
+
+    topic: str = parameter("", "one of `[[topics]]`; empty means all of them")
+    clients: int = parameter(1, "clients per partition", least=1, most=100)
+    timeout_s: float = parameter(4, "timeout of one operation, including retries", unit="s", least=0.1, most=600)
+
+    def check(self, topics: Mapping[str, int]) -> KeyProblem | None:
+        if not topics:
+            return "kind", f"{self.kind} needs a topic that exists from the start", "add [[topics]]"
+        if self.topic and self.topic not in topics:
+            return "topic", f"{self.topic!r} is not one of [[topics]]", nearest(self.topic, topics)
+        return None
+
+    def partitions(self, topics: Mapping[str, int]) -> Sequence[TopicPartition]:
+        names = [self.topic] if self.topic else topics
+        return [TopicPartition(name, number) for name in names for number in range(topics[name])]
+
+    def processes(self, partitions: Sequence[TopicPartition]) -> int:
+        return self.clients * len(partitions)
+
+    def stop_s(self) -> float:
+        return self.timeout_s + 1
+
+    @contextmanager
+    def _client(self, on: Process) -> Iterator[tuple[Client, TopicPartition]]:
+        """Yields the process's client and partition. A request gets half of the timeout, which leaves time to retry."""
+        name, timeout_s = f"{on.workload}-{on.number}", scaled(self.timeout_s) / 2
+        with closing(Client(on.cluster, client_id=name, request_timeout_s=timeout_s)) as client:
+            yield client, on.partitions[on.number % len(on.partitions)]
+
+
+def read_fields(fetched: Fetched) -> dict[str, Any]:
+    """Returns the fields that a successful read adds to its operation."""
+    records = [
+        [record.offset, record.leader_epoch, None if record.value is None else record.value.decode(errors="replace")]
+        for record in fetched.records
+    ]
+    return {"node": fetched.node, "high_watermark": fetched.high_watermark, "records": records}

@@ -1,0 +1,115 @@
+"""What one process of a workload works with: the cluster, its pace, and the log of its operations."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass, field
+from random import Random  # noqa: TID251 - the type only; streams come from the runtime
+from typing import Any
+
+from kcontroller_chaos.history.operations import FAIL, INFO, INVOKE, OK, PRODUCE, OperationLog
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.runtime.ports import Clock
+from pytest_kcontroller.runtime.timeouts import within
+
+_RESERVED = ("id", "workload", "process", "type", "f", "t_us")
+
+
+class OperationRecorder:
+    """Numbers and timestamps the operations of all workloads of a run."""
+
+    def __init__(self, log: OperationLog, clock: Clock) -> None:
+        self._log, self._clock = log, clock
+        self._count = 0
+        self._open: dict[int, dict[str, Any]] = {}
+        self.written: dict[TopicPartition, None] = {}
+        """The partitions of all `produce` operations, whatever their outcome."""
+
+    def invoke(self, workload: str, process: int, f: str, fields: dict[str, Any]) -> Invocation:
+        head = {"id": self._count, "workload": workload, "process": process, "type": INVOKE, "f": f}
+        self._open[self._count] = self._write(head, fields)
+        self._count += 1
+        if f == PRODUCE:
+            self.written[TopicPartition(fields["topic"], fields["partition"])] = None
+        return Invocation(self, self._count - 1)
+
+    def complete(self, operation: int, outcome: str, fields: dict[str, Any]) -> None:
+        if operation not in self._open:
+            raise ValueError(f"operation {operation} is already complete")
+        self._write(self._open[operation] | {"type": outcome}, fields)
+        del self._open[operation]
+
+    def abandon_open(self) -> None:
+        """Completes every open operation as `info`."""
+        for operation in list(self._open):
+            self.complete(operation, INFO, {"error": "WORKLOAD_STOPPED"})
+
+    def _write(self, head: dict[str, Any], fields: dict[str, Any]) -> dict[str, Any]:
+        if reserved := [name for name in _RESERVED if name in fields]:
+            raise ValueError(f"an operation cannot have its own field `{reserved[0]}`")
+        step = head | {"t_us": self._clock.now_us()} | fields
+        self._log.append(step)
+        return step
+
+
+@dataclass(frozen=True, slots=True)
+class Invocation:
+    """An operation in progress. Complete it once. The completion repeats the invocation's fields and adds `fields`."""
+
+    _recorder: OperationRecorder
+    id: int
+
+    def ok(self, **fields: Any) -> None:
+        """Records that the operation took effect."""
+        self._recorder.complete(self.id, OK, fields)
+
+    def fail(self, error: str, **fields: Any) -> None:
+        """Records that the operation certainly had no effect."""
+        self._recorder.complete(self.id, FAIL, {"error": error, **fields})
+
+    def info(self, error: str, **fields: Any) -> None:
+        """Records that the outcome is unknown, as after a timeout."""
+        self._recorder.complete(self.id, INFO, {"error": error, **fields})
+
+
+@dataclass(slots=True, kw_only=True)
+class Process:
+    """The argument of `Workload.run`. As in Jepsen, a process is one client that performs one operation at a time."""
+
+    cluster: Cluster
+    clock: Clock
+    rng: Random
+    """This process's random stream, derived from the seed."""
+    workload: str
+    """The id of the workload, such as `produce-0`."""
+    number: int
+    """The number of the process within its workload, from 0."""
+    partitions: tuple[TopicPartition, ...]
+    """The result of `Workload.partitions`."""
+    _recorder: OperationRecorder
+    _stopping: asyncio.Event
+    _tick_us: int | None = field(default=None, init=False)
+
+    @property
+    def running(self) -> bool:
+        """True until the campaign's duration has passed and its last fault has healed."""
+        return not self._stopping.is_set()
+
+    async def tick(self, rate: float) -> bool:
+        """Waits until the next operation is due, at `rate` per second on average, and returns `running`.
+
+        The intervals vary randomly by half. A process that was delayed does not catch up in a burst.
+        """
+        now_us = self.clock.now_us()
+        due_us = (now_us if self._tick_us is None else self._tick_us) + round(self.rng.uniform(0.5, 1.5) / rate * 1e6)
+        self._tick_us = max(now_us, due_us)
+        with suppress(TimeoutError):
+            async with within((self._tick_us - now_us) / 1e6):
+                await self._stopping.wait()
+        return self.running
+
+    def invoke(self, f: str, /, **fields: Any) -> Invocation:
+        """Records the start of an operation. `f` names its function. The values of `fields` must be JSON."""
+        return self._recorder.invoke(self.workload, self.number, f, fields)
