@@ -47,7 +47,7 @@ class FinalRead:
 
     async def run(self) -> None:
         timeout_s = scaled(READ_S)
-        with closing(Client(self.cluster, f"{WORKLOAD}-{self.process}", request_timeout_s=timeout_s / 2)) as client:
+        with closing(Client(self.cluster, client_id=f"{WORKLOAD}-{self.process}", request_timeout_s=timeout_s / 2)) as client:
             log_end = await self._wait_for_catch_up(client)
             at_end = {} if log_end is None else {"log_end": log_end}
             await self._record(FINAL_READ, read_log(client, self.partition, timeout_s=timeout_s), {}, at_end)

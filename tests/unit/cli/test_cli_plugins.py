@@ -60,7 +60,7 @@ def test_builtin_plugins_are_listed_with_what_they_provide(capsys: pytest.Captur
     offered = sorted(offer["name"] for p in found.values() for offer in p["offers"] if p["origin"] == "stock")
     builtin, chaos = load_plugins(["kcontroller_chaos.mutants"], installed=False), load_catalogue(installed=False)
     names = (*builtin.selectors.names, *builtin.assignments.names, *builtin.mutants.names)
-    assert offered == sorted((*names, *chaos.kinds, *(one.name for one in chaos.invariants)))
+    assert offered == sorted((*names, *chaos.kinds, *chaos.workloads, *(one.name for one in chaos.invariants)))
 
 
 @pytest.mark.parametrize("command", [["plugins", "list"], ["selectors"], ["campaign", "plan", SMOKE]])
