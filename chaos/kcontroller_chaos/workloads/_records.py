@@ -7,13 +7,12 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from typing import Any
 
-from pytest_kcontroller.cluster.records import Client, Fetched
-
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.process import Process
 from kcontroller_chaos.workloads.workload import Workload
 from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.records import Client, Fetched
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.suggestions import nearest

@@ -4,12 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from pytest_kcontroller.cluster.records import ClientError, Consumer
-
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import CONSUME
 from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload, read_fields
 from kcontroller_chaos.workloads.process import Process
+from pytest_kcontroller.cluster.records import ClientError, Consumer
 from pytest_kcontroller.infra.timing import scaled
 
 MAX_WAIT_S = 0.5

@@ -7,6 +7,10 @@ from contextlib import closing, suppress
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos.history.operations import FINAL_READ, READ_REPLICA
+from kcontroller_chaos.workloads._records import read_fields
+from kcontroller_chaos.workloads.process import OperationRecorder
+from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.records import (
     Client,
     ClientError,
@@ -17,11 +21,6 @@ from pytest_kcontroller.cluster.records import (
     read_log,
     read_replica,
 )
-
-from kcontroller_chaos.history.operations import FINAL_READ, READ_REPLICA
-from kcontroller_chaos.workloads._records import read_fields
-from kcontroller_chaos.workloads.process import OperationRecorder
-from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.runtime.ports import Clock
@@ -47,7 +46,9 @@ class FinalRead:
 
     async def run(self) -> None:
         timeout_s = scaled(READ_S)
-        with closing(Client(self.cluster, client_id=f"{WORKLOAD}-{self.process}", request_timeout_s=timeout_s / 2)) as client:
+        with closing(
+            Client(self.cluster, client_id=f"{WORKLOAD}-{self.process}", request_timeout_s=timeout_s / 2)
+        ) as client:
             log_end = await self._wait_for_catch_up(client)
             at_end = {} if log_end is None else {"log_end": log_end}
             await self._record(FINAL_READ, read_log(client, self.partition, timeout_s=timeout_s), {}, at_end)

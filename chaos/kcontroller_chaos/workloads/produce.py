@@ -5,13 +5,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass
 
-from pytest_kcontroller.cluster.records import ACKS_ALL, Producer, Sent
-
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads._records import MAX_RATE, RecordWorkload
 from kcontroller_chaos.workloads.process import Invocation, Process
+from pytest_kcontroller.cluster.records import ACKS_ALL, Producer, Sent
 from pytest_kcontroller.infra.timing import scaled
 
 
