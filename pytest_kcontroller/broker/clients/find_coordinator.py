@@ -1,6 +1,7 @@
 """FindCoordinator: rejects consumer groups and transactions, which built-in nodes do not support.
 
-Nodes advertise the API, because some clients wait forever for a broker that does. librdkafka also needs it for lz4.
+Nodes advertise the API, because librdkafka otherwise waits forever for a broker that has it.
+Without it, librdkafka also disables lz4.
 """
 
 from __future__ import annotations
