@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
     from pytest_kcontroller.fixtures.cluster.khistory import KHistory
     from pytest_kcontroller.fixtures.cluster.ksystem import KSystem
+    from pytest_kcontroller.fixtures.cluster.records import ConsumedRecord, ProducedRecord, ProduceError
     from pytest_kcontroller.fixtures.definitions.systems import KSystems
     from pytest_kcontroller.fixtures.options import KcSettings
     from pytest_kcontroller.fixtures.proxy.ktoxiproxy import InvalidProxy, KProxy, KToxic, KToxiproxy, ToxicExists
@@ -43,6 +44,7 @@ add_moved_modules()
 __version__ = "0.1.0"
 __all__ = [
     "Chaos",
+    "ConsumedRecord",
     "InvalidProxy",
     "KCluster",
     "KController",
@@ -58,6 +60,8 @@ __all__ = [
     "KafkaRelease",
     "KafkaReleases",
     "KcSettings",
+    "ProduceError",
+    "ProducedRecord",
     "ProxySession",
     "ReleaseBroker",
     "TestZooKeeper",
@@ -68,6 +72,7 @@ __all__ = [
 
 _MODULES = {
     "Chaos": "cluster.chaos",
+    "ConsumedRecord": "cluster.records",
     "InvalidProxy": "proxy.ktoxiproxy",
     "KCluster": "cluster.kcluster",
     "KController": "cluster.factory",
@@ -83,6 +88,8 @@ _MODULES = {
     "KafkaRelease": "brokers.kafka_release",
     "KafkaReleases": "brokers.kafka_release",
     "KcSettings": "options",
+    "ProduceError": "cluster.records",
+    "ProducedRecord": "cluster.records",
     "ProxySession": "proxy.zk_proxy",
     "ReleaseBroker": "brokers.kafka_release",
     "TestZooKeeper": "zk.zookeeper",

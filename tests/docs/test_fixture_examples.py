@@ -19,7 +19,7 @@ def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
         block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)
     ]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=10)
+    passed(ran, tests=12)
     assert "2 deselected" in ran.stdout
 
 
