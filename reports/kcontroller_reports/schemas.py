@@ -78,6 +78,9 @@ VERDICTS_JSON: Final = _struct(
     recovery=ArrayType(_struct(**_strings("fault", "kind", "mode"), **RECOVERY_FIELDS)),
     figures=MapType(_TEXT, DoubleType()),
     **dict.fromkeys(("overloaded", "expected", "notes"), ArrayType(_TEXT)),
+    records=_struct(
+        **_numbers("acknowledged", "lost"), lost_by_cause=MapType(_TEXT, _NUMBER), client_unavailable_s=DoubleType()
+    ),
     **_strings("overall", "unexpected", DAMAGED),
 )
 

@@ -17,6 +17,7 @@ from kcontroller_reports.aggregates.failures import Consequence, Failure, failur
 from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kind_rows, invariant_rows
 from kcontroller_reports.aggregates.history import History, build_history
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
+from kcontroller_reports.aggregates.records import sum_records
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
     Fault,
@@ -47,6 +48,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
     if not summary.total:
         raise UsageError("there is nothing to report: the input has no run", hint="pass directories that hold runs")
     history = threads.submit(_history, runs, stored, summary)
+    records = threads.submit(sum_records, runs) if summary.runs_with_records else None
     found = failure_rows(runs, f"struct({', '.join(RUN_FIELDS)})").collect() if summary.failing else []
     failures = _ordered([(_failure(row), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
@@ -61,6 +63,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         invariants=invariants.result(),
         history=history.result(),
         coverage=coverage.result(),
+        records=records.result() if records else (),
     )
     return summary, [run_of(row["example"]) for _, row in shown]
 

@@ -197,6 +197,19 @@ class Invariant:
 
 
 @dataclass(frozen=True, slots=True)
+class Records:
+    """The sums over a setup's runs with client operations."""
+
+    setup: str
+    runs: int
+    acknowledged: int
+    lost: int
+    lost_by_cause: dict[str, int]  # the most frequent cause first
+    uncounted: int  # the number of runs without a final read, whose losses are unknown
+    unavailable_max_us: int | None  # the largest `client_unavailable_s` of a run
+
+
+@dataclass(frozen=True, slots=True)
 class Seeds:
     """The distinct seeds of a report."""
 
@@ -238,6 +251,8 @@ class Summary:
     history: History = field(default_factory=History)
     coverage: Coverage = field(default_factory=Coverage)
     store: StoreCounts | None = None
+    runs_with_records: int = 0
+    records: tuple[Records, ...] = ()
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)

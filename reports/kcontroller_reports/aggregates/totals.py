@@ -33,6 +33,7 @@ class Tally:
     first_started: str | None
     last_started: str | None
     counts: dict[str, int | None]
+    with_records: int = 0
 
 
 def count_runs(rows: DataFrame) -> Summary:
@@ -51,6 +52,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "first_started": f"min({_START})",
         "last_started": f"max({_START})",
         "counts": f"struct({', '.join(f'sum({name}) AS {name}' for name in COUNTS)})",
+        "with_records": "count(result.records.acknowledged)",
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
@@ -85,6 +87,7 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
         overloaded=sum(one.overloaded for one in tallies),
         noted_count=sum(one.noted for one in tallies),
         remark_count=remark_count,
+        runs_with_records=sum(one.with_records for one in tallies),
     )
 
 

@@ -13,6 +13,7 @@ from pathlib import Path
 from kcontroller_reports.aggregates.summary import Invariant, Run, Setup, Summary
 from kcontroller_reports.formatting import seconds
 from kcontroller_reports.output.overview import RECOVERY_ENDS, FailureLines, Overview, RecoveryLine
+from kcontroller_reports.output.records import NUMBER_COLUMNS, RecordsLine, records_lines
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
@@ -36,6 +37,7 @@ def report_md(
         writer.add(f"{more} more failures are in summary.json.\n\n")
     writer.part("comparison sections", "", [comparisons] if comparisons else [])
     writer.add(_setups(overview))
+    writer.add(_records(records_lines(summary, overview)))
     if any(lines.rows for lines in overview.recovery):
         writer.add(f"## Recovery\n\nA recovery {RECOVERY_ENDS}.\n")
     for lines in overview.recovery:
@@ -167,6 +169,16 @@ def _setups(overview: Overview) -> str:
             for setup, words in overview.coverage
         )
     )
+
+
+def _records(lines: Sequence[RecordsLine]) -> str:
+    if not lines:
+        return ""
+    named = ["setup"] if lines[0].setup else []
+    head = table_row([*named, *NUMBER_COLUMNS, "lost by cause"])
+    head += "|---" * len(named) + "|--:" * len(NUMBER_COLUMNS) + "|---|\n"
+    rows = (table_row([*[escape(line.setup)] * len(named), *line.numbers, escape(line.causes)]) for line in lines)
+    return f"## Records\n\n{head}{''.join(rows)}\n"
 
 
 def _failure(failure: FailureLines) -> str:

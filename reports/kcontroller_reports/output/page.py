@@ -34,6 +34,7 @@ from kcontroller_reports.output.history import Section as HistorySection
 from kcontroller_reports.output.history import history_sections
 from kcontroller_reports.output.overview import RECOVERY_ENDS, Overview, RecoveryLines
 from kcontroller_reports.output.plots import nearest_rank, recovery_svg
+from kcontroller_reports.output.records import NUMBER_COLUMNS, records_lines
 from kcontroller_reports.output.run_details import RunDetails, build_run_details
 from kcontroller_reports.output.sections import Section
 from kcontroller_reports.output.templating import render
@@ -115,6 +116,8 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "recovery_ends": RECOVERY_ENDS,
         "needed": (NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99),
         "facts": _facts(summary),
+        "records": records_lines(summary, overview),
+        "record_columns": NUMBER_COLUMNS,
         "part_names": PARTS,
         "verdict_words": VERDICTS,
         "pluralize": pluralize,

@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from kcontroller_chaos.checking import Outcome
 from kcontroller_reports.aggregates.failures import Consequence, Failure
 from kcontroller_reports.aggregates.summary import SHOWN_FAILURES, Fault, Run, Summary
+from kcontroller_reports.output.clients_plot import clients_svg
 from kcontroller_reports.output.commands import Reproduction, reproduce
 from kcontroller_reports.output.drawing import FaultStyles
 from kcontroller_reports.output.overview import FailureLines, Overview
@@ -35,6 +36,7 @@ class RunPlot:
     svg: str
     missing: str
     reproduction: Reproduction
+    clients_svg: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -95,7 +97,9 @@ def _run_plot(anchor: str, run: Run, kinds: FaultStyles) -> RunPlot:
     plot, missing = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label), ""
     if len(plot) > _MAX_SVG_BYTES:
         plot, missing = "", "there are too many changes to plot; the tables show the first ones"
-    return RunPlot(anchor, run, timeline, plot, missing, reproduce(run))
+    label = f"produce latency and errors of {run.campaign}, seed {run.seed}"
+    clients = clients_svg(timeline, kinds, label=label) if plot and timeline.clients else ""
+    return RunPlot(anchor, run, timeline, plot, missing, reproduce(run), clients)
 
 
 def _card(lines: FailureLines, faults: tuple[Fault, ...], plot_of_run: RunPlot | None, kinds: FaultStyles) -> Card:

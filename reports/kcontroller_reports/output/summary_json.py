@@ -84,6 +84,7 @@ def _aggregates(summary: Summary) -> dict[str, Any]:
         "faults": [asdict(row) for row in summary.fault_kinds],
         "history": asdict(summary.history),
         "coverage": asdict(summary.coverage),
+        **({"records": [asdict(row) for row in summary.records]} if summary.records else {}),
     }
 
 

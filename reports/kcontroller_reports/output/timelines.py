@@ -17,6 +17,8 @@ from pytest_kcontroller.errors import UsageError
 
 #: A plot with more spans is unreadable.
 MAX_SPANS = 2_000
+#: A run writes at most this many intervals of produce requests.
+_MAX_INTERVALS = 200
 _MAX_BYTES = 32 * 1024 * 1024
 _NO_FILE = "there is no timeline.json: the run was killed before it was evaluated, or predates timelines"
 
@@ -76,6 +78,16 @@ class Fault(Span):
 
 
 @dataclass(frozen=True, slots=True)
+class Requests(Span):
+    """The produce requests of one interval. The latencies are None if no request was acknowledged."""
+
+    ok: int
+    errors: int
+    p50_ms: float | None
+    max_ms: float | None
+
+
+@dataclass(frozen=True, slots=True)
 class WindowEvent:
     t_us: int
     writer: str
@@ -106,6 +118,7 @@ class Timeline:
     faults: tuple[Fault, ...]
     windows: tuple[Window, ...]
     cut: int  # the number of spans beyond MAX_SPANS
+    clients: tuple[Requests, ...] = ()
 
     def window(self, about: str, name: str) -> Window | None:
         return next((window for window in self.windows if (window.about, window.name) == (about, name)), None)
@@ -156,6 +169,7 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
         faults=tuple(fault for fault in faults if fault is not None),
         windows=tuple(_window(row) for row in value["windows"]),
         cut=max(0, -remaining[0]),
+        clients=tuple(_requests(row) for row in value.get("clients", ())[:_MAX_INTERVALS]),
     )
 
 
@@ -211,6 +225,13 @@ def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
     )
 
 
+def _requests(row: Mapping[str, Any]) -> Requests:
+    begin = _int(row["t"])
+    end = begin + round(_number(row["width_s"]) * 1e6)
+    p50_ms, max_ms = (None if row[name] is None else _number(row[name]) for name in ("p50_ms", "max_ms"))
+    return Requests(begin, end, _int(row["ok"]), _int(row["errors"]), p50_ms, max_ms)
+
+
 def _window(row: Mapping[str, Any]) -> Window:
     events = tuple(
         WindowEvent(_int(event["t_us"]), _text(event["writer"]), _text(event["text"]), event["witness"] is True)
@@ -233,6 +254,12 @@ def _int(value: Any) -> int:
     if isinstance(value, bool) or not isinstance(value, int) or abs(value) > 10**15:
         raise ValueError(f"not an integer: {value!r:.40}")
     return value
+
+
+def _number(value: Any) -> float:
+    if isinstance(value, bool) or not 0 <= value <= 10**9:
+        raise ValueError(f"not a duration: {value!r:.40}")
+    return float(value)
 
 
 def _optional_int(value: Any) -> int | None:

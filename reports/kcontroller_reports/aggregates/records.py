@@ -1,0 +1,45 @@
+"""Sums the acknowledged and lost records of each setup, from `records` in verdicts.json."""
+
+from __future__ import annotations
+
+from itertools import groupby
+
+from pyspark.sql import DataFrame, Row
+
+from kcontroller_reports.aggregates.figures import aggregate
+from kcontroller_reports.aggregates.summary import Records
+
+
+def sum_records(runs: DataFrame) -> tuple[Records, ...]:
+    """Returns one entry per setup that has runs with client operations, in one query."""
+    by_cause = runs.where("result.records IS NOT NULL").selectExpr(
+        "setup", "result.records.*", "posexplode_outer(result.records.lost_by_cause) AS (place, cause, n)"
+    )
+    first = "coalesce(place, 0) = 0"  # a run has a row for each cause, and counts in the first one
+    rows = aggregate(
+        by_cause.groupBy("setup", "cause"),
+        runs=f"count_if({first})",
+        uncounted=f"count_if({first} AND lost IS NULL)",
+        acknowledged=f"sum(if({first}, acknowledged, 0))",
+        lost=f"sum(if({first}, lost, 0))",
+        n="sum(n)",
+        unavailable_s="max(client_unavailable_s)",
+    ).collect()
+    rows.sort(key=lambda row: (row["setup"], -(row["n"] or 0), row["cause"] or ""))
+    return tuple(_records(setup, list(group)) for setup, group in groupby(rows, key=lambda row: row["setup"]))
+
+
+def _records(setup: str, rows: list[Row]) -> Records:
+    def total(name: str) -> int:
+        return sum(row[name] or 0 for row in rows)
+
+    times_us = [round(row["unavailable_s"] * 1e6) for row in rows if row["unavailable_s"] is not None]
+    return Records(
+        setup=setup,
+        runs=total("runs"),
+        acknowledged=total("acknowledged"),
+        lost=total("lost"),
+        lost_by_cause={row["cause"]: row["n"] for row in rows if row["n"]},
+        uncounted=total("uncounted"),
+        unavailable_max_us=max(times_us, default=None),
+    )
