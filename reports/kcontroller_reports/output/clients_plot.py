@@ -44,15 +44,9 @@ def _draw_time(axes: Axes, timeline: Timeline, kinds: FaultStyles) -> None:
 
 
 def _steps(buckets: Sequence[Requests], values: Sequence[float | None]) -> tuple[list[float], list[float]]:
-    """Returns the values and edges for `Axes.stairs`. Missing values and intervals become NaN."""
-    steps, edges = list[float](), [buckets[0].from_us / 1e6]
-    for bucket, value in zip(buckets, values, strict=True):
-        if bucket.from_us / 1e6 - edges[-1] > 1e-5:
-            steps.append(math.nan)
-            edges.append(bucket.from_us / 1e6)
-        steps.append(math.nan if value is None else max(value, _MIN_MS))
-        edges.append(bucket.to_us / 1e6)
-    return steps, edges
+    """Returns the values and edges for `Axes.stairs`. A missing value becomes NaN, which is not drawn."""
+    edges = [buckets[0].from_us / 1e6, *(bucket.to_us / 1e6 for bucket in buckets)]
+    return [math.nan if value is None else max(value, _MIN_MS) for value in values], edges
 
 
 def _draw_latency(axes: Axes, buckets: Sequence[Requests]) -> None:

@@ -169,7 +169,7 @@ def _timeline(value: Mapping[str, Any]) -> Timeline:
         faults=tuple(fault for fault in faults if fault is not None),
         windows=tuple(_window(row) for row in value["windows"]),
         cut=max(0, -remaining[0]),
-        clients=tuple(_requests(row) for row in value.get("clients", ())[:_MAX_INTERVALS]),
+        clients=tuple(_requests(row, last) for row in value.get("clients", ())[:_MAX_INTERVALS]),
     )
 
 
@@ -225,11 +225,9 @@ def _fault(row: Mapping[str, Any], last: int) -> Fault | None:
     )
 
 
-def _requests(row: Mapping[str, Any]) -> Requests:
-    begin = _int(row["t"])
-    end = begin + round(_number(row["width_s"]) * 1e6)
+def _requests(row: Mapping[str, Any], last: int) -> Requests:
     p50_ms, max_ms = (None if row[name] is None else _number(row[name]) for name in ("p50_ms", "max_ms"))
-    return Requests(begin, end, _int(row["ok"]), _int(row["errors"]), p50_ms, max_ms)
+    return Requests(*_span(row, last), _int(row["ok"]), _int(row["errors"]), p50_ms, max_ms)
 
 
 def _window(row: Mapping[str, Any]) -> Window:

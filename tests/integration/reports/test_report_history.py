@@ -13,6 +13,8 @@ from pyspark.sql import DataFrame, SparkSession
 from kcontroller_reports import schemas
 from kcontroller_reports.aggregates.coverage import Coverage, KindCoverage, coverage_matrix
 from kcontroller_reports.aggregates.history import MAX_FLAKY, History, LastHeld, Origin, build_history
+from kcontroller_reports.aggregates.records import sum_records
+from kcontroller_reports.aggregates.summary import Records
 from kcontroller_reports.aggregates.trends import MAX_REVISIONS, MAX_SEEDS, MAX_TRENDS, Level, Trend
 from kcontroller_reports.columns import setup
 
@@ -209,3 +211,14 @@ def test_coverage_counts_applied_faults_and_runs_without_states(rows: Rows) -> N
         ),
         runs_not_recorded=1,
     )
+
+
+def test_records_are_summed_per_setup_and_cause(rows: Rows) -> None:
+    def with_records(backend: str, lost: int | None, unavailable_s: float | None = None, **causes: int) -> Run:
+        records = {"acknowledged": 100, "lost": lost, "lost_by_cause": causes, "client_unavailable_s": unavailable_s}
+        return run(backend, None, 1) | {"result": {"overall": "held", "records": records}}
+
+    lossy = with_records("a", 3, 0.5, x=1, y=2), with_records("a", 4, 2.0, y=4), with_records("a", None)
+    found = sum_records(rows([*lossy, run("a", None, 1), with_records("b", 0), run("c", None, 1)]))
+    assert found == (Records("a", 3, 300, 7, {"y": 6, "x": 1}, 1, 2_000_000), Records("b", 1, 100, 0, {}, 0, None))
+    assert list(found[0].lost_by_cause) == ["y", "x"]

@@ -15,7 +15,16 @@ import jsonschema
 import pytest
 
 from kcontroller_reports.aggregates.failures import Consequence, Failure
-from kcontroller_reports.aggregates.summary import Fault, FaultFailure, FaultKind, Invariant, Recovery, Run, Summary
+from kcontroller_reports.aggregates.summary import (
+    Fault,
+    FaultFailure,
+    FaultKind,
+    Invariant,
+    Records,
+    Recovery,
+    Run,
+    Summary,
+)
 from kcontroller_reports.formatting import milliseconds, seconds, shorten
 from kcontroller_reports.output.markdown import LIMIT, append_summary, escape, report_md
 from kcontroller_reports.output.overview import build_overview, dates, overview_text
@@ -426,3 +435,33 @@ def test_shows_coverage_per_setup_and_notes() -> None:
     assert "COVERAGE  with process: 8 of 1,500 faults applied" in overview_text(block)
     assert "Coverage with sim: 0 of 7 faults applied." in report_md(content, block)
     assert "the clock was set by +50 ms" in page_html(content, block)
+
+
+def test_records_are_shown_only_if_there_are_any() -> None:
+    plain = summary()
+    assert "Records" not in page_html(plain, build_overview(plain)) + report_md(plain, build_overview(plain))
+    content = summary(records=(Records("process", 3, 12_000, 7, {"unclean-election": 6, "<b>": 1}, 1, 2_500_000),))
+    row = "| 3 | 12,000 | 7 | 2.50 s | unclean-election: 6; \\<b\\>: 1; 1 run without a final read |"
+    assert row in report_md(content, build_overview(content))
+    assert "unclean-election: 6; &lt;b&gt;: 1" in page_html(content, build_overview(content))
+    document = json.loads(json_of((RUN,), content))
+    jsonschema.validate(document, json.loads(files("kcontroller_reports").joinpath("summary.schema.json").read_text()))
+    assert document["records"][0]["lost"] == 7
+
+
+def test_losses_without_a_final_read_are_unknown_not_zero() -> None:
+    content = summary(records=(Records("process", 1, 5, 0, {}, 1, None),))
+    assert "| 1 | 5 | unknown |" in report_md(content, build_overview(content))
+
+
+@pytest.mark.parametrize("latency_ms", [2.5, 0, None])
+def test_plots_client_latency_and_errors(tmp_path: Path, latency_ms: float | None) -> None:
+    span = {"from_us": 0, "to_us": 100_000, "ok": 3, "errors": 77, "p50_ms": latency_ms, "max_ms": latency_ms}
+    (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(1) | {"clients": [span]}))
+    content = summary((replace(RUN, directory=str(tmp_path)),))
+    page = page_html(content, build_overview(content))
+    plot = re.search(r'<svg role="img" aria-label="produce latency and errors of smoke, seed 1".*?</svg>', page, re.S)
+    assert plot is not None and ">77</text>" in plot.group()
+    assert "<h4>Produce requests</h4>" in page
+    (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(1) | {"clients": [span | {"max_ms": math.nan}]}))
+    assert read_timeline(tmp_path) == "timeline.json is damaged"
