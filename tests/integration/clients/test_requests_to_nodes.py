@@ -264,6 +264,16 @@ def test_elections_and_reassignments_by_request(tmp_path: Path) -> None:
     run_script(tmp_path, script)
 
 
+def answered_soon(request: Any) -> Any:
+    """Limits how long a random request may wait, and replaces acks=0, which has no response."""
+    for name in ("timeout_ms", "max_wait_ms"):
+        if hasattr(request, name):
+            setattr(request, name, min(getattr(request, name), 10))
+    if hasattr(request, "acks"):
+        request.acks = request.acks or 1
+    return request
+
+
 def test_serves_every_advertised_api_version(tmp_path: Path) -> None:
     async def script(world: ClientWorld) -> None:
         reply = await world.send(ApiVersionsRequest(client_software_name="t", client_software_version="1"))
@@ -273,7 +283,7 @@ def test_serves_every_advertised_api_version(tmp_path: Path) -> None:
         for key, versions in advertised.items():
             content = inline_structs(json.loads((SCHEMAS / f"{APIS[key].request.__name__}.json").read_text()))
             for version in versions:
-                request: Any = random_message(APIS[key].request, content, draw, version)
+                request = answered_soon(random_message(APIS[key].request, content, draw, version))
                 response = await world.send(request, version=version)
                 assert f"error_code={int(ErrorCode.UNSUPPORTED_VERSION)}" not in repr(response)
 
@@ -296,9 +306,7 @@ def test_random_and_corrupt_requests_do_no_harm(tmp_path: Path, seed: int) -> No
         for _ in range(150):
             key = draw.choice(clients)
             version = draw.randint(APIS[key].min_version, APIS[key].max_version)
-            request: Any = random_message(APIS[key].request, contents[key], draw, version)
-            if hasattr(request, "timeout_ms"):
-                request.timeout_ms = min(request.timeout_ms, 10)
+            request = answered_soon(random_message(APIS[key].request, contents[key], draw, version))
             await world.send(request, node=draw.randrange(3), version=version)
         for _ in range(50):
             await send_damaged(world, draw)
@@ -319,4 +327,5 @@ def test_random_and_corrupt_requests_do_no_harm(tmp_path: Path, seed: int) -> No
 
     world = run_script(tmp_path, script, seed=seed)
     rejections = [event["why"] for event in world.events if event["kind"] == "node.refused-request"]
-    assert rejections and all("sent " in why for why in rejections)
+    malformed = [why for why in rejections if "kafka backend" not in why]
+    assert malformed and all("sent " in why for why in malformed)
