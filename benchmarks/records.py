@@ -3,8 +3,8 @@
     python benchmarks/records.py [--megabytes 100] [--size 1000] [--partitions 3] [--rounds 3] [--json]
 
 Each system is a cluster of three nodes, on the `process` or the `kafka` backend. A round creates a topic with replication 3
-and min.insync.replicas=2. kcat then produces the records with acks=all and idempotence, and fetches all of them. The first
-round warms up and is not counted; the medians of the others are printed.
+and min.insync.replicas=2. kcat then produces the records with acks=all and idempotence, and fetches all of them. The systems
+take turns, so that a change in load affects both. The first round warms up; the medians of the others are printed.
 
     MB/s        record bytes per second of wall time, including kcat's start
     node CPU    CPU seconds of the three nodes
@@ -27,6 +27,7 @@ import signal
 import statistics
 import sys
 import tempfile
+from contextlib import AsyncExitStack
 from pathlib import Path
 from typing import Any
 
@@ -53,17 +54,17 @@ def cpu_s(pids: list[int]) -> float:
     return sum(sum(psutil.Process(pid).cpu_times()[:2]) for pid in pids)
 
 
-async def kcat(cluster: Any, step: str, settings: tuple[str, ...], *arguments: str) -> Figures:
-    """Runs kcat to its end, and returns the wall and CPU seconds."""
+def node_pids(cluster: Any) -> list[int]:
+    return [cluster.process(node).pid for node in cluster.running]
+
+
+async def kcat(cluster: Any, helpers: list[int], step: str, settings: tuple[str, ...], *arguments: str) -> Figures:
+    """Runs kcat to its end, and returns the wall and CPU seconds. `helpers` are the proxies and ZooKeeper."""
     servers = ",".join(str(cluster.capability(CLIENTS).client_address(node)) for node in cluster.running)
     command = ["kcat", "-q", "-b", servers, *arguments, *(word for each in settings for word in ("-X", each))]
-    nodes = [cluster.process(node).pid for node in cluster.running]
-    others = [
-        each.pid for each in leftovers() if each.session == session_id() and each.pid not in (*nodes, os.getpid())
-    ]
 
     def counters() -> tuple[float, float, float]:
-        return asyncio.get_running_loop().time(), cpu_s(nodes), cpu_s(others) + sum(os.times()[:4])
+        return asyncio.get_running_loop().time(), cpu_s(node_pids(cluster)), cpu_s(helpers) + sum(os.times()[:4])
 
     before = counters()
     client = await asyncio.create_subprocess_exec(*command, stdout=asyncio.subprocess.DEVNULL)
@@ -79,7 +80,9 @@ async def kcat(cluster: Any, step: str, settings: tuple[str, ...], *arguments: s
     return {name: end - start for name, start, end in zip(names, before, counters(), strict=True)}
 
 
-async def one_round(cluster: Any, topic: str, records: Path, options: argparse.Namespace) -> Figures:
+async def one_round(
+    cluster: Any, helpers: list[int], topic: str, records: Path, options: argparse.Namespace
+) -> Figures:
     config = {"min.insync.replicas": 2}
     await cluster.create_topic(topic, partitions=options.partitions, replication_factor=3, config=config)
     await cluster.wait_until_converged(timeout_s=TIMEOUT_S)
@@ -88,7 +91,7 @@ async def one_round(cluster: Any, topic: str, records: Path, options: argparse.N
         ("produce", PRODUCER, ("-P", "-l", str(records))),
         ("fetch", CONSUMER, ("-C", "-o", "beginning", "-c", str(record_count(options)))),
     ):
-        times = await kcat(cluster, step, settings, "-t", topic, *arguments)
+        times = await kcat(cluster, helpers, step, settings, "-t", topic, *arguments)
         figures |= {f"{step}, MB/s": options.megabytes / times[f"{step}, wall s"], **times}
     return figures
 
@@ -97,19 +100,29 @@ def record_count(options: argparse.Namespace) -> int:
     return int(options.megabytes * 1e6 / options.size)
 
 
-async def measure(system: str, options: argparse.Namespace) -> Figures:
-    with tempfile.TemporaryDirectory() as directory:
-        records = Path(directory, "records")
+async def measure(systems: list[str], options: argparse.Namespace) -> dict[str, Figures]:
+    async with AsyncExitStack() as stack:
+        directory = Path(stack.enter_context(tempfile.TemporaryDirectory()))
+        records = directory / "records"
         records.write_bytes((b"x" * options.size + b"\n") * record_count(options))
-        run = BACKENDS[system].new_run(ClusterSettings(session_timeout_ms=18_000), Path(directory, "run"), None)
-        try:
+        clusters = {}
+        for system in systems:
+            run = BACKENDS[system].new_run(ClusterSettings(session_timeout_ms=18_000), directory / system, None)
+            stack.callback(run.close)
+            stack.push_async_callback(run.stop)
             await run.open()
             await run.cluster.wait_until_converged(timeout_s=TIMEOUT_S)
-            rounds = [await one_round(run.cluster, f"t{n}", records, options) for n in range(options.rounds + 1)]
-        finally:
-            await run.stop()
-            run.close()
-    return {name: statistics.median(each[name] for each in rounds[1:]) for name in rounds[0]}
+            clusters[system] = run.cluster
+        not_helpers = [os.getpid(), *(pid for cluster in clusters.values() for pid in node_pids(cluster))]
+        helpers = [each.pid for each in leftovers() if each.session == session_id() and each.pid not in not_helpers]
+        rounds: dict[str, list[Figures]] = {system: [] for system in systems}
+        for number in range(options.rounds + 1):
+            for system, cluster in clusters.items():
+                rounds[system].append(await one_round(cluster, helpers, f"t{number}", records, options))
+    return {
+        system: {name: statistics.median(each[name] for each in counted) for name in warm_up}
+        for system, (warm_up, *counted) in rounds.items()
+    }
 
 
 def main() -> None:
@@ -126,7 +139,7 @@ def main() -> None:
     if shutil.which("kcat") is None:
         raise EnvironmentFailure("kcat is not installed", hint="install it (Debian: kcat)")
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
-    systems = {name: asyncio.run(measure(name, options)) for name in ([options.only] if options.only else BACKENDS)}
+    systems = asyncio.run(measure([options.only] if options.only else list(BACKENDS), options))
     if options.json:
         print(json.dumps({"release": selected_release(), **systems}, indent=2))
         return
