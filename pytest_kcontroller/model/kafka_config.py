@@ -169,20 +169,20 @@ REPLICA_LAG_TIME_MAX_MS = KafkaSetting(
     default=30_000,
     most=MAX_LONG,
     help="a leader removes a follower from the ISR when the follower has not caught up for this duration",
-    readers=(),
+    readers=("broker.replication.settings",),
 )
 REPLICA_FETCH_WAIT_MAX_MS = KafkaSetting(
     name="replica.fetch.wait.max.ms",
     default=500,
     help="how long a follower's fetch waits for new records; at most `replica.lag.time.max.ms`",
-    readers=(),
+    readers=("broker.replication.settings",),
 )
 REPLICA_FETCH_BACKOFF_MS = KafkaSetting(
     name="replica.fetch.backoff.ms",
     default=1000,
     least=0,
     help="delay before a follower fetches again after an error",
-    readers=(),
+    readers=("broker.replication.settings",),
 )
 MIN_INSYNC_REPLICAS = KafkaSetting(
     name="min.insync.replicas",

@@ -12,6 +12,7 @@ import pytest
 
 from pytest_kcontroller.cluster.admin.topics import mark_deleted
 from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.cluster.records import Client, Producer, Sent, log_end_offset
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.errors import StartError
 from pytest_kcontroller.infra.timing import unscaled
@@ -151,6 +152,104 @@ async def topic_gets_deleted(cluster: SimCluster, world: World) -> bool:
     await cluster.write("the topic was marked for deletion", partial(mark_deleted, name="t"))
     await cluster.wait_until_converged(timeout_s=10)
     return TP not in (await cluster.tree()).partitions
+
+
+async def produce(cluster: SimCluster, value: bytes = b"v") -> Sent:
+    client = Client(cluster, client_id="test", request_timeout_s=60)
+    sent = await Producer(client).send(TP, [value], timeout_s=1)
+    client.close()
+    return sent
+
+
+async def replicated_partition(cluster: SimCluster) -> tuple[str, str]:
+    """Creates a partition with one record on two replicas, and returns the follower and the leader."""
+    leader, follower = await two_followers(cluster)
+    await cluster.create_topic("t", assignment={0: (leader, follower)})
+    await cluster.wait_until_converged(timeout_s=10)
+    assert (await produce(cluster)).type == "ok"
+    return str(follower), str(leader)
+
+
+async def seconds_to_produce(cluster: SimCluster, world: World) -> float:
+    began_us = world.clock.now_us()
+    assert (await produce(cluster)).type == "ok"
+    return (world.clock.now_us() - began_us) / 1e6
+
+
+async def seconds_to_produce_without_the_follower(cluster: SimCluster, world: World) -> float:
+    await cluster.cut(*await replicated_partition(cluster), "data")
+    return await seconds_to_produce(cluster, world)
+
+
+async def seconds_to_produce_after_a_reset(cluster: SimCluster, world: World) -> float:
+    follower, leader = await replicated_partition(cluster)
+    await cluster.cut(leader, follower, "data")  # BeginQuorumEpoch would end the backoff
+    await cluster.reset(follower, leader, "data")
+    return await seconds_to_produce(cluster, world)
+
+
+async def fetches_in_ten_idle_seconds(cluster: SimCluster, world: World) -> int:
+    follower, leader = await replicated_partition(cluster)
+    link = world.network.link(f"node-{follower}", f"node-{leader}", "data")
+    before = link.requests
+    await world.clock.sleep_us(10_000_000)
+    return link.requests - before
+
+
+async def error_with_one_replica_in_sync(cluster: SimCluster, world: World) -> str | None:
+    """Returns the error for a record of 200 bytes."""
+    follower, _ = await replicated_partition(cluster)
+    await cluster.kill(int(follower))
+    await wait_for_state(cluster, "only the leader is in sync", lambda state: len(state.isr) == 1)
+    await cluster.wait_until_converged(timeout_s=10)
+    return (await produce(cluster, bytes(200))).error
+
+
+async def records_after_a_power_failure(cluster: SimCluster, world: World) -> int:
+    """Returns how many of three records survive on the only replica, one second after they were acknowledged."""
+    node, _ = await two_followers(cluster)
+    await cluster.create_topic("t", assignment={0: (node,)})
+    await cluster.wait_until_converged(timeout_s=10)
+    for _ in range(3):
+        assert (await produce(cluster)).type == "ok"
+    await world.clock.sleep_us(1_000_000)
+    await cluster.kill(node)
+    world.disk(f"node-{node}").lose_last_write(torn=False)
+    await cluster.restart(node)
+    await cluster.wait_until_converged(timeout_s=10)
+    client = Client(cluster, client_id="test")
+    end = await log_end_offset(client, TP, node, timeout_s=5)
+    client.close()
+    return end
+
+
+def test_replica_lag_time(tmp_path: Path) -> None:
+    assert 1.5 < in_world(tmp_path, {"replica.lag.time.max.ms": 2000}, seconds_to_produce_without_the_follower) < 3.5
+    assert 7.5 < in_world(tmp_path, {"replica.lag.time.max.ms": 8000}, seconds_to_produce_without_the_follower) < 12.5
+
+
+def test_replica_fetch_wait(tmp_path: Path) -> None:
+    assert in_world(tmp_path, {}, fetches_in_ten_idle_seconds) == pytest.approx(20, abs=2)
+    config = {"replica.fetch.wait.max.ms": 2000}
+    assert in_world(tmp_path, config, fetches_in_ten_idle_seconds) == pytest.approx(5, abs=2)
+
+
+def test_replica_fetch_backoff(tmp_path: Path) -> None:
+    assert in_world(tmp_path, {}, seconds_to_produce_after_a_reset) == pytest.approx(1, abs=0.1)
+    config = {"replica.fetch.backoff.ms": 300}
+    assert in_world(tmp_path, config, seconds_to_produce_after_a_reset) == pytest.approx(0.3, abs=0.1)
+
+
+def test_limits_of_a_produce_request(tmp_path: Path) -> None:
+    assert in_world(tmp_path, {}, error_with_one_replica_in_sync) is None
+    assert in_world(tmp_path, {"min.insync.replicas": 2}, error_with_one_replica_in_sync) == "NOT_ENOUGH_REPLICAS"
+    assert in_world(tmp_path, {"message.max.bytes": 200}, error_with_one_replica_in_sync) == "MESSAGE_TOO_LARGE"
+
+
+def test_flush_intervals(tmp_path: Path) -> None:
+    assert in_world(tmp_path, {}, records_after_a_power_failure) == 0
+    assert in_world(tmp_path, {"log.flush.interval.messages": 2}, records_after_a_power_failure) == 2
+    assert in_world(tmp_path, {"log.flush.interval.ms": 100}, records_after_a_power_failure) == 3
 
 
 def test_unclean_election(tmp_path: Path) -> None:

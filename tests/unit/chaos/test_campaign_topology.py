@@ -53,6 +53,13 @@ def test_invalid_ids_and_racks_are_rejected(text: str, message: str) -> None:
     assert message in str(raised.value)
 
 
+def test_a_topic_config_is_validated() -> None:
+    table = "nodes = 3\n" + TOPIC + 'config = { "min.insync.replicas" = %d }\n'
+    assert loaded(table % 2).topics[0].config == {"min.insync.replicas": 2}
+    with pytest.raises(UsageError, match=r":8: `topics\.config`: min\.insync\.replicas = 0 is not an integer from 1"):
+        loaded(table % 0)
+
+
 def test_an_added_node_has_the_id_after_the_highest() -> None:
     uses = KILL.replace("kill", "partition") + 'target = "node:1004"\npeer = 1001\n' + REASSIGN + "replicas = [1004]\n"
     add_node = '[[workload]]\nkind = "admin"\nat_s = 0\naction = "add_node"\n'
