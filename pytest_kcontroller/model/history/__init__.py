@@ -13,6 +13,7 @@ from pytest_kcontroller.model.history.broker import (
     BrokerIsrChanged,
     BrokerLogDirFailed,
     BrokerLogDirOffline,
+    BrokerLogTruncated,
     BrokerStopReplica,
 )
 from pytest_kcontroller.model.history.controller import (
@@ -102,6 +103,7 @@ __all__ = [
     "BrokerIsrChanged",
     "BrokerLogDirFailed",
     "BrokerLogDirOffline",
+    "BrokerLogTruncated",
     "BrokerStopReplica",
     "ClockStepped",
     "ControllerControlledShutdown",
