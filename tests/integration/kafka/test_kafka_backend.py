@@ -15,6 +15,7 @@ from tests.integration.cluster.topology_scenario import FAILOVER
 
 HERE = Path(__file__).parents[3]
 TESTS = """
+import json
 import time
 
 import pytest
@@ -47,7 +48,7 @@ def wait_until_connected(kcluster, node, prefix):
         time.sleep(0.05)
 
 
-@pytest.mark.kcontroller(nodes=3)
+@pytest.mark.kcontroller(nodes=3, config={"replica.lag.time.max.ms": 2000})
 def test_a_failover(kcluster, kafka_release, chaos):
     kcluster.create_topic("orders", partitions=3, replication_factor=3)
     kcluster.wait_until_converged()
@@ -60,8 +61,10 @@ def test_a_failover(kcluster, kafka_release, chaos):
     wait_until_connected(kcluster, first, "127.2.")
     with chaos.fault("partition", mode="data", target=f"node:{other}") as fault:
         assert fault.observed()["silent_links"] == 4
-        kcluster.create_topic("apart", assignment={0: (other,)})
-        wait_until_hosted(kcluster.directory / "logs" / f"node-{other}.log", "apart-0")  # the controller reaches it
+        kcluster.create_topic("apart", assignment={0: (other, first)})
+        kcluster.produce("apart", ["one"])  # the leader and the controller still reach each other, and shrink the ISR
+        assert json.loads(kcluster.zk.get("/brokers/topics/apart/partitions/0/state")[0])["isr"] == [other]
+    kcluster.wait_until_converged()
     kcluster.net.cut(first, "zookeeper")
     second = kcluster.wait_for_controller(other_than=first)
     kcluster.net.heal()
