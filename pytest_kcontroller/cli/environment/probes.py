@@ -22,8 +22,8 @@ from pytest_kcontroller.runtime.platforms import usable_cpus
 OK, MISSING, NOTE = "ok", "missing", "note"
 """The statuses of a probe. `note` means not ideal, but everything still works."""
 
-MIN_DESCRIPTORS = 256
-"""The descriptors needed: nine nodes have 90 proxies in one process, each with a listener and two per connection."""
+MIN_DESCRIPTORS = 512
+"""The descriptors needed: nine nodes have 180 proxies in one process, each with a listener and two per connection."""
 MIN_DISK_MB = 200
 
 
