@@ -57,7 +57,5 @@ def _complete(operation: Invocation, sent: Sent) -> None:
         operation.fail(str(sent.error))
     elif sent.type != OK:
         operation.info(str(sent.error))
-    elif sent.offset is None:  # Kafka before 1.1 reports a duplicate without its offset
-        operation.info("DUPLICATE_SEQUENCE_NUMBER")
     else:
         operation.ok(offset=sent.offset, node=sent.node, leader_epoch=sent.leader_epoch)
