@@ -112,7 +112,7 @@ class Analysis:
             return
         self._check_acknowledged(tp, partition, leaders, log)
         self._check_duplicates(tp, partition, log)
-        if not leaders.restarted_in_epoch:
+        if not leaders.diverged:
             self._check_replicas(tp, partition, log, replicas)
 
     def _check_acknowledged(

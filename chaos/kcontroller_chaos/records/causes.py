@@ -68,8 +68,10 @@ class Leadership:
     """The leaders of one partition, in order."""
 
     terms: list[Term] = field(default_factory=list)
-    restarted_in_epoch: bool = False
-    """Whether a leader that had lost data kept its epoch. Followers cannot detect that, so their logs may diverge."""
+    diverged: list[Term] = field(default_factory=list)
+    """The terms in which a leader had lost data and kept its epoch. Followers cannot detect that: they keep their old
+    records, and never fetch the new ones at those offsets.
+    """
 
     def epoch_at(self, seen: Sighting) -> int:
         """Returns the latest epoch in which the broker can have made the statement."""
@@ -87,8 +89,13 @@ class Leadership:
         candidates = [term for term in self.terms if term.leader_epoch <= bound]
         if cause := next(filter(None, (term.cause(seen) for term in candidates)), None):
             return cause
+        if any(seen.leader_epoch <= term.leader_epoch and self._moved_after(term) for term in self.diverged):
+            return LAST_REPLICA_LOST_DATA
         moved = any(term.leader_epoch > seen.leader_epoch and term.leader != seen.node for term in candidates)
         return ACKS_BELOW_ALL if moved and not seen.committed else UNEXPLAINED
+
+    def _moved_after(self, earlier: Term) -> bool:
+        return any(term.leader_epoch > earlier.leader_epoch and term.leader != earlier.leader for term in self.terms)
 
 
 @dataclass(slots=True)
@@ -120,7 +127,7 @@ class _Replicas:
         """A controller always notices a restart and replaces the leader. A successor that took over meanwhile may not."""
         if self.restarted is not None and self.restarted[1] != controller_epoch:
             self.leadership.terms.append(self.restarted[0])
-            self.leadership.restarted_in_epoch = True
+            self.leadership.diverged.append(self.restarted[0])
         self.restarted = None
 
     def write(self, state: dict[str, Any], t_us: int) -> bool:

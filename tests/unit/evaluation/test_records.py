@@ -262,6 +262,17 @@ def test_a_wiped_leader_keeps_its_epoch_only_across_a_controller_failover(run: R
     assert run.end().lost() == {"last-replica-lost-data" if failover else "unexplained": 1}
 
 
+def test_a_follower_that_diverged_unnoticed_lacks_only_records_of_that_epoch(run: Run):
+    run.fault("disk_wipe", 1)
+    run.controller_epoch = 2
+    run.txn(elect, "0xb", 2)
+    run.restart("disk_wipe", 1)
+    run.produce("b", 0)
+    run.state(2, [2, 3])
+    run.produce("c", 1)
+    assert run.end((0, "a")).lost() == {"last-replica-lost-data": 1, "unexplained": 1}
+
+
 @pytest.mark.parametrize(("acks", "violated"), [(-1, {DUPLICATES}), (1, set())])
 def test_duplicates_are_violations_only_if_idempotent(run: Run, acks: int, violated: set[str]):
     run.produce("b", 2, acks=acks)
