@@ -7,6 +7,7 @@ from collections.abc import Callable
 from itertools import groupby
 from typing import Any
 
+import pytest
 from pages import ROOT, blocks, commands
 
 from kcontroller_chaos.history import read_history
@@ -14,6 +15,7 @@ from kcontroller_chaos.history import read_history
 PAGE = ROOT / "docs/workloads.md"
 
 
+@pytest.mark.slow
 def test_the_page_runs_a_producer_and_a_workload_of_a_plugin(docs_project: Callable[..., Any]) -> None:
     project = docs_project(blocks(PAGE))
     durable, watched = (project.kcontroller(*command.words[1:]) for command in commands("kcontroller", PAGE))

@@ -45,10 +45,8 @@ class FinalRead:
     process: int
 
     async def run(self) -> None:
-        timeout_s = scaled(READ_S)
-        with closing(
-            Client(self.cluster, client_id=f"{WORKLOAD}-{self.process}", request_timeout_s=timeout_s / 2)
-        ) as client:
+        name, timeout_s = f"{WORKLOAD}-{self.process}", scaled(READ_S)
+        with closing(Client(self.cluster, client_id=name, request_timeout_s=timeout_s / 2)) as client:
             log_end = await self._wait_for_catch_up(client)
             at_end = {} if log_end is None else {"log_end": log_end}
             await self._record(FINAL_READ, read_log(client, self.partition, timeout_s=timeout_s), {}, at_end)

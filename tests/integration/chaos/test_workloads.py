@@ -101,6 +101,7 @@ def assert_nothing_lost(summary: RunSummary) -> None:
         assert consumed and consumed == final["records"][: len(consumed)]
 
 
+@pytest.mark.slow
 def test_the_records_campaign_loses_nothing_and_replays_exactly(tmp_path: Path) -> None:
     spec = RunSpec.from_file("builtin:records", backend="sim", out=tmp_path / "first")
     first, in_memory = run(spec), run(replace(spec, keep=False))
