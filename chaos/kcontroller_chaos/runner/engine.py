@@ -102,6 +102,8 @@ class Engine:
                 await workloads.stop()
             await (self.converge() if self.cluster.has(BROKERS) else self._wait_for_programs())
             await workloads.read_back()
+            if schedule.workloads and self.cluster.has(BROKERS):
+                await self.converge()  # a follower may have caught up, and joined an ISR, only during the final reads
             await self.settle()
             self.feed.poll()
             self._record_overload()
