@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import os
 import signal
+import socket
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
@@ -116,8 +117,11 @@ class KafkaNodes(NodeKind[KafkaNode]):
             self._write_hosts(other.machine, self._ids_with(node))
 
     def _write_hosts(self, machine: Machine, peers: Iterable[int]) -> Path:
-        """Writes a broker's hosts file, which its JVM reads on every lookup."""
-        lines = ["127.0.0.1 localhost"] + [
+        """Writes a broker's hosts file, which its JVM reads on every lookup.
+
+        Kafka 0.11 cannot serve any request unless it can resolve the name of this machine.
+        """
+        lines = [f"127.0.0.1 localhost {socket.gethostname()}"] + [
             f"{self._host.links.address(str(machine.node), str(peer), plane).host} {_host_name(peer, plane)}"
             for peer in peers
             for plane in self._planes.values()
