@@ -16,7 +16,7 @@ from pytest_kcontroller.broker.replication.purgatory import sleep_until_set
 from pytest_kcontroller.broker.replication.settings import ReplicationSettings
 from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history.broker import BrokerLogTruncated
+from pytest_kcontroller.model.history import BrokerLogTruncated
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
 from pytest_kcontroller.runtime.timeouts import Timeout, within
 from pytest_kcontroller.seams import seam

@@ -43,7 +43,7 @@ class Leader:
     """Lives for as long as the broker leads the partition without interruption, which may span leader epochs."""
 
     def __init__(self, log: Log, replica: Replica, max_lag_us: int, now_us: int) -> None:
-        self.log, self._max_lag_us = log, max_lag_us
+        self.log, self.replica, self._max_lag_us = log, replica, max_lag_us
         self.resigned = False
         """Set when leadership ends. The log may then be truncated, so its high watermark acknowledges nothing."""
         self.configured_min_isr: int | None = None
