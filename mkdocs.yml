@@ -79,6 +79,7 @@ nav:
       - Split brain and fencing: leaders.md
       - Compare plugins and settings: comparing.md
       - Produce and consume during faults: workloads.md
+      - Measure unclean election: unclean-election.md
       - Hunt for bugs in simulation: hunting.md
       - Run campaigns from Python: python-campaigns.md
   - Reference:

@@ -24,6 +24,7 @@ from pytest_kcontroller.controller.events.responses import event_of_response
 from pytest_kcontroller.controller.events.watches import event_of
 from pytest_kcontroller.controller.failover import fail_over
 from pytest_kcontroller.controller.failures import consequence, log_failure
+from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.metrics import Metrics
 from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
@@ -234,7 +235,10 @@ class Controller:
             ControllerElected(epoch=elected.epoch, epoch_version=elected.epoch_version, session=session)
         )
         channels = self._make_channels(self._on_response)
-        self._term = Term(self._runtime, self._node, elected, store, self._elections, channels, self.put, self._config)
+        log_ends = LogEndReader(self._runtime.transport, self._address_of)
+        self._term = Term(
+            self._runtime, self._node, elected, store, self._elections, channels, self.put, self._config, log_ends
+        )
         self._term.context.racks.update((broker.id, broker.rack) for broker in self._seen_brokers())
         try:
             await fail_over(self._term)

@@ -12,6 +12,7 @@ from pytest_kcontroller.controller.channels import ChannelManager
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide.leader import Elections
+from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.machines.partitions import PartitionMachine
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
@@ -39,6 +40,7 @@ class Term:
         channels: ChannelManager,
         put: Callable[[Event], None],
         config: Mapping[str, Any],
+        log_ends: LogEndReader,
     ) -> None:
         """`put` appends an event to the controller's queue. `config` uses Kafka's setting names."""
         self.runtime, self.store, self.channels, self.put, self.config = runtime, store, channels, put, config
@@ -51,7 +53,7 @@ class Term:
         unclean = UNCLEAN_LEADER_ELECTION.of(config)
         self.configs = configs = Configs(store, node, skipped, unclean=unclean)
         self.partitions = PartitionMachine(
-            context, self.states, elections, self.requests, configs, state_change_log, runtime.record, skipped
+            context, self.states, elections, self.requests, configs, state_change_log, runtime.record, skipped, log_ends
         )
         self.replicas = ReplicaMachine(context, self.states, self.requests, state_change_log)
 

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from enum import IntEnum, StrEnum
 from types import MappingProxyType
+from typing import NamedTuple
 
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, are_broker_ids
@@ -100,6 +101,18 @@ class BrokerTable:
         return self.leader_counts.get(broker, 0)
 
 
+class LogEnd(NamedTuple):
+    """The end of one replica's log. Compares by epoch and then by offset, so the most recent log is the greatest."""
+
+    last_epoch: int
+    """The leader epoch of the last record; -1 if the log is empty."""
+    end_offset: int
+    """The offset after the last record; 0 if the log is empty."""
+
+
+_NO_LOG_ENDS: Mapping[int, LogEnd] = MappingProxyType({})
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PartitionView:
     """Everything a selector may know about one partition."""
@@ -121,6 +134,8 @@ class PartitionView:
     """The registered brokers, except those on which this partition's log directory has failed."""
     previous_leader: int = NO_LEADER
     """The last broker that led: `leader`, or the leader before that became -1. -1 if the controller does not know."""
+    log_ends: Mapping[int, LogEnd] = field(default_factory=lambda: _NO_LOG_ENDS)
+    """The log end of each live replica that reported it in time. Empty unless the selector sets `needs_log_ends`."""
 
     def __str__(self) -> str:
         return f"{self.topic}-{self.partition}"

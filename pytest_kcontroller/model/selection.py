@@ -5,9 +5,14 @@ The controller, `kcontroller run-selector` and the selector contract all use the
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import replace
+from enum import Enum, auto
+from types import MappingProxyType
+
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, PartitionView
+from pytest_kcontroller.model.election import BrokerTable, ElectionReason, LeaderChoice, LogEnd, PartitionView
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 
@@ -49,6 +54,34 @@ def check_reason(selector: object, reason: ElectionReason, *, where: str = "") -
             where=where,
             hint=f"choose it for {' or '.join(declared)}, or add {reason.value!r} to its `reasons`",
         )
+
+
+class LogEndsNeed(Enum):
+    """The elections in which a selector gets `PartitionView.log_ends`."""
+
+    NEVER = auto()
+    UNCLEAN = auto()
+    ALWAYS = auto()
+
+    @classmethod
+    def of(cls, selector: object) -> LogEndsNeed:
+        """Reads the class attribute `needs_log_ends` of a selector or selector class: True or "unclean"."""
+        declared = getattr(selector if isinstance(selector, type) else type(selector), "needs_log_ends", False)
+        return cls.UNCLEAN if declared == "unclean" else cls.ALWAYS if declared else cls.NEVER
+
+    def replicas(self, view: PartitionView) -> list[int]:
+        """Returns the replicas whose log ends the controller requests: the live ones, if two or more could lead."""
+        if self is LogEndsNeed.NEVER or (self is LogEndsNeed.UNCLEAN and not view.unclean_allowed):
+            return []
+        live = [replica for replica in dict.fromkeys(view.assignment.replicas) if view.brokers.live(replica)]
+        candidates = [replica for replica in live if view.unclean_allowed or replica in view.isr]
+        return live if len(candidates) > 1 else []
+
+
+def with_log_ends(view: PartitionView, ends: Mapping[int, LogEnd]) -> PartitionView:
+    """Returns `view` with a read-only copy of the log ends of its live replicas, in replica order."""
+    known = {r: ends[r] for r in view.assignment.replicas if r in ends and view.brokers.live(r)}
+    return replace(view, log_ends=MappingProxyType(known))
 
 
 def partition_view(

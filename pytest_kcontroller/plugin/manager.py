@@ -48,7 +48,12 @@ from pytest_kcontroller.seams import Mutant
 BUILTIN_PACKAGE = "kcontroller_plugins"
 EXAMPLE_PLUGINS = tuple(
     f"{BUILTIN_PACKAGE}.{module}"
-    for module in ("selectors.least_loaded", "selectors.same_rack", "assignments.capacity_weighted")
+    for module in (
+        "selectors.least_loaded",
+        "selectors.longest_log",
+        "selectors.same_rack",
+        "assignments.capacity_weighted",
+    )
 )
 """The built-in examples. Another plugin may use the same name, and then replaces the example."""
 

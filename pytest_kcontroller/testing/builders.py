@@ -15,7 +15,7 @@ from pytest_kcontroller.model.assignment import (
     check_request,
 )
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.runtime.rng import NamedRng
 
@@ -42,17 +42,19 @@ def partition_view(
     leader_epoch: int = 0,
     partition_epoch: int = 0,
     controller_epoch: int = 1,
+    log_ends: Mapping[int, tuple[int, int]] | None = None,
 ) -> PartitionView:
     """Returns the view that a selector gets for `reason`. Raises UsageError for an unknown reason or broker.
 
     The cluster consists of `replicas` and `other_brokers`, which are live unless they are `dead` or `shutting_down`.
     `isr` defaults to all replicas, and `leader` to the first ISR member. `previous_leader` applies if `leader` is -1.
-    `racks` and `leaders` map a broker to its rack and to the number of partitions that it leads.
+    `racks` and `leaders` map a broker to its rack and to the number of partitions that it leads. `log_ends` maps a
+    replica to its `(last_epoch, end_offset)`; the view keeps those of live replicas.
     """
     isr, racks, leaders = tuple(replicas if isr is None else isr), dict(racks or {}), dict(leaders or {})
     leader = next(iter(isr), NO_LEADER) if leader is None else leader
     brokers = sorted({*replicas, *other_brokers})
-    _check_known(replicas, "`replicas`", adding=adding, removing=removing)
+    _check_known(replicas, "`replicas`", adding=adding, removing=removing, log_ends=log_ends or ())
     _check_known(
         brokers,
         "`replicas` or `other_brokers`",
@@ -75,7 +77,7 @@ def partition_view(
         controller_epoch=controller_epoch,
         partition_epoch=partition_epoch,
     )
-    return selection.partition_view(
+    view = selection.partition_view(
         TopicPartition(topic, partition),
         Assignment(tuple(replicas), tuple(adding), tuple(removing)),
         state,
@@ -85,6 +87,9 @@ def partition_view(
         unclean_allowed=unclean_allowed,
         previous_leader=previous_leader,
     )
+    if not log_ends:
+        return view
+    return selection.with_log_ends(view, {replica: _log_end(end) for replica, end in log_ends.items()})
 
 
 def assignment_request(
@@ -131,6 +136,15 @@ def election_reason(name: str, *, where: str) -> ElectionReason:
     if name not in _REASONS:
         raise UsageError(f"unknown election reason {name!r}", where=where, hint=nearest(str(name), list(_REASONS)))
     return _REASONS[name]
+
+
+def _log_end(end: object) -> LogEnd:
+    match end:
+        case (int(last_epoch), int(end_offset)):
+            return LogEnd(last_epoch, end_offset)
+        case _:
+            hint = "write (last_epoch, end_offset), as in {1: (0, 250)}"
+            raise UsageError(f"{end!r} is not a log end", where="log_ends", hint=hint)
 
 
 def _check_known(known: Collection[int], source: str, **arguments: Iterable[int]) -> None:

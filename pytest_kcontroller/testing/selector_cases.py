@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.selection import LogEndsNeed
+from pytest_kcontroller.testing.builders import partition_view
 from pytest_kcontroller.testing.rules import Case, compact
 
 if TYPE_CHECKING:
@@ -15,6 +17,14 @@ if TYPE_CHECKING:
 
 _STATES = _LIVE, _DEAD, _STOPPING = "live", "dead", "shutting down"
 _SMALL_RACKS = ((), ("a", "b", "a"), ("c", "d", "e"))
+_EMPTY_LOG = (-1, 0)
+_SMALL_LOG_ENDS = (
+    (_EMPTY_LOG, _EMPTY_LOG, _EMPTY_LOG),
+    ((0, 5), (0, 7), (0, 9)),
+    ((0, 9), (1, 5), _EMPTY_LOG),
+    (None, (0, 5), (0, 5)),
+)
+"""The (last epoch, end offset) of the first, second and third live replica. None: the broker did not respond."""
 
 
 def small_cases(reasons: Sequence[ElectionReason]) -> Iterator[Case]:
@@ -68,6 +78,30 @@ def large_cases(reasons: Sequence[ElectionReason]) -> SearchStrategy[Case]:
         return {**_case(reason, replicas, isr, leader, state_of), **extra}
 
     return cases()
+
+
+def with_small_log_ends(cases: Iterator[Case], need: LogEndsNeed) -> Iterator[Case]:
+    """Yields each case as it is, and then with a few sets of log ends if the controller would request them."""
+    for case in cases:
+        yield case
+        if replicas := need.replicas(partition_view(**case)):
+            for ends in _SMALL_LOG_ENDS:
+                yield {**case, "log_ends": {r: end for r, end in zip(replicas, ends, strict=False) if end}}
+
+
+def with_large_log_ends(cases: SearchStrategy[Case], need: LogEndsNeed) -> SearchStrategy[Case]:
+    """Adds log ends for any of the replicas from which the controller would request them."""
+    from hypothesis import strategies as st
+
+    log_end = st.none() | st.just(_EMPTY_LOG) | st.tuples(st.integers(0, 3), st.integers(1, 2**63 - 1))
+
+    @st.composite
+    def extended(draw: DrawFn) -> Case:
+        case = draw(cases)
+        ends = {replica: end for replica in need.replicas(partition_view(**case)) if (end := draw(log_end))}
+        return {**case, **compact(log_ends=ends)}
+
+    return extended()
 
 
 def _leaders(reason: ElectionReason, target: list[int], isr: list[int], states: Mapping[int, str]) -> list[int]:

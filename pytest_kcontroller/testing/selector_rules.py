@@ -11,7 +11,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.hookspecs import LeaderSelector
 from pytest_kcontroller.model.cluster import as_tuple
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView, default_recipients
-from pytest_kcontroller.model.selection import check_reason, declared_reasons
+from pytest_kcontroller.model.selection import LogEndsNeed, check_reason, declared_reasons
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.manager import load_plugins
 from pytest_kcontroller.testing import selector_cases
@@ -38,6 +38,7 @@ class SelectorRules:
 
     reasons: tuple[ElectionReason, ...]
     batch: int = 1000
+    log_ends: LogEndsNeed = LogEndsNeed.NEVER
 
     @classmethod
     def of(cls, selector: object, reasons: Sequence[str] | None, *, where: str) -> SelectorRules:
@@ -49,17 +50,19 @@ class SelectorRules:
         chosen = [election_reason(reason, where=where) for reason in reasons]
         for reason in chosen:
             check_reason(selector, reason, where=where)
-        return cls(tuple(reason for reason in ElectionReason if reason in chosen))
+        return cls(tuple(reason for reason in ElectionReason if reason in chosen), log_ends=LogEndsNeed.of(selector))
 
     @property
     def descriptions(self) -> Mapping[str, str]:
         return RULES
 
     def small_cases(self) -> Iterator[Case]:
-        return selector_cases.small_cases(self.reasons)
+        cases = selector_cases.small_cases(self.reasons)
+        return cases if self.log_ends is LogEndsNeed.NEVER else selector_cases.with_small_log_ends(cases, self.log_ends)
 
     def large_cases(self) -> SearchStrategy[Case]:
-        return selector_cases.large_cases(self.reasons)
+        cases = selector_cases.large_cases(self.reasons)
+        return cases if self.log_ends is LogEndsNeed.NEVER else selector_cases.with_large_log_ends(cases, self.log_ends)
 
     def build(self, case: Case) -> PartitionView:
         return partition_view(**case)

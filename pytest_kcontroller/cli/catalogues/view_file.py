@@ -10,8 +10,8 @@ from typing import Any, NoReturn
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
-from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, PartitionView
-from pytest_kcontroller.model.selection import partition_view
+from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
+from pytest_kcontroller.model.selection import partition_view, with_log_ends
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text_files import parse_json, read_text
 
@@ -22,7 +22,7 @@ def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> Pa
     """Returns the view that a selector gets for a view file (docs/cli.md). Raises UsageError naming the invalid key."""
     top = _Table(str(path), "", parse_json(read_text(path), path))
     assignment = top.table("assignment")
-    brokers = _brokers(top)
+    brokers, log_ends = _brokers(top)
     controller_epoch = top.take("controller_epoch", int, 1, minimum=0)
     view = partition_view(
         TopicPartition(top.take("topic", str, "topic"), top.take("partition", int, 0, minimum=0)),
@@ -44,10 +44,11 @@ def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> Pa
     top.reject_unknown_keys()
     if previous not in (NO_LEADER, view.previous_leader):
         top.fail("previous_leader", f"{previous} is not the leader, {view.leader}", "omit it unless `leader` is -1")
-    return view
+    return with_log_ends(view, log_ends)
 
 
-def _brokers(top: _Table) -> BrokerTable:
+def _brokers(top: _Table) -> tuple[BrokerTable, dict[int, LogEnd]]:
+    log_ends: dict[int, LogEnd] = {}
     registered, leaders, racks = dict[int, BrokerView](), dict[int, int](), dict[int, str | None]()
     for table in top.tables("brokers"):
         broker = BrokerView(
@@ -62,8 +63,22 @@ def _brokers(top: _Table) -> BrokerTable:
             registered[broker.id] = broker
         elif broker.shutting_down:
             table.fail("dead", "a dead broker cannot be shutting down", "set only one of the two")
+        if (end := _log_end(table)) is not None:
+            log_ends[broker.id] = end
         table.reject_unknown_keys()
-    return BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(racks))
+    return BrokerTable(MappingProxyType(registered), MappingProxyType(leaders), MappingProxyType(racks)), log_ends
+
+
+def _log_end(broker: _Table) -> LogEnd | None:
+    end_offset = broker.take("end_offset", int, None, minimum=0)
+    last_epoch = broker.take("last_epoch", int, None, minimum=-1)
+    if end_offset is None:
+        if last_epoch is not None:
+            broker.fail("last_epoch", "it is set without `end_offset`", "add `end_offset`, or omit both")
+        return None
+    if last_epoch is None:
+        last_epoch = 0 if end_offset else -1
+    return LogEnd(last_epoch, end_offset)
 
 
 class _Table:

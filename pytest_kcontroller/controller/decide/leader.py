@@ -8,9 +8,10 @@ Source: kafka.controller.Election and ZkPartitionStateMachine.initializeLeaderAn
 
 from __future__ import annotations
 
-from collections.abc import Container, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass
 from functools import partial
+from types import MappingProxyType
 
 from pytest_kcontroller.controller.context import Context
 from pytest_kcontroller.controller.decide import preflight
@@ -28,11 +29,12 @@ from pytest_kcontroller.model.election import (
     BrokerTable,
     ElectionReason,
     LeaderChoice,
+    LogEnd,
     PartitionView,
     default_recipients,
 )
 from pytest_kcontroller.model.history import Record, SelectorBadAnswer, SelectorCalled, SelectorNoLeader
-from pytest_kcontroller.model.selection import partition_view, rejection_reason
+from pytest_kcontroller.model.selection import LogEndsNeed, partition_view, rejection_reason, with_log_ends
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTimeoutError, call_with_timeout
@@ -40,6 +42,7 @@ from pytest_kcontroller.runtime.plugin_guard import LIMIT_S, CallAborted, CallTi
 __all__ = ["Elected", "Elections", "Selectors", "first_leader", "rejection_reason"]
 
 Selectors = Mapping[ElectionReason, LeaderSelector]
+LogEnds = Mapping[TopicPartition, Mapping[int, LogEnd]]
 
 
 @value(frozen=True, slots=True)
@@ -76,6 +79,7 @@ class _ElectionBatch:
     unclean: Container[TopicPartition]
     counts: Mapping[int, int]
     """Broker -> the number of partitions that it leads before these elections."""
+    log_ends: LogEnds
 
 
 class Elections:
@@ -94,6 +98,7 @@ class Elections:
     ) -> None:
         self._chosen, self._defaults, self._record = chosen, defaults, record
         self._limit_s = limit_s
+        self._needs = {reason: LogEndsNeed.of(selector) for reason, selector in chosen.items()}
         self._trusted = tuple(type(selector) for selector in defaults.values())
         self._timed_out: dict[str, int] = {}
         """Selector name -> the controller epoch in which it timed out. It is skipped for the rest of that epoch."""
@@ -107,6 +112,35 @@ class Elections:
         """
         self._disabled = preflight.find_hanging(selectors, self._trusted, limit_s=self._limit_s)
 
+    def needs_log_ends(self, context: Context, reason: ElectionReason) -> bool:
+        """Returns whether the selector for `reason` declares `needs_log_ends` and is not disabled."""
+        if self._needs[reason] is LogEndsNeed.NEVER:
+            return False
+        name = self._chosen[reason].name
+        return name not in self._disabled and self._timed_out.get(name) != context.epoch
+
+    def replicas_to_read(
+        self,
+        context: Context,
+        states: Iterable[tuple[TopicPartition, LeaderAndIsr]],
+        reason: ElectionReason,
+        unclean: Container[TopicPartition],
+    ) -> list[tuple[TopicPartition, int]]:
+        """Returns the replicas, as (partition, broker), whose log ends the selector needs for these elections."""
+        table, replicas = context.table({}), list[tuple[TopicPartition, int]]()
+        for tp, state in states:
+            view = partition_view(
+                tp,
+                context.assignments[tp],
+                state,
+                context.table_of(tp, table),
+                reason,
+                controller_epoch=context.epoch,
+                unclean_allowed=tp in unclean,
+            )
+            replicas += [(tp, broker) for broker in self._needs[reason].replicas(view)]
+        return replicas
+
     def elect(
         self,
         context: Context,
@@ -114,6 +148,7 @@ class Elections:
         reason: ElectionReason,
         unclean: Container[TopicPartition] = (),
         counts: dict[int, int] | None = None,
+        log_ends: LogEnds = MappingProxyType({}),
     ) -> list[tuple[TopicPartition, Elected | None]]:
         """Returns each partition's election, or None if it gets no leader. Leader counts include earlier choices.
 
@@ -122,7 +157,7 @@ class Elections:
         written.
         """
         counts = context.leader_counts() if counts is None else counts
-        batch, selections = _ElectionBatch(context, states, reason, unclean, counts), list[_Selection]()
+        batch, selections = _ElectionBatch(context, states, reason, unclean, counts, log_ends), list[_Selection]()
         selector = self._chosen[reason]
         if type(selector) in self._trusted:
             self._select_remaining(batch, selector, selections)
@@ -205,6 +240,8 @@ class Elections:
                     unclean_allowed=tp in unclean,
                     previous_leader=context.previous_leaders.get(tp, NO_LEADER),
                 )
+                if ends := batch.log_ends.get(tp):
+                    view = with_log_ends(view, ends)
                 selections.append(self._select(view, reason, selector))
             _count(counts, state, selections[index])
 

@@ -7,12 +7,13 @@ from collections.abc import Iterable, Sequence
 from pytest_kcontroller.controller.batch import Batch, Requests
 from pytest_kcontroller.controller.configs import Configs
 from pytest_kcontroller.controller.context import Context
-from pytest_kcontroller.controller.decide.leader import Elections, first_leader
+from pytest_kcontroller.controller.decide.leader import Elections, LogEnds, first_leader
+from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.states import Failures, States, StateZnodes
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
-from pytest_kcontroller.model.cluster import TopicPartition, why_unavailable
+from pytest_kcontroller.model.cluster import Broker, TopicPartition, why_unavailable
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import LeaderElected, Record
 from pytest_kcontroller.model.turns import Chunks
@@ -35,10 +36,11 @@ class PartitionMachine:
         state_change_log: StateChangeLog,
         record: Record,
         skipped: Skipped,
+        log_ends: LogEndReader,
     ) -> None:
         self._context, self._states, self._elections, self._configs = context, states, elections, configs
         self._requests, self._state_change_log, self._record = requests, state_change_log, record
-        self._skipped = skipped
+        self._skipped, self._log_ends = skipped, log_ends
         self._elected: dict[TopicPartition, None] = {}
 
     def take_elected(self) -> list[TopicPartition]:
@@ -159,11 +161,13 @@ class PartitionMachine:
         rewrite = self._states.rewrite(tps)
         while states := await rewrite.states():
             unclean, unreadable = await self._unclean(states, to)
+            ends = await self._read_log_ends(states, to.election, unclean)
             elected: States = {}
             leaderless: States = {tp: states[tp] for tp in unreadable}
             counts = self._context.leader_counts()
             async for chunk in Chunks(states.items()):
-                for tp, election in self._elections.elect(self._context, dict(chunk), to.election, unclean, counts):
+                elections = self._elections.elect(self._context, dict(chunk), to.election, unclean, counts, ends)
+                for tp, election in elections:
                     unelected.pop(tp, None)
                     if election is None:
                         declined[tp] = states[tp]
@@ -206,6 +210,19 @@ class PartitionMachine:
             return frozenset(dead), []
         allowed = await self._configs.unclean(tp.topic for tp in dead)
         return frozenset(tp for tp in dead if allowed.get(tp.topic)), [tp for tp in dead if tp.topic not in allowed]
+
+    async def _read_log_ends(
+        self, states: States, reason: ElectionReason, unclean: frozenset[TopicPartition]
+    ) -> LogEnds:
+        """Requests the log ends that the selector needs. For most selectors, returns at once and sends nothing."""
+        context = self._context
+        if not self._elections.needs_log_ends(context, reason):
+            return {}
+        replicas: dict[Broker, list[TopicPartition]] = {}
+        async for chunk in Chunks(states.items()):
+            for tp, broker in self._elections.replicas_to_read(context, chunk, reason, unclean):
+                replicas.setdefault(context.brokers[broker], []).append(tp)
+        return await self._log_ends.read(replicas)
 
     def _on_elected(self, states: States, reason: str) -> None:
         self._context.set_partition_state(states, PartitionState.ONLINE)

@@ -57,7 +57,7 @@ def test_instance_attribute_declares_nothing() -> None:
 @pytest.mark.parametrize("reason", ElectionReason)
 def test_selectors_from_kafka_can_be_chosen_for_any_reason(reason: ElectionReason) -> None:
     plugins = load_plugins(installed=False)
-    for name in sorted(set(plugins.selectors.names) - {"least-loaded", "same-rack"}):
+    for name in sorted(set(plugins.selectors.names) - {"least-loaded", "longest-log", "same-rack"}):
         assert plugins.selectors_for({reason.value: name})[reason].name == name
 
 
