@@ -29,7 +29,7 @@ def compared(a: Sequence[float], b: Sequence[float], figure: Figure = FIGURES[0]
 @pytest.mark.slow
 @pytest.mark.parametrize("noise", NOISE)
 def test_false_positive_rate_over_all_figures(noise: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(statistics, "RESAMPLES", 319)  # the fewest that can reach the rate; more only take longer
+    monkeypatch.setattr(statistics, "RESAMPLES", 40 * len(FIGURES) - 1)  # the fewest that can reach the rate
     trials, rng = 300, np.random.default_rng(1)
     alarms = 0
     for values in NOISE[noise](rng, (trials, len(FIGURES), 30, 2)).astype(float):
