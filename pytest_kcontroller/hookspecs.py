@@ -44,6 +44,9 @@ class LeaderSelector(Protocol):
 
     An optional class attribute, such as `reasons = ("offline", "controlled_shutdown")`, lists the election reasons that
     the selector serves. Choosing it for another reason is then a usage error.
+
+    The class attribute `needs_log_ends = True` makes the controller fill `PartitionView.log_ends` in elections with two
+    or more candidates. `needs_log_ends = "unclean"` limits that to unclean elections.
     """
 
     name: str
