@@ -120,7 +120,7 @@ class Control(Partition):
     """Cuts the control plane between the node and all other nodes, or one `peer`. ZooKeeper is not affected."""
 
     mode = "control"
-    mode_aliases = ("one",)
+    mode_aliases: ClassVar[tuple[str, ...]] = ("one",)
     min_cluster_nodes = 2
 
     peer: int = peer_parameter()
