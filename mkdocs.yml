@@ -121,6 +121,7 @@ nav:
   - Explanation:
       - ZooKeeper sessions and kazoo states: zookeeper.md
       - The controller: controller.md
+      - Replication: replication.md
       - Partition reassignment: reassignment.md
       - Fidelity to Kafka: fidelity.md
       - How faults are scheduled: scheduling.md

@@ -37,6 +37,10 @@ OTHER_MEANINGS = {
         ],
         "the engine, its command, or the package extra",
     ),
+    **{
+        (f"chaos/kcontroller_chaos/{name}.py", "process"): "Jepsen's term for one client of a workload"
+        for name in ("history/operations", "records/availability", "records/ledger", "workloads/process")
+    },
     ("chaos/kcontroller_chaos/backends/kafka.py", "kafka"): "a version key",
 }
 CHOICE = re.compile(rf"backends?(?:=| |\[)+['\"]?({'|'.join(backends.NAMES)})\b")
