@@ -14,7 +14,6 @@ from tests.fidelity.scenarios.simulated import run_simulated
 from tests.fidelity.scenes import config_of, scene_action, scene_of
 from tests.fidelity.vectors import Vector, differences, known_keys, shared, unknown_keys
 
-RECORDS = "it needs records, which built-in nodes do not store"
 TOOL = "it tests what a Kafka command-line tool checks or computes before contacting the controller"
 
 
@@ -36,8 +35,8 @@ def why_not_run(vector: Vector) -> str | None:
     if vector.operation not in OPERATIONS:
         return f"unknown operation {vector.operation}; expected one of {', '.join(sorted(OPERATIONS))}"
     inputs: Any = vector.inputs if isinstance(vector.inputs, Mapping) else {}
-    if any("produce" in step for step in inputs.get("steps", ())):
-        return RECORDS
+    if any("produce" in step for step in inputs.get("steps", ())) and scene_of(vector) is None:
+        return "no scene implements its steps"
     if vector.operation == "reassignment" and ("proposed" in inputs or "version" in inputs):
         return TOOL
     if SCENE_KEYS.get(vector.operation, frozenset()) & inputs.keys() and scene_of(vector) is None:

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from typing import Any
 
 from tests.fidelity.scenarios.scene import Backend, Scene
-from tests.fidelity.scenes import deletion, reassignment, sequences
+from tests.fidelity.scenes import deletion, reassignment, sequences, unclean
 from tests.fidelity.vectors import Vector
 
 SceneFunction = Callable[[Scene, Mapping[str, Any]], Awaitable[dict[str, Any]]]
@@ -17,6 +17,7 @@ SceneFunction = Callable[[Scene, Mapping[str, Any]], Awaitable[dict[str, Any]]]
 STUBS = 4
 _FINDERS: Mapping[str, Callable[[Mapping[str, Any]], SceneFunction | None]] = {
     "integration_sequences": sequences.scene_of,
+    "leader_election": unclean.scene_of,
     "deletion": deletion.scene_of,
     "reassignment": reassignment.scene_of,
     "alter_partition": lambda inputs: sequences.unclean_after_all_stopped if "steps" in inputs else None,
