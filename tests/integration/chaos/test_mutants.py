@@ -53,6 +53,17 @@ def assert_found(out: Path, name: str, seed: int) -> None:
     assert sum(found["counts"].values()) >= 1
 
 
+def test_last_replica_standing_loses_records_unless_they_are_flushed(tmp_path: Path) -> None:
+    """Seed 2 is the first that a hunt finds (KIP-966). Only the campaign's limit is violated."""
+    file, flushing = CAMPAIGNS / "losses" / "last-replica-standing.toml", tmp_path / "flushing.toml"
+    found = run_campaign(tmp_path, file, 2, None)
+    assert violated(found) == {"max_records_lost"}
+    assert list(found["records"]["lost_by_cause"]) == ["last-replica-lost-data"]
+    table = "[cluster.config]\n"
+    flushing.write_text(file.read_text().replace(table, f'{table}"log.flush.interval.messages" = 1\n'))
+    assert run_campaign(tmp_path, flushing, 2, None)["overall"] == Outcome.HELD
+
+
 APPLIES = """\
 from pathlib import Path
 from kcontroller_chaos.campaign.file import load_campaign
