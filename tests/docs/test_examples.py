@@ -47,7 +47,8 @@ def test_every_included_file_exists() -> None:
     assert included and all(found and (ROOT / found[1].partition(":")[0]).is_file() for _, found in included), lines
 
 
-@pytest.mark.parametrize("block", of("toml"), ids=named)
+# watched.toml needs a plugin; test_workload_examples.py runs it.
+@pytest.mark.parametrize("block", [block for block in of("toml") if block.title != "watched.toml"], ids=named)
 def test_a_campaign_is_valid(block: Block, tmp_path: Path) -> None:
     assert "campaign" in tomllib.loads(block.text), "a part of a campaign cannot be checked: show a whole one"
     file = tmp_path / "campaign.toml"
