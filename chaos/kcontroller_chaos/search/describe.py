@@ -39,6 +39,8 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     if run.details and (records := run.details.get("records")):
         lost = "loss unknown" if records["lost"] is None else f"{records['lost']:,} lost"
         items.append(f"{records['acknowledged']:,} records acknowledged, {lost}")
+        if records["client_unavailable_s"] is not None:
+            items.append(f"unavailable for {records['client_unavailable_s']:.1f} s")
     return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
 
 
