@@ -53,6 +53,13 @@ def assert_found(out: Path, name: str, seed: int) -> None:
     assert sum(found["counts"].values()) >= 1
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "seed"), [("KAFKA-6361", 1), ("KAFKA-6880", 1), ("KAFKA-7128", 7)])
+def test_random_kills_find_a_replication_mutant(tmp_path: Path, name: str, seed: int) -> None:
+    """Each seed is the first that a hunt finds, as docs/mutants.md states."""
+    assert set(MUTANTS[name].breaks) <= violated(run_campaign(tmp_path, CAMPAIGNS / "replication.toml", seed, name))
+
+
 def test_last_replica_standing_loses_records_unless_they_are_flushed(tmp_path: Path) -> None:
     """Seed 2 is the first that a hunt finds (KIP-966). Only the campaign's limit is violated."""
     file, flushing = CAMPAIGNS / "losses" / "last-replica-standing.toml", tmp_path / "flushing.toml"
