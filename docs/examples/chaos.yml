@@ -9,7 +9,9 @@ env:
   PROCESS_CAMPAIGNS: >-
     chaos/campaigns/smoke.toml chaos/campaigns/zombie.toml
     chaos/campaigns/links.toml chaos/campaigns/ensemble.toml
-  SIM_CAMPAIGNS: chaos/campaigns/explore.toml chaos/campaigns/everything.toml chaos/campaigns/records.toml
+  SIM_CAMPAIGNS: >-
+    chaos/campaigns/explore.toml chaos/campaigns/everything.toml
+    chaos/campaigns/records.toml chaos/campaigns/replication.toml
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies every timeout, but no sleep
