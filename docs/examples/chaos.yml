@@ -11,7 +11,7 @@ env:
     chaos/campaigns/links.toml chaos/campaigns/ensemble.toml
   SIM_CAMPAIGNS: >-
     chaos/campaigns/explore.toml chaos/campaigns/everything.toml
-    chaos/campaigns/records.toml chaos/campaigns/replication.toml
+    chaos/campaigns/records.toml chaos/campaigns/replication.toml chaos/campaigns/all-replicas-dead.toml
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies every timeout, but no sleep

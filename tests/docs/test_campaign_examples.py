@@ -69,5 +69,5 @@ def test_the_guide_fails_and_then_passes_as_shown(docs_project: Callable[..., An
 
 
 def test_every_example_campaign_is_listed() -> None:
-    listed = re.findall(r"(?m)^\| `(\w+\.toml)` \|", section(ROOT / "docs/campaigns.md", "Example campaigns"))
+    listed = re.findall(r"(?m)^\| `([\w-]+\.toml)` \|", section(ROOT / "docs/campaigns.md", "Example campaigns"))
     assert sorted(listed) == sorted(file.name for file in ROOT.glob("chaos/campaigns/*.toml"))

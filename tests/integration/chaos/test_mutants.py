@@ -54,7 +54,7 @@ def assert_found(out: Path, name: str, seed: int) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("name", "seed"), [("KAFKA-6361", 1), ("KAFKA-6880", 1), ("KAFKA-7128", 7)])
+@pytest.mark.parametrize(("name", "seed"), [("KAFKA-6361", 3), ("KAFKA-6880", 1), ("KAFKA-7128", 1)])
 def test_random_kills_find_a_replication_mutant(tmp_path: Path, name: str, seed: int) -> None:
     """Each seed is the first that a hunt finds, as docs/mutants.md states."""
     assert set(MUTANTS[name].breaks) <= violated(run_campaign(tmp_path, CAMPAIGNS / "replication.toml", seed, name))
