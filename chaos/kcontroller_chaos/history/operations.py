@@ -9,7 +9,7 @@ import json
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, cast
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 
@@ -91,7 +91,7 @@ class OperationsFile:
                     if problem := operation_problem(step):
                         hint = "restore the file, or correct the line (docs/workloads.md)"
                         raise UsageError(f"invalid operation: {problem}", where=f"{self.path}:{number}", hint=hint)
-                    yield step
+                    yield cast(Operation, step)
         except FileNotFoundError:
             return
         except OSError as error:
