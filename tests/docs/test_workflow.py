@@ -40,7 +40,7 @@ def check_out(workspace):
 
 
 def run_job(job, workspace, artifacts):
-    """Runs the steps as GitHub does, for shard 1, with one run per backend. pip resolves offline and installs nothing."""
+    """Runs the steps as GitHub does, for shard 1, with one seed. pip resolves offline and installs nothing."""
     workspace.mkdir()
     env = {name: value for name, value in os.environ.items() if not name.startswith("PYTEST_")}
     env |= {name: value.replace("${{ github.workspace }}", str(workspace)) for name, value in ENV.items()}
@@ -77,7 +77,7 @@ def test_every_shell_step_runs_as_written(tmp_path):
         run_job(job, tmp_path / job, artifacts)
     assert ElementTree.parse(tmp_path / "tests/tests.xml").find(".//testcase").get("name") == "test_zookeeper"
     cases = ElementTree.parse(artifacts["report"] / "junit.xml").iter("testcase")
-    assert sorted(case.get("classname") for case in cases) == ["explore", "smoke"]
+    assert sorted(case.get("classname") for case in cases) == ["all-replicas-dead", "explore", "smoke"]
     assert list(artifacts["runs-1"].glob("*.runs.jsonl.gz"))
     assert list(artifacts["cache"].rglob("*.parquet"))
     assert "held" in (tmp_path / "report/summary.md").read_text()
