@@ -64,6 +64,7 @@ def scenarios() -> Iterator[Run]:
     yield from (run("broken", "x", 3, violated="old"), run("broken", "x", 3, seed=2))
     yield from (run("broken", "w", 4, violated="old"), run("broken", "w", 5, seed=2, violated="fresh"))
     yield run("broken", "z", 9)  # a late run does not move its commit
+    yield from (run("fixed", "z", 1, violated="old"), run("fixed", "y", 2), run("fixed", "x", 3))
     yield run("single", "w", 4, violated="old")
     yield from (run("daily", None, 1), run("daily", None, 2, violated="old"), run("daily", None, 3, violated="old"))
     yield run("undated", "w", 4, violated="old", started="some day")
@@ -119,12 +120,19 @@ def trend(history: History, campaign: str) -> Trend:
 
 def test_a_failure_is_new_at_its_first_commit_and_seen_before_at_later_ones(history: History) -> None:
     first, held = origin(history, "broken · commit x", "old"), LastHeld("y", "2026-03-02", runs=2)
-    assert first == Origin("broken · commit x", "violated", "old", True, "x", "2026-03-03", "broken", 4, held, 2, 2)
+    assert first == Origin(
+        "broken · commit x", "violated", "old", True, "x", "2026-03-03", "broken", 4, held, 2, 2, "2026-03-04"
+    )
     assert origin(history, "broken · commit w", "old") == dataclasses.replace(
         first, setup="broken · commit w", new=False
     )
     fresh = origin(history, "broken · commit w", "fresh")
     assert (fresh.new, fresh.first_commit, fresh.first_day, fresh.last_held) == (True, "w", "2026-03-05", held)
+
+
+def test_a_fixed_failure_counts_the_runs_after_it(history: History) -> None:
+    fixed = origin(history, "fixed · commit z", "old")
+    assert (fixed.last_day, fixed.later_runs) == ("2026-03-01", 2)
 
 
 def test_origins_with_one_commit_no_commit_or_no_start(history: History) -> None:
