@@ -14,7 +14,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import BrokerIsrChanged
 from pytest_kcontroller.model.history.event import by_topic
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Transport
-from pytest_kcontroller.runtime.timeouts import within
+from pytest_kcontroller.runtime.timeouts import sleep_until_set
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -60,18 +60,10 @@ class IsrSender:
                 elif await self._send(pending):
                     backoff_us = INITIAL_BACKOFF_US
                 else:
-                    await self._back_off(backoff_us)
+                    await sleep_until_set(self._wake, backoff_us)
                     backoff_us = min(backoff_us * 2, MAX_BACKOFF_US)
         finally:
             self._drop_client()
-
-    async def _back_off(self, backoff_us: int) -> None:
-        """Sleeps for the backoff, or until `wake` is called."""
-        try:
-            async with within(backoff_us / 1e6):
-                await self._wake.wait()
-        except TimeoutError:
-            return
 
     async def _send(self, pending: tuple[PendingIsr, ...]) -> bool:
         """Sends one request. Returns False if any change failed or has no result."""

@@ -46,3 +46,12 @@ def _cancelling() -> int:
     """Returns the number of pending cancellations of the current task."""
     task = asyncio.current_task()
     return 0 if task is None else task.cancelling()
+
+
+async def sleep_until_set(event: asyncio.Event, duration_us: int) -> None:
+    """Sleeps for the duration, or until `event` is set."""
+    try:
+        async with within(duration_us / 1e6):
+            await event.wait()
+    except TimeoutError:
+        return

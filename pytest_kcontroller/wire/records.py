@@ -67,10 +67,6 @@ class BatchHeader(NamedTuple):
         return LOG_OVERHEAD + self.length
 
     @property
-    def last_offset(self) -> int:
-        return self.base_offset + self.last_offset_delta
-
-    @property
     def next_offset(self) -> int:
         return self.base_offset + self.last_offset_delta + 1
 

@@ -13,8 +13,8 @@ from typing import NoReturn
 
 from pytest_kcontroller.broker.replicas import Replica
 from pytest_kcontroller.broker.replication.peer import Peer, group_by_topic
-from pytest_kcontroller.broker.replication.purgatory import sleep_until_set
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
+from pytest_kcontroller.runtime.timeouts import sleep_until_set
 from pytest_kcontroller.wire.messages import BeginQuorumEpochPartition, BeginQuorumEpochRequest, BeginQuorumEpochTopic
 
 INITIAL_BACKOFF_US = 20_000

@@ -12,13 +12,12 @@ from typing import NoReturn
 
 from pytest_kcontroller.broker.log import Log, LogError
 from pytest_kcontroller.broker.replication.peer import Peer, group_by_topic
-from pytest_kcontroller.broker.replication.purgatory import sleep_until_set
 from pytest_kcontroller.broker.replication.settings import ReplicationSettings
 from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerLogTruncated
 from pytest_kcontroller.runtime.ports import Clock, ConnectionClosedError
-from pytest_kcontroller.runtime.timeouts import Timeout, within
+from pytest_kcontroller.runtime.timeouts import Timeout, sleep_until_set, within
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (

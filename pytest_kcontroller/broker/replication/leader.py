@@ -78,7 +78,7 @@ class Leader:
         """Raises the high watermark to the lowest end offset in the maximal ISR. Returns whether it moved.
 
         It also waits for caught-up followers outside the ISR, or under load they could never reach it and join. It
-        stands still while the ISR is too small (KIP-966).
+        does not advance while the ISR is too small (KIP-966).
         """
         log = self.log
         lowest = leader_end = log.end_offset

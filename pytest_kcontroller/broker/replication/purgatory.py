@@ -48,12 +48,3 @@ class Purgatory:
         events.pop(event, None)
         if not events:
             self._waiting.pop(tp, None)
-
-
-async def sleep_until_set(event: asyncio.Event, duration_us: int) -> None:
-    """Sleeps for the duration, or until `event` is set."""
-    try:
-        async with within(duration_us / 1e6):
-            await event.wait()
-    except TimeoutError:
-        return

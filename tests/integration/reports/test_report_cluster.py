@@ -59,7 +59,7 @@ class TestWithLocalSession:
     ) -> None:
         root = Location.of(hdfs) / "nightly"
         (root / "runs").upload(copy_runs(tmp_path / "uploaded", range(3)))
-        shared = copy_runs(tmp_path / "shared", range(3, DRIVER_LIMIT + 4))  # so many that the executors read them
+        shared = copy_runs(tmp_path / "shared", range(3, DRIVER_LIMIT + 4))  # too many for the driver to read
         inputs = [root / "runs", Location.of(shared)]
         command = [
             *(SPARK_HOME / "bin" / "spark-submit", *spark_cluster.options),
