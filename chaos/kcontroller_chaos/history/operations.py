@@ -21,6 +21,10 @@ INVOKE, OK, FAIL, INFO = "invoke", "ok", "fail", "info"
 """The values of `type`. After `fail` the operation certainly had no effect; after `info` its outcome is unknown."""
 PRODUCE, CONSUME, FINAL_READ, READ_REPLICA = "produce", "consume", "final-read", "read-replica"
 """The values of `f` that the record invariants evaluate."""
+WRITE, READ = "write", "read"
+"""The values of `f` for a set of values in any service. A write has a unique scalar `value`; an `ok` read, a list."""
+COMMAND = "command"
+"""The kind of the workload that runs a user's client."""
 
 _COMMON: Mapping[str, type] = {"id": int, "workload": str, "process": int, "type": str, "f": str, "t_us": int}
 _PARTITION: Mapping[str, type] = {"topic": str, "partition": int}
