@@ -1,0 +1,133 @@
+"""Measures failovers in ZooKeeper's log: from a fault on the owner of a leader znode until the znode has a new owner."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from math import inf
+from typing import Literal, TypedDict
+
+from kcontroller_chaos.checking import nodes_of_sessions
+from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.znode_invariants.znodes import Ownership, Pattern, end_us, ownerships
+from pytest_kcontroller.model.history import (
+    FaultApplied,
+    FaultAsked,
+    FaultHealed,
+    FaultSkipped,
+    ProcessExited,
+    SessionGranted,
+)
+
+_AFTERMATH_TIMEOUTS = 2
+"""For how many session timeouts after its healing a fault can still cost a session. ZooKeeper rounds up to a tick."""
+
+
+class Failover(TypedDict):
+    """One fault on the owner of one znode. An entry of `failovers` in verdicts.json."""
+
+    fault: str
+    kind: str
+    mode: str | None
+    path: str
+    node: int
+    successor: int | None
+    outcome: Literal["replaced", "regained", "kept", "unfinished"]
+    start_us: int
+    lost_us: int | None
+    elapsed_us: int
+    """Until the next ownership began. If `unfinished`, until the end of the run; if `kept`, until the healing."""
+
+
+@dataclass(frozen=True, slots=True)
+class AppliedFault:
+    """A fault that was applied. `request` is its `fault.asked` event."""
+
+    request: Event
+    applied_us: int
+    healed_us: float
+    """Infinite if the fault was never healed."""
+
+    def targets(self, node: int | None) -> bool:
+        return node is not None and node in self.request.get("nodes", [self.request.get("node")])
+
+    def reaches(self, t_us: int, session_timeout_us: int) -> bool:
+        """Whether the fault can have caused something at this time, directly or through a session's expiry."""
+        return bool(self.request["t_us"] <= t_us <= self.healed_us + _AFTERMATH_TIMEOUTS * session_timeout_us)
+
+
+def applied_faults(history: History) -> list[AppliedFault]:
+    """Returns the applied faults, in the order of their requests. A fault that was only armed is left out."""
+
+    def times_us(step: type[FaultApplied | FaultHealed | FaultSkipped]) -> dict[tuple[str, int | None], int]:
+        return {(event["fault"], event.get("node")): event["t_us"] for event in history.of(step)}
+
+    applied, healed, skipped = times_us(FaultApplied), times_us(FaultHealed), times_us(FaultSkipped)
+    return [
+        AppliedFault(request, applied[key], healed.get(key, inf))
+        for request in history.of(FaultAsked)
+        if (key := (request["fault"], request.get("node"))) in applied and key not in skipped
+    ]
+
+
+def session_timeout_us(history: History, node: int) -> int:
+    """Returns the longest session timeout that the node negotiated, or 0."""
+    return max((one["timeout_ms"] * 1000 for one in history.of(SessionGranted) if one["node"] == node), default=0)
+
+
+def failovers(history: History, *patterns: Pattern) -> list[Failover]:
+    """Returns an entry for each fault that targeted the owner of a matching znode or lock, ordered by start.
+
+    If several faults can have cost the owner its znode, the latest one did, and the others have the outcome `kept`.
+    """
+    nodes, faults = nodes_of_sessions(history), applied_faults(history)
+    by_lock: dict[str, dict[int, Ownership]] = {}
+    for owner in (owner for pattern in patterns for owner in ownerships(history, pattern)):
+        by_lock.setdefault(owner.lock, {})[owner.from_zxid] = owner
+    result: list[Failover] = []
+    for by_zxid in by_lock.values():
+        owners = list(by_zxid.values())
+        for owner, successor in zip(owners, [*owners[1:], None], strict=True):
+            hits = [fault for fault in faults if fault.targets(nodes.get(owner.session)) and _during(fault, owner)]
+            result += _outcomes(history, hits, owner, successor, nodes) if hits else ()
+    return sorted(result, key=lambda one: (one["start_us"], one["path"]))
+
+
+def _during(fault: AppliedFault, owner: Ownership) -> bool:
+    """Compares zxids at the end, because a fault can end the ownership within the log's resolution of 1 ms."""
+    began = owner.from_zxid <= fault.request.get("zxid", 0) or owner.from_us <= fault.request["t_us"]
+    return began and (owner.to_zxid is None or owner.to_zxid > fault.request.get("zxid", 0))
+
+
+def _outcomes(
+    history: History, hits: list[AppliedFault], owner: Ownership, successor: Ownership | None, nodes: Mapping[str, int]
+) -> Iterator[Failover]:
+    node, last_us = nodes[owner.session], end_us(history)
+    lost_us = _abandoned_us(history, owner, node) if owner.to_us is None else owner.to_us
+    timeout_us = session_timeout_us(history, node)
+    causes = [one for one in hits if lost_us is not None and one.reaches(max(lost_us, one.request["t_us"]), timeout_us)]
+    cause = causes[-1] if causes else None
+    for fault in hits:
+        request, start_us = fault.request, fault.applied_us
+        if fault is cause and owner.to_us is not None and owner.to_us < start_us:
+            start_us = request["t_us"]  # a graceful stop, for example, takes effect while it is being applied
+        entry = Failover(
+            fault=request["fault"], kind=request["fault_kind"], mode=request.get("mode"), path=owner.lock, node=node,
+            successor=None, outcome="kept", start_us=start_us, lost_us=None, elapsed_us=0,
+        )  # fmt: skip
+        until_us = int(min(fault.healed_us, last_us))
+        if fault is cause:
+            entry["outcome"], entry["lost_us"], until_us = "unfinished", owner.to_us, last_us
+            if successor is not None:
+                entry["successor"], until_us = nodes.get(successor.session), successor.from_us
+                entry["outcome"] = "regained" if entry["successor"] == node else "replaced"
+        entry["elapsed_us"] = max(0, until_us - start_us)
+        yield entry
+
+
+def _abandoned_us(history: History, owner: Ownership, node: int) -> int | None:
+    """Returns when the process behind a session that outlasts the run exited, or None if it did not."""
+    grants_us = [one["t_us"] for one in history.of(SessionGranted) if one["session"] == owner.session]
+    since_us, last_us = max([owner.from_us, *grants_us]), end_us(history)
+    exits = (one for one in history.of(ProcessExited) if one["node"] == node and since_us < one["t_us"] < last_us)
+    return next((int(one["t_us"]) for one in exits), None)
