@@ -18,6 +18,8 @@ from pytest_kcontroller.cluster.network.session_relays import SessionRelays
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
+from pytest_kcontroller.infra.supervision.processes import state_of
+from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
 
@@ -58,6 +60,15 @@ class Machine(ABC):
     @abstractmethod
     async def spawn(self, spec: ProcessSpec) -> Child:
         """Starts a process that is killed if the harness dies."""
+
+    @property
+    @abstractmethod
+    def root_pids(self) -> tuple[int, ...]:
+        """The supervisors or container processes from which all of the node's processes descend."""
+
+    def pids(self) -> list[int]:
+        """Returns all of the node's live processes. A parent comes before its children."""
+        return [pid for pid in descendants(*self.root_pids) if state_of(pid) is not None]
 
     @abstractmethod
     def shell_command(self, spec: ProcessSpec) -> str:

@@ -48,8 +48,16 @@ def process_state(pid: int) -> str | None:
 class LocalMachine(Machine):
     """Runs a node as a child process that leads its own process group."""
 
+    def __init__(self, node: int, work: Path) -> None:
+        super().__init__(node, work)
+        self._children: list[Supervised] = []
+
+    @property
+    def root_pids(self) -> tuple[int, ...]:
+        return tuple(pid for child in self._children if (pid := child.root_pid) is not None)
+
     async def spawn(self, spec: ProcessSpec) -> Child:
-        return await Supervised.start(
+        child = await Supervised.start(
             f"node {self.node}",
             spec.command,
             log=spec.log,
@@ -59,6 +67,8 @@ class LocalMachine(Machine):
             cleanup=[self.work],
             forkable=spec.builtin,
         )
+        self._children = [*(each for each in self._children if each.root_pid is not None), child]
+        return child
 
     def shell_command(self, spec: ProcessSpec) -> str:
         command = shlex.join(spec.command)

@@ -70,6 +70,19 @@ class SupervisedNode(ABC):
     def pid(self) -> int | None:
         return self._process.pid if self._process is not None and self.alive else None
 
+    @property
+    def root_pids(self) -> tuple[int, ...]:
+        """A process belongs to the node if it, or one of its ancestors, is one of these. They change with each start."""
+        return self.machine.root_pids
+
+    def processes(self) -> list[psutil.Process]:
+        """Returns all of the node's live processes, including those that called setsid or whose parent has exited."""
+        found: list[psutil.Process] = []
+        for pid in self.machine.pids():
+            with contextlib.suppress(psutil.NoSuchProcess):
+                found.append(psutil.Process(pid))
+        return found
+
     def state(self) -> str | None:
         """See `Processes.process_state`."""
         return None if (pid := self.pid) is None else self.machine.state(pid)

@@ -5,5 +5,6 @@ processes    starts, signals and stops children, and finds leftover ones
 supervisor   the process between owner and child; kills the child's group when the owner dies
 forked       starts this package's Python programs as forks of fork_server, which has already imported them
 directories  temporary directories that are removed when the owner dies
+tree         the ancestors and descendants of a process
 deadline     a start-up timeout that allows for CPU starvation
 """

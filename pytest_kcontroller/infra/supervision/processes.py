@@ -173,6 +173,11 @@ class Supervised:
         return child
 
     @property
+    def root_pid(self) -> int | None:
+        """The supervisor's pid, or None once it has exited. Whatever the child starts remains its descendant."""
+        return None if self._owner_pipe is None else self._supervisor
+
+    @property
     def returncode(self) -> int | None:
         """The exit status, or None while the child runs. A negative status is the signal that killed it."""
         return self._exit.result() if self._exit is not None and self._exit.done() else None

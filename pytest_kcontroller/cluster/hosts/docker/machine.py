@@ -17,11 +17,11 @@ from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIAB
 from pytest_kcontroller.cluster.hosts.docker.network import ContainerNetwork, disk_mount
 from pytest_kcontroller.cluster.hosts.local import process_state
 from pytest_kcontroller.cluster.network.child import Child
-from pytest_kcontroller.cluster.network.connections import process_tree
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.supervision.processes import state_of
+from pytest_kcontroller.infra.supervision.tree import descendants
 
 POLL_S = 0.02
 FILL_CHUNK_BYTES = 1 << 16
@@ -57,6 +57,13 @@ class ContainerMachine(Machine):
     def pid(self) -> int | None:
         """The pid of the container's first process, or None if it has exited."""
         return None if self._container is None or self._container.returncode is not None else self._container.pid
+
+    @property
+    def root_pids(self) -> tuple[int, ...]:
+        return () if (pid := self.pid) is None else (pid,)
+
+    def pids(self) -> list[int]:
+        return super().pids() if self._has_init else [*self.root_pids, *super().pids()]
 
     async def spawn(self, spec: ProcessSpec) -> Child:
         await self.close()  # frees the address
@@ -150,3 +157,11 @@ def _send(number: signal.Signals, processes: Iterable[psutil.Process]) -> None:
     for process in processes:
         with contextlib.suppress(psutil.NoSuchProcess):
             process.send_signal(number)
+
+
+def process_tree(pid: int) -> list[psutil.Process]:
+    found: list[psutil.Process] = []
+    for each in (pid, *descendants(pid)):
+        with contextlib.suppress(psutil.NoSuchProcess):
+            found.append(psutil.Process(each))
+    return found
