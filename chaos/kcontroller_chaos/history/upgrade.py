@@ -4,8 +4,8 @@ This is the only module that knows older formats. Readers call it, and everythin
 upgraded in memory and never rewritten.
 
 Schema 1 covers two formats. Release 10768fa wrote what is now schema 2. Release 824345e wrote the *legacy* format, which
-is recognised by the keys that it lacks. Schema 3 only adds keys and events. The functions here accept damaged input and
-leave it to their callers to reject.
+is recognised by the keys that it lacks. Schemas 3 and 4 only add keys and events. The functions here accept damaged input
+and leave it to their callers to reject.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from typing import Any
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import json_or_none
 
-SCHEMA = 3
+SCHEMA = 4
 
 Json = dict[str, Any]
 
