@@ -112,7 +112,8 @@ def invariants_table() -> str:
         keys = ", ".join(
             f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in invariants_of(kind)
         )
-        verdicts = "<br>".join(f"`{one.rule}(...)`, {one.kind}: {docstring_summary(one)}" for one in classes)
+        paths = "(...)" if any(key.name == "path" for key in invariants_of(kind)) else ""
+        verdicts = "<br>".join(f"`{one.rule}{paths}`, {one.kind}: {docstring_summary(one)}" for one in classes)
         lines.append(f"| `{kind}` | {keys} | {verdicts} |")
     return "\n".join(lines)
 

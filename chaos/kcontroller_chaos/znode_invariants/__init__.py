@@ -1,4 +1,4 @@
-"""Invariants for any system's own znodes, as in a campaign's `[[invariants]]`, for use in tests and plugins.
+"""Invariants for any system's znodes and writes, as in a campaign's `[[invariants]]`, for use in tests and plugins.
 
 Each function returns a tuple of invariants, so results can be added: `one_owner("/my/leader") +
 value_never_decreases("/my/epoch")`. A `path` is a znode or a pattern: `*` matches within one name, and a final `**`
@@ -11,6 +11,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
+from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant, OneOwner, OnlyOwnerWrites, OwnedAfterHealing
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
@@ -22,7 +23,9 @@ __all__ = [
     "ZnodeInvariant",
     "ephemeral_back_within",
     "exists_after_healing",
+    "no_lost_writes",
     "one_owner",
+    "one_writer",
     "only_owner_writes",
     "owned_after_healing",
     "value_never_decreases",
@@ -35,11 +38,13 @@ KINDS: Mapping[str, tuple[type[ZnodeInvariant], ...]] = {
     "ephemeral_back_within": (EphemeralBackWithin,),
     "owned_after_healing": (OwnedAfterHealing,),
     "exists_after_healing": (ExistsAfterHealing,),
+    "no_lost_writes": (NoLostWrites,),
+    "one_writer": (OneWriter,),
 }
 """Maps a campaign's `kind` to its invariant classes, which all take the same parameters."""
 
 EXAMPLES: Mapping[str, str] = {
-    kind: f'[[invariants]]\nkind = "{kind}"\n{keys}\n'
+    kind: f'[[invariants]]\nkind = "{kind}"\n{keys}'.rstrip() + "\n"
     for kind, keys in {
         "one_owner": 'path = "/my/leader"',
         "only_owner_writes": 'path = "/my/leader"\nwritten_path = "/my/data/**"',
@@ -47,6 +52,8 @@ EXAMPLES: Mapping[str, str] = {
         "ephemeral_back_within": 'path = "/my/members/*"\nwithin_s = 5',
         "owned_after_healing": 'path = "/my/leader"',
         "exists_after_healing": 'path = "/my/members/*"\ncount = 3',
+        "no_lost_writes": "",
+        "one_writer": "",
     }.items()
 }
 """Maps each `kind` to an example entry for a campaign file."""
@@ -84,6 +91,16 @@ def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, 
     return _create("exists_after_healing", path=path, count=count)
 
 
+def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
+    """Every write that a workload saw acknowledged is in its final read."""
+    return _create("no_lost_writes")
+
+
+def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...]:
+    """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`."""
+    return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
+
+
 def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:
     invariants = tuple(one(**parameters) for one in KINDS[kind])
     if (error := invariants[0].parameter_error()) is not None:
@@ -91,12 +108,12 @@ def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:
     return invariants
 
 
-def _seconds(value: str | float) -> float:
+def _seconds(value: str | float, name: str = "within") -> float:
     if isinstance(value, int | float) and value > 0:
         return float(value)
     match = re.fullmatch(r"([0-9]+(?:\.[0-9]+)?) ?(ms|s|min)", str(value))
     if match is None or float(match[1]) <= 0:
         raise UsageError(
-            f"{value!r} is not a duration", where="`within`", hint='write "5s", "500ms" or a number of seconds'
+            f"{value!r} is not a duration", where=f"`{name}`", hint='write "5s", "500ms" or a number of seconds'
         )
     return float(match[1]) * _SECONDS[match[2]]

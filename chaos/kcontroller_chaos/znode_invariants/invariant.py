@@ -11,6 +11,8 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.znode_invariants.znodes import path_error
 from pytest_kcontroller.compat.imports import with_former_names
 
+US_PER_S = 1_000_000
+
 
 def parameter(default: Any, help: str, *, unit: str = "", least: float | None = None) -> Any:
     """Declares a field that is both an argument and a campaign key. A `default` of `...` makes it required."""
@@ -21,7 +23,7 @@ def parameter(default: Any, help: str, *, unit: str = "", least: float | None = 
 @with_former_names
 @dataclass(kw_only=True, eq=False)
 class ZnodeInvariant(Invariant):
-    """An invariant over the znodes of any system.
+    """An invariant over the znodes or the client operations of any system.
 
     Its dataclass fields are its parameters. Fields named `path` or `*_path` are znode paths or patterns, and become
     part of the invariant's name.
@@ -32,7 +34,8 @@ class ZnodeInvariant(Invariant):
     any_program: ClassVar[bool] = True
 
     def __post_init__(self) -> None:
-        self.name = f"{self.rule}({', '.join(str(getattr(self, name)) for name in self._paths)})"
+        paths = ", ".join(str(getattr(self, name)) for name in self._paths)
+        self.name = f"{self.rule}({paths})" if self._paths else self.rule
 
     @property
     def _paths(self) -> list[str]:

@@ -10,6 +10,7 @@ from typing import Any
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
+    US_PER_S,
     ZnodeInvariant,
     parameter,
     seconds,
@@ -20,8 +21,6 @@ from kcontroller_chaos.znode_invariants.invariant import (
 from kcontroller_chaos.znode_invariants.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
 from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped, ProcessExited
 from pytest_kcontroller.model.text import json_or_none
-
-US_PER_S = 1_000_000
 
 
 @dataclass(kw_only=True, eq=False)

@@ -1,0 +1,160 @@
+"""The `write` operations of a user's client, and which acknowledged ones its final reads lack."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import lru_cache
+from typing import Any
+
+from kcontroller_chaos.history.operations import FAIL, INFO, INVOKE, OK, Operation
+from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import WorkloadStarted
+from pytest_kcontroller.model.text import printable
+
+WRITE, READ = "write", "read"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class Call:
+    """One operation, which ran at some time from `start_us` to `end_us`.
+
+    An operation that never completed has the outcome `info`, and ends at its start.
+    """
+
+    f: str
+    workload: str
+    node: int | None
+    value: Any
+    outcome: str
+    start_us: int
+    end_us: int
+    error: str
+
+
+class WriteAnalysis:
+    """The writes of a run, compared with the final reads of their workloads."""
+
+    def __init__(self, history: History) -> None:
+        calls = sorted(_calls(history.operations()), key=lambda call: call.end_us)
+        self.writes = tuple(call for call in calls if call.f == WRITE)
+        """All writes, by completion time."""
+        self.acknowledged = tuple(write for write in self.writes if write.outcome == OK)
+        self.compared = 0
+        """The number of acknowledged writes that a final read had to contain."""
+        self.missing: dict[Call, Call] = {}
+        """Maps each lost write to a final read that lacks it."""
+        self.doubts: list[str] = []
+        """The reasons why a loss could have gone unnoticed."""
+        self.unread: list[str] = []
+        """The workloads that have acknowledged writes and are not meant to have a final read."""
+        started = history.of(WorkloadStarted)
+        declared = {event["workload"] for event in started if event["arguments"].get("final_command")}
+        for workload in dict.fromkeys(write.workload for write in self.acknowledged):
+            reads = [call for call in calls if call.f == READ and call.workload == workload]
+            if reads or workload in declared:
+                self._compare(workload, reads)
+            else:
+                self.unread.append(workload)
+
+    @property
+    def lost(self) -> tuple[Call, ...] | None:
+        """The lost writes by completion time, or None if the run cannot show whether any is lost."""
+        if not self.missing and (self.doubts or not self.compared):
+            return None
+        return tuple(sorted(self.missing, key=lambda write: write.end_us))
+
+    def _compare(self, workload: str, reads: list[Call]) -> None:
+        if not (merged := _merged_by_node(reads)):
+            error = next((f": {printable(read.error, 200)}" for read in reversed(reads) if read.error), "")
+            self.doubts.append(f"the workload {workload} has no successful final read{error}")
+            return
+        writes = [write for write in self.writes if write.workload == workload]
+        if (repeated := _first_repeated(writes)) is not None:
+            self.doubts.append(
+                f"the workload {workload} wrote the value {format_json(repeated.value)} more than once, so one write "
+                "can hide the loss of another; give each write, and each retry after `info`, a unique value"
+            )
+        compared = set[Call]()
+        for read in merged:
+            stored = {_identity(value) for value in read.value}
+            due = [write for write in writes if write.outcome == OK and write.end_us <= read.start_us]
+            absent = [write for write in due if _identity(write.value) not in stored]
+            if len(absent) == len(due) and (mismatch := _type_mismatch(absent, read)):
+                self.doubts.append(f"the workload {workload} {mismatch}; print both with the same JSON type")
+                continue
+            compared.update(due)
+            self.missing.update(dict.fromkeys(absent, read))
+        self.compared += len(compared)
+
+
+@lru_cache(maxsize=1)  # the invariants and the figures all use the same history
+def write_analysis(history: History) -> WriteAnalysis:
+    return WriteAnalysis(history)
+
+
+def format_json(value: Any) -> str:
+    return printable(json.dumps(value, ensure_ascii=False), 60)
+
+
+def _calls(steps: Iterable[Operation]) -> Iterator[Call]:
+    """Yields the writes and the final reads."""
+    invoked: dict[int, Operation] = {}
+    for step in steps:
+        if step["f"] != WRITE and not (step["f"] == READ and step.get("final")):
+            continue
+        if step["type"] == INVOKE:
+            invoked[step["id"]] = step
+        elif (invoke := invoked.pop(step["id"], None)) is not None:
+            yield _call(invoke, step)
+    for invoke in invoked.values():
+        yield _call(invoke, {**invoke, "type": INFO})
+
+
+def _call(invoke: Operation, completion: Operation) -> Call:
+    fields = {**invoke, **{name: value for name, value in completion.items() if value is not None}}
+    return Call(
+        f=fields["f"],
+        workload=fields["workload"],
+        node=fields["node"] if type(fields.get("node")) is int else None,
+        value=fields.get("value"),
+        outcome=completion["type"],
+        start_us=invoke["t_us"],
+        end_us=completion["t_us"],
+        error=str(fields.get("error", "")),
+    )
+
+
+def _merged_by_node(reads: list[Call]) -> list[Call]:
+    """Returns one read per node, with the values of all its successful reads: a client may read page by page."""
+    pages: dict[int | None, list[Call]] = {}
+    for read in sorted(reads, key=lambda read: read.start_us):
+        if read.outcome == OK and isinstance(read.value, list):
+            pages.setdefault(read.node, []).append(read)
+    return [replace(each[0], value=[value for page in each for value in page.value]) for each in pages.values()]
+
+
+def _identity(value: Any) -> object:
+    """Returns a key by which 1 equals 1.0, but neither `true` nor "1"."""
+    return (json.dumps(value, sort_keys=True),) if isinstance(value, bool | list | dict) else value
+
+
+def _first_repeated(writes: list[Call]) -> Call | None:
+    """Returns the first write whose value an earlier one may have stored. A failed write stored nothing."""
+    seen = set[object]()
+    for write in writes:
+        if write.outcome != FAIL:
+            if (key := _identity(write.value)) in seen:
+                return write
+            seen.add(key)
+    return None
+
+
+def _type_mismatch(absent: list[Call], read: Call) -> str | None:
+    """Describes a value that was read as another type, such as "7" or the row [7] for 7."""
+    stored = {str(value[0] if isinstance(value, list) and value else value): value for value in read.value}
+    for write in absent:
+        if str(write.value) in stored:
+            return f"wrote {format_json(write.value)} but read {format_json(stored[str(write.value)])}"
+    return None

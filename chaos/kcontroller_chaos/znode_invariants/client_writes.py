@@ -1,0 +1,178 @@
+"""Invariants on the `write` operations of a user's client: none is lost, and one node at a time accepts them."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import accumulate
+from operator import attrgetter
+from typing import Any
+
+from kcontroller_chaos.checking import SAFETY, Verdict, nodes_of_sessions
+from kcontroller_chaos.history.operations import FAIL, OK
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.records.writes import Call, WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.znode_invariants.disruptions import describe_faults
+from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter, seconds
+from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
+
+MAX_GAP_S = 5.0
+_LISTED = 20
+"""The number of lost values in a witness."""
+_START, _END = attrgetter("start_us"), attrgetter("end_us")
+
+
+@dataclass(kw_only=True, eq=False)
+class NoLostWrites(ZnodeInvariant):
+    """Every write that was acknowledged before a final read of its workload began is in that read.
+
+    If the workload reads several nodes, each of them must have the write. Several reads of one node add up.
+    """
+
+    rule = "no-lost-writes"
+    kind = SAFETY
+    expected = "every acknowledged write is in the final read"
+    source = "the client's operations: `write`, and the final `read` (Jepsen's set test)"
+
+    def check(self, history: History) -> Verdict:
+        analysis = write_analysis(history)
+        if lost := analysis.lost:
+            return self._violation(history, analysis, lost)
+        unread = [f"the workload {name} has no final read, so its writes are not checked" for name in analysis.unread]
+        if analysis.doubts or (unread and not analysis.compared):
+            return Verdict.unknown("; ".join((*analysis.doubts, *unread)))
+        if not analysis.compared:
+            return Verdict.of(0, _why_idle(analysis) or "no write was acknowledged before the final read")
+        return replace(Verdict.of(analysis.compared), seen="; ".join(unread))
+
+    def _violation(self, history: History, analysis: WriteAnalysis, lost: Sequence[Call]) -> Verdict:
+        by_node: dict[int | None, list[Call]] = {}
+        for write in lost:
+            by_node.setdefault(write.node, []).append(write)
+        first, read = lost[0], analysis.missing[lost[0]]
+        parts = [
+            f"{'the service' if node is None else f'node {node}'} acknowledged {len(writes):,} {_span(writes)}"
+            for node, writes in by_node.items()
+        ]
+        seen = f"{len(lost):,} of {analysis.compared:,} acknowledged writes {'is' if len(lost) == 1 else 'are'} lost: "
+        seen += f"{', '.join(parts)}, {describe_faults(history, first.start_us, lost[-1].end_us)}; "
+        seen += f"the final read{'' if read.node is None else f' of node {read.node}'} lacks "
+        seen += ", ".join([format_json(write.value) for write in lost if analysis.missing[write] is read][:3])
+        seen += ", ..." if len(lost) > 3 else ""
+        witness: dict[str, Any] = {"t_us": first.end_us, "lost": len(lost), "acknowledged": analysis.compared}
+        witness |= {"nodes": [node for node in by_node if node is not None]}
+        witness |= {"writes": [write_witness(write) for write in lost[:_LISTED]]}
+        where = f"{seconds(first.end_us)} into the run, workload {first.workload}"
+        return Verdict.violated(analysis.compared, seen=seen, where=where, witness=witness)
+
+
+@dataclass(kw_only=True, eq=False)
+class OneWriter(ZnodeInvariant):
+    """At most one node accepts writes at a time: no node acknowledges a write between two writes of another node.
+
+    The three writes must not overlap, so a slow acknowledgement proves nothing. The other node may have stepped down in
+    between if it rejected a write, if its writes are far apart, or if ZooKeeper's log shows a failover and a failback.
+    """
+
+    rule = "one-writer"
+    kind = SAFETY
+    expected = "at most one node accepts writes at a time"
+    source = "the client's operations: `write`, with the `node` that acknowledged it"
+    max_gap_s: float = parameter(
+        MAX_GAP_S, "a node accepts writes throughout if it acknowledges two within this time", unit="s", least=0.001
+    )
+
+    def check(self, history: History) -> Verdict:
+        analysis = write_analysis(history)
+        acknowledged = [write for write in analysis.acknowledged if write.node is not None]
+        if not (overlaps := list(self._overlaps(history, analysis, acknowledged))):
+            return Verdict.of(len(acknowledged), _why_idle(analysis) or "no acknowledged write has a `node`")
+        before, write, after = overlaps[0]
+        nodes, episode = [write.node, before.node], [write]
+        for other, later, _ in overlaps[1:]:
+            if {other.node, later.node} == {*nodes} and later.end_us - episode[-1].end_us <= self.max_gap_s * US_PER_S:
+                episode.append(later)
+        seen = f"nodes {' and '.join(map(str, sorted(nodes, key=lambda node: node or 0)))} both accepted writes "
+        seen += f"{_span(episode)}, {describe_faults(history, write.start_us, episode[-1].end_us)}; "
+        seen += f"node {write.node} acknowledged {format_json(write.value)} at {seconds(write.end_us)}, "
+        seen += f"between writes that node {before.node} acknowledged at {seconds(before.end_us)} "
+        seen += f"and {seconds(after.end_us)}"
+        witness: dict[str, Any] = {"t_us": write.end_us, "node": write.node, "nodes": nodes}
+        witness |= {"until_us": episode[-1].end_us, "writes": [write_witness(one) for one in overlaps[0]]}
+        where = f"{seconds(write.end_us)} into the run"
+        return Verdict.violated(len(acknowledged), seen=seen, where=where, witness=witness)
+
+    def _overlaps(
+        self, history: History, analysis: WriteAnalysis, acknowledged: Sequence[Call]
+    ) -> Iterator[tuple[Call, Call, Call]]:
+        """Yields (before, write, after) for each write that ran while another node accepted writes."""
+        nodes = dict.fromkeys(write.node for write in acknowledged)
+        writers = {node: _Writer([write for write in analysis.writes if write.node == node]) for node in nodes}
+        failbacks = list(_failbacks(history))
+        for write in acknowledged:
+            for node, writer in writers.items():
+                if node == write.node or (around := writer.around(write)) is None:
+                    continue
+                from_us, to_us = around[0].start_us, around[1].end_us
+                if to_us - from_us > self.max_gap_s * US_PER_S or writer.may_have_rejected(from_us, to_us):
+                    continue
+                if not any(owner == node and from_us <= lost and back <= to_us for owner, lost, back in failbacks):
+                    yield around[0], write, around[1]
+
+
+class _Writer:
+    """The writes that were sent to one node, indexed by time."""
+
+    def __init__(self, writes: Sequence[Call]) -> None:
+        self._by_end = sorted((write for write in writes if write.outcome == OK), key=_END)
+        self._by_start = sorted(self._by_end, key=_START)
+        self._latest_start = list(accumulate(self._by_end, lambda a, b: max(a, b, key=_START)))
+        self._earliest_end = list(accumulate(reversed(self._by_start), lambda a, b: min(a, b, key=_END)))[::-1]
+        # A write that hangs and times out counts only at its end, or it would excuse the node for its whole duration.
+        self._rejections = sorted(
+            (write.start_us if write.outcome == FAIL else write.end_us, write.end_us)
+            for write in writes
+            if write.outcome != OK
+        )
+        self._rejected_until = list(accumulate((to_us for _, to_us in self._rejections), max))
+
+    def around(self, write: Call) -> tuple[Call, Call] | None:
+        """Returns the closest acknowledged writes that certainly ran before and after another node's write."""
+        before = bisect_right(self._by_end, write.start_us, key=_END)
+        after = bisect_left(self._by_start, write.end_us, key=_START)
+        if not before or after == len(self._by_start):
+            return None
+        return self._latest_start[before - 1], self._earliest_end[after]
+
+    def may_have_rejected(self, from_us: int, to_us: int) -> bool:
+        begun = bisect_left(self._rejections, (to_us,))
+        return begun > 0 and self._rejected_until[begun - 1] > from_us
+
+
+def _failbacks(history: History) -> Iterator[tuple[int, int, int]]:
+    """Yields (node, lost, regained) whenever a node regains a znode that another node has owned in between."""
+    nodes = nodes_of_sessions(history)
+    owner, lost_us = dict[str, int](), dict[tuple[str, int], int]()
+    for owned in ownerships(history, Pattern("/**")):
+        if (node := nodes.get(owned.session)) is None or (previous := owner.setdefault(owned.lock, node)) == node:
+            continue
+        owner[owned.lock], lost_us[owned.lock, previous] = node, owned.from_us
+        if (owned.lock, node) in lost_us:
+            yield node, lost_us[owned.lock, node], owned.from_us
+
+
+def write_witness(write: Call) -> dict[str, Any]:
+    return {"node": write.node, "value": write.value, "from_us": write.start_us, "to_us": write.end_us}
+
+
+def _span(writes: Sequence[Call]) -> str:
+    first, last = seconds(writes[0].end_us), seconds(writes[-1].end_us)
+    return f"at {first}" if first == last else f"from {first} to {last}"
+
+
+def _why_idle(analysis: WriteAnalysis) -> str:
+    """Returns why no write was acknowledged, or an empty string if one was."""
+    if not analysis.writes:
+        return "no workload printed a `write` operation"
+    return "" if analysis.acknowledged else f"none of {len(analysis.writes):,} writes was acknowledged"
