@@ -157,6 +157,19 @@ SYSTEM = Section(
             False,
         ),
         Key("stop_s", "number", "time from stop_signal to SIGKILL", STOP_S, "s", minimum=0.1, maximum=DAY_S),
+        Key("ports", "names", "names of further ports of each node, for `{port:NAME}`", []),
+        Key(
+            "templates",
+            "names",
+            "text files, relative to `directory`; before each start, each is written to `{dir}` with placeholders replaced",
+            [],
+        ),
+        Key(
+            "user",
+            "string",
+            "user to run the nodes as if kcontroller is root; otherwise they run as the current user",
+            "",
+        ),
     ),
     optional=True,
 )

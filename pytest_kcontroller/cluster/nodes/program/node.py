@@ -3,19 +3,24 @@
 from __future__ import annotations
 
 import signal
-from collections.abc import Callable, Mapping
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.network.child import Child
+from pytest_kcontroller.cluster.nodes.program.directory import prepare_directory
 from pytest_kcontroller.cluster.nodes.program.output import Output, Search, written_last
 from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
 from pytest_kcontroller.cluster.program import Program, substitute
 from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
 DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
 """Variables that make Python output appear immediately. Programs in other languages must flush stdout themselves."""
+AS_USER = Path(__file__).with_name("as_user.py")
 
 
 class ProgramNode(SupervisedNode):
@@ -32,6 +37,7 @@ class ProgramNode(SupervisedNode):
     ) -> None:
         super().__init__(machine, run, on_exit, start_s=program.ready_s)
         self._program, self._output = program, output
+        self._account = program.account
         self.values = values
         """The placeholder values for the next start."""
         self.stop_signal = self.shutdown_signal = program.signal
@@ -43,7 +49,22 @@ class ProgramNode(SupervisedNode):
         return self._run / "logs" / f"{self._name}.out.log"
 
     def substitute(self, text: str) -> str:
-        return substitute(text, self.values)
+        return substitute(text, self._all_values)
+
+    @property
+    def _all_values(self) -> Mapping[str, object]:
+        return {**self.values, "dir": self.machine.work}
+
+    async def run_beside(self, words: Sequence[str], log: Path) -> Child:
+        """Starts a command on this machine with the node's placeholders, environment, user and working directory."""
+        name, command = f"a command of node {self.node}", self._as_user([*map(self.substitute, words)])
+        return await Supervised.start(name, command, log=log, cwd=self._program.cwd, env=self._spec.env)
+
+    def _as_user(self, command: Sequence[str]) -> Sequence[str]:
+        if (account := self._account) is None:
+            return command
+        ids = (str(account.uid), str(account.gid), ",".join(map(str, account.groups)))
+        return [sys.executable, "-I", "-S", str(AS_USER), *ids, *command]
 
     def has_printed(self, text: str) -> bool:
         """Returns True if the latest process has printed a line that contains `text`."""
@@ -51,6 +72,7 @@ class ProgramNode(SupervisedNode):
         return any(search.finds() for search in searches)
 
     def _prepare(self) -> None:
+        prepare_directory(self.machine.work, self._program, self._all_values)
         self._searches.clear()
         self._output.begin(self.node, self._name, self.stdout, self.log)
 
@@ -58,9 +80,9 @@ class ProgramNode(SupervisedNode):
     def _spec(self) -> ProcessSpec:
         env = {name: self.substitute(value) for name, value in self._program.env.items()}
         return ProcessSpec(
-            command=[self.substitute(word) for word in self._program.command],
+            command=self._as_user([*map(self.substitute, self._program.command)]),
             log=self.log,
-            env={**DEFAULT_ENV, **env},
+            env={**DEFAULT_ENV, **(self._account.env if self._account else {}), **env},
             # A value without placeholders may be a secret.
             redacted_env={name: "..." if value == self._program.env[name] else value for name, value in env.items()},
             stdout=self.stdout,
@@ -69,12 +91,14 @@ class ProgramNode(SupervisedNode):
 
     def start_error(self, phase: str, seconds: float) -> StartError:
         log = written_last(self.stdout, self.log) or self.log
+        runuser = ("runuser", "-u", self._account.name, "--") if self._account else ()
+        by_hand = replace(self._spec, command=[*runuser, *map(self.substitute, self._program.command)])
         return StartError(
             f"node {self.node}",
             phase=phase,
             seconds=seconds,
             log=log,
-            command=self.machine.shell_command(self._spec),
+            command=self.machine.shell_command(by_hand),
             hint=self._program.shell_syntax_hint or self._program.missing_script_hint,
             more_log=self.log if log == self.stdout else self.stdout,
         )

@@ -1,0 +1,35 @@
+"""Prepares a node's `{dir}` for a start: its owner and the rendered templates."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+
+from pytest_kcontroller.cluster.program import Program
+from pytest_kcontroller.errors import EnvironmentFailure
+
+
+def prepare_directory(directory: Path, program: Program, values: Mapping[str, object]) -> None:
+    """Raises EnvironmentFailure if a file cannot be written.
+
+    Only the image knows the uid of a container's user, so there everyone gets the owner's permissions instead. On this
+    machine, the directory above keeps other users out.
+    """
+    account, shared = program.account, bool(program.image) and program.switches_user
+    try:
+        if account is not None:
+            os.chown(directory, account.uid, account.gid)
+        if shared:
+            directory.chmod(0o777)
+        for template in program.templates:
+            file = directory / template.name
+            file.unlink(missing_ok=True)  # never writes through a link that the program has put there
+            with open(file, "xb", opener=lambda path, flags: os.open(path, flags, 0o600)) as stream:
+                stream.write(template.render(values).encode(errors="surrogateescape"))
+                if account is not None:
+                    os.fchown(stream.fileno(), account.uid, account.gid)
+                os.fchmod(stream.fileno(), (template.mode >> 6) * 0o111 if shared else template.mode)
+    except OSError as error:
+        message = f"cannot prepare the node's directory: {error.strerror}"
+        raise EnvironmentFailure(message, where=str(error.filename or directory)) from None

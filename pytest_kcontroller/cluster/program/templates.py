@@ -1,0 +1,114 @@
+"""Reads a program's configuration templates, and substitutes their placeholders.
+
+Configuration files are full of braces, so the rules are looser than in a command: `${name}` and unknown names stay as
+they are, unless the name looks like a misspelled placeholder.
+"""
+
+from __future__ import annotations
+
+import codecs
+import difflib
+import re
+import stat
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+from pathlib import Path
+
+from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
+from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders, general
+
+KEY = "templates"
+MAX_TEMPLATE_BYTES = 1 << 20
+SIMILAR = 0.75
+"""The difflib ratio from which an unknown name counts as a misspelling."""
+
+_NAME = rf"[a-z_]{{2,30}}(?::{PORT_NAME})?|[a-z_]{{2,30}}(?<=peer):[0-9]+|python[0-9.]+"
+_BRACES = re.compile(rf"(?<!\$)(?<!\$\{{)(?:\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}})")
+_PREFIXES = sorted({name.partition(":")[0] for name in PLACEHOLDERS})
+_PORT_PREFIXES = [name.partition(":")[0] for name in PLACEHOLDERS if name.endswith(":NAME")]
+
+
+@dataclass(frozen=True, slots=True)
+class Template:
+    """A template as it was when the program was parsed. `path` is as the user wrote it; `mode` has the permission bits."""
+
+    path: str
+    text: str = field(repr=False)
+    mode: int = 0o644
+
+    @property
+    def name(self) -> str:
+        """The file's name in `{dir}`."""
+        return Path(self.path).name
+
+    @property
+    def used(self) -> set[str]:
+        """See `Placeholders.used`."""
+        written = {found[2] for found in _placeholders(self.text)}
+        return written | set(map(general, written))
+
+    def render(self, values: Mapping[str, object]) -> str:
+        def replace(found: re.Match[str]) -> str:
+            if found[1]:
+                return found[0][1:-1] if _is_reserved(found[1]) else found[0]
+            return str(values.get(found[2], found[0]))
+
+        return _BRACES.sub(replace, self.text)
+
+
+def read_templates(paths: Sequence[str | Path], directory: Path, known: Placeholders) -> tuple[Template, ...]:
+    """Reads and validates the files at `paths`, relative to `directory`. Raises InvalidProgramError."""
+    if isinstance(paths, str | Path):
+        raise InvalidProgramError(KEY, "expected a list of files", f'write ["{paths}"]')
+    check_no_nul(KEY, map(str, paths))
+    templates: dict[str, Template] = {}
+    for path in map(str, paths):
+        template = _read(path, directory / path)
+        if (first := templates.setdefault(template.name, template)) is not template:
+            message = f"{first.path!r} and {path!r} would both be written to {{dir}}/{template.name}"
+            raise InvalidProgramError(KEY, message, "rename or remove one")
+        for found in _placeholders(template.text):
+            try:
+                known.check_name(KEY, found[2])
+            except InvalidProgramError as error:
+                line = template.text.count("\n", 0, found.start()) + 1
+                raise InvalidProgramError(KEY, f"{path}:{line}: {error.what}", error.hint) from None
+    return tuple(templates.values())
+
+
+def _read(path: str, file: Path) -> Template:
+    try:
+        if not stat.S_ISREG(mode := file.stat().st_mode):
+            raise InvalidProgramError(KEY, f"{file} is not a regular file", "list each file")
+        with file.open("rb") as stream:
+            data = stream.read(MAX_TEMPLATE_BYTES + 1)
+    except OSError as error:
+        hint = "a relative path starts at `directory`, by default the current directory or pytest's rootdir"
+        raise InvalidProgramError(KEY, f"cannot read {file}: {error.strerror}", hint) from None
+    if len(data) > MAX_TEMPLATE_BYTES:
+        message = f"{file} is larger than {MAX_TEMPLATE_BYTES >> 20} MiB"
+        raise InvalidProgramError(KEY, message, "pass a file without placeholders to the program by its path")
+    data = data.removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n")
+    try:
+        text = data.decode()
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        raise InvalidProgramError(KEY, f"{path}:{line}: the file is not UTF-8 text", "save it as UTF-8") from None
+    if "\0" in text:
+        raise InvalidProgramError(KEY, f"{path}: the file is not UTF-8 text: it contains NUL", "save it as UTF-8")
+    return Template(path, text, mode & 0o777)
+
+
+def _placeholders(text: str) -> Iterator[re.Match[str]]:
+    """Yields the placeholders and their likely misspellings."""
+    return (found for found in _BRACES.finditer(text) if found[2] and _is_reserved(found[2]))
+
+
+@lru_cache(maxsize=1024)
+def _is_reserved(name: str) -> bool:
+    """Returns True if `name` is a placeholder or resembles one."""
+    prefix, colon, _ = name.partition(":")
+    known = _PORT_PREFIXES if colon else _PREFIXES
+    transposed = sorted(prefix) in map(sorted, known)
+    return transposed or bool(difflib.get_close_matches(prefix, known, n=1, cutoff=SIMILAR))
