@@ -18,16 +18,13 @@ from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.program import peer_relay
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
-from pytest_kcontroller.cluster.owners import ephemeral_owner
+from pytest_kcontroller.cluster.nodes.program.readiness import Readiness
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.ports import Stream
 from pytest_kcontroller.runtime.real import SocketTransport
-from pytest_kcontroller.runtime.timeouts import within
-from pytest_kcontroller.zookeeper.session import NoNodeError
 
-CONNECT_S = 1.0
 RESPAWN_S = 0.5
 """The delay before a respawn, so that a program that always crashes does not use all the CPU."""
 DRAIN_S = 30.0
@@ -62,6 +59,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self._peer_relays: Child | None = None
         self._respawns: dict[int, asyncio.Task[None]] = {}
         self._launch_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
+        self._readiness = Readiness(context, program)
         self._first_exit: int | None = None
         self._started = False
         """True once all nodes have been ready. An earlier exit is a start error, and the node is not respawned."""
@@ -162,28 +160,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self._context.monitor.check()
 
     async def not_ready_reason(self, node: int) -> str | None:
-        if (session := self._cluster.session(node)) is None:
-            return "it has no ZooKeeper session yet"
-        if not session.connected:
-            return "it is not connected to ZooKeeper"
-        process, ready = self.nodes[node], self._program.ready
-        argument = process.substitute(ready.argument)
-        if ready.kind == "znode":
-            return await self._check_znode(node, argument, must_own="{id}" in ready.argument)
-        if ready.kind == "port":
-            return await _check_port(self._listen_address(node))
-        if ready.kind == "log" and not process.has_printed(argument):
-            return f"it has not printed a line containing {argument!r}"
-        return None
-
-    async def _check_znode(self, node: int, path: str, *, must_own: bool) -> str | None:
-        try:
-            owner = await self._cluster.read(lambda session: ephemeral_owner(session, path))
-        except NoNodeError:
-            return f"znode {path} does not exist; {await self._cluster.describe_znodes(path)}"
-        if must_own and owner and owner not in [each.session_id for each in self._host.relays.link(node).open]:
-            return f"{path} belongs to another session ({owner:#x})"
-        return None
+        return await self._readiness.not_ready_reason(self.nodes[node])
 
     async def launch(self, node: int) -> None:
         """Launches the node once if a respawn and the healing of a fault coincide."""
@@ -234,15 +211,3 @@ class ProgramNodes(NodeKind[ProgramNode]):
                 monitor.failure = EnvironmentFailure(self._output.failure, where=str(self._directory / "logs"))
         if self._peer_relays is not None:
             await self._peer_relays.stop(scaled(2))
-
-
-async def _check_port(address: Address) -> str | None:
-    try:
-        async with within(scaled(CONNECT_S)):
-            _, writer = await asyncio.open_connection(address.host, address.port)
-    except (OSError, TimeoutError):
-        return f"nothing is listening on {address}"
-    writer.close()
-    with contextlib.suppress(OSError):
-        await writer.wait_closed()
-    return None
