@@ -5,7 +5,9 @@ from __future__ import annotations
 import contextlib
 import os
 import shlex
+import shutil
 import signal
+import stat
 import sys
 import tempfile
 from pathlib import Path
@@ -28,6 +30,7 @@ from pytest_kcontroller.plugin.manager import child_environment
 
 MIN_RELAYED_NODES = 5
 """Relays are started for at least this many nodes, so that a larger cluster can reuse them. Each costs a port."""
+TRAVERSABLE = 0o711
 
 
 def short_temp_dir() -> Path:
@@ -35,6 +38,15 @@ def short_temp_dir() -> Path:
     default = Path(tempfile.gettempdir())
     longest = default / temporary_name() / f"node-{MAX_NODE_ID}" / "control"
     return default if len(os.fsencode(longest)) <= MAX_SOCKET_PATH_BYTES or not Path("/tmp").is_dir() else Path("/tmp")
+
+
+def traversable_directory() -> Path:
+    """Creates a temporary directory that every user can traverse but not list, in /tmp if TMPDIR is closed to them."""
+    parent = short_temp_dir().resolve()
+    closed = not all(each.stat().st_mode & stat.S_IXOTH for each in (parent, *parent.parents))
+    directory = new_directory(Path("/tmp") if closed and os.access("/tmp", os.W_OK) else short_temp_dir())
+    directory.chmod(TRAVERSABLE)
+    return directory
 
 
 def process_state(pid: int) -> str | None:
@@ -97,6 +109,8 @@ class LocalHost(Host):
         self._pool = pool
         self._infra: Infra | None = None
         self._released = False
+        self._programs: Path | None = None
+        """Holds each `{dir}`. It is apart from `work`, which stays closed, because a program may change its user."""
 
     async def start(self, config: HostConfig) -> None:
         self._config, settings = config, config.settings
@@ -131,7 +145,19 @@ class LocalHost(Host):
         check_zookeeper_version(await zookeeper.version())
 
     def machine(self, node: int) -> Machine:
-        return LocalMachine(node, self.work / f"node-{node}")
+        if self._config.settings.program is None:
+            return LocalMachine(node, self.work / f"node-{node}")
+        self._programs = self._programs or traversable_directory()
+        machine = LocalMachine(node, self._programs / f"node-{node}")
+        machine.work.chmod(TRAVERSABLE)
+        return machine
+
+    async def stop(self, keep_log_in: Path | None) -> None:
+        try:
+            await super().stop(keep_log_in)
+        finally:
+            if self._programs is not None:
+                shutil.rmtree(self._programs, ignore_errors=True)
 
     @property
     def log_since(self) -> LogPosition | None:

@@ -146,7 +146,7 @@ def _disks(spec: ContainerSpec) -> list[Any]:
     from docker.types import DriverConfig, Mount
 
     options = f"size={DISK_MB}m,mode=0700"
-    if spec.user:
+    if spec.user and spec.disks:
         uid, gid = spec.user.split(":")
         options += f",uid={uid},gid={gid}"
     driver = DriverConfig("local", {"type": "tmpfs", "device": "tmpfs", "o": options})

@@ -44,7 +44,7 @@ class ContainerSpec:
     - `image_option`: the option with which a user chooses another image, for error hints.
     - `port` (0: none) is published on the loopback port `published`, or on a free one. So are `more_ports`.
     - `host_network` shares this machine's network. Otherwise the container may join `network` with the address `ip`.
-    - `user`: UID:GID, which must already own `volumes`.
+    - `user`: UID:GID, which must be able to write `volumes`. Without `disks`, also a name in the image.
     - `init`: run the engine's init process, which forwards signals.
     - `volumes`: bind mounts, from host path to container path.
     - `disks`: in-memory file systems of DISK_MB, from volume name to container path. A disk is created on demand, is

@@ -84,7 +84,8 @@ class ContainerMachine(Machine):
         )
         if (program := spec.program) is not None:
             container = replace(container, image=program.image, image_option="`image` of the program")
-            return replace(container, init=True, volumes={work: work}, directory=program.directory)
+            user = program.user if program.switches_user else container.user
+            return replace(container, init=True, volumes={work: work}, directory=program.directory, user=user)
         shared = (work, str(network.directory / "history"), str(network.directory / "logs"))
         disks = network.disk_volumes([self.node])
         return replace(container, volumes={path: path for path in shared}, directory=work, disks=disks)
