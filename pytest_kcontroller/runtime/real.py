@@ -64,6 +64,10 @@ class RealClock:
     def now_us(self) -> int:
         return (time.monotonic_ns() - self._start.monotonic_ns) // 1000
 
+    def run_time_us(self, monotonic_ns: int) -> int:
+        """Converts a reading of the monotonic clock, which all processes of the machine share."""
+        return (monotonic_ns - self._start.monotonic_ns) // 1000
+
     def wall_ms(self) -> int:
         return time.time_ns() // 1_000_000 + self._ahead_ms
 

@@ -28,7 +28,7 @@ from kcontroller_chaos.campaign.specs import (
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
-from kcontroller_chaos.campaign.workloads import workload_specs
+from kcontroller_chaos.campaign.workloads import check_commands, workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.catalogue.placement import is_crash_point
@@ -170,7 +170,10 @@ def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, 
         campaign = _campaign(rows, catalogue, file=str(path), sha256=hashlib.sha256(data).hexdigest(), text=text)
         _check_partition_targets(campaign)
         checks.check_ensemble_size(campaign.cluster.zookeeper, campaign.faults, campaign.generator, catalogue)
-        return _with_program(campaign, rows["system"][0], document, directory) if rows["system"] else campaign
+        if rows["system"]:
+            campaign = _with_program(campaign, rows["system"][0], document, directory)
+        check_commands(rows["workload"], campaign.program)
+        return campaign
     except InvalidEntryError as error:
         raise error.located(text, path) from error.__cause__
 

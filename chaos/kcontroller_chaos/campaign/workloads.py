@@ -1,15 +1,20 @@
-"""Checks the client workloads of a campaign file against its topics and admin actions."""
+"""Checks the client workloads of a campaign file against its topics, admin actions and program."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import partial
+from typing import Any
 
+from kcontroller_chaos import workloads
 from kcontroller_chaos.campaign.specs import WorkloadSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.key import InvalidKeyError
+from kcontroller_chaos.catalogue.workloads import WorkloadKind
 from kcontroller_chaos.workloads import Workload
+from kcontroller_chaos.workloads.command.workload import Command
+from pytest_kcontroller.cluster.program import Program
 
 MAX_PROCESSES = 200
 """The limit for one workload. Each process has its own connections to the nodes."""
@@ -36,6 +41,23 @@ def workload_specs(rows: Mapping[str, list[Row]], catalogue: Catalogue) -> tuple
         _check_topics_stay(spec, rows["workload"])
         specs.append(spec)
     return tuple(specs)
+
+
+def check_commands(rows: Sequence[Row], program: Program | None) -> None:
+    """Checks the `command` workloads, whose placeholders and directory depend on `[system]`. Raises InvalidEntryError."""
+    for index, row in enumerate(rows):
+        if isinstance(workload := row.get("clients"), Command) and (problem := workload.check_with(program)):
+            raise InvalidEntryError("workload", index, *problem)
+
+
+def command_spec(number: int, keys: Mapping[str, Any], program: Program | None) -> WorkloadSpec:
+    """Returns a test's `command` workload, given the keys of a `[[workload]]` entry. Raises InvalidKeyError."""
+    kind = WorkloadKind(workloads.__name__, Command)
+    workload = kind.workload(keys)
+    assert isinstance(workload, Command)
+    if problem := workload.check_with(program):
+        raise InvalidKeyError(Command.kind, *problem)
+    return _spec(f"{Command.kind}-{number}", workload, kind.plugin, {})
 
 
 def _problem(workload: Workload, topics: Mapping[str, int]) -> tuple[str, str, str] | None:

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, get_type_hints
 
+from kcontroller_chaos.workloads.workload import KEY
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 
@@ -51,7 +52,7 @@ PARAMETER_TYPES: Mapping[Any, str] = {str: "string", int: "integer", float: "num
 """The types allowed for a fault's parameters."""
 ACTION_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, tuple[int, ...]: "nodes"}
 """The types allowed for an admin action's parameters."""
-WORKLOAD_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, int | str: "integer or string"}
+WORKLOAD_TYPES: Mapping[Any, str] = {**PARAMETER_TYPES, int | str: "integer or string", Mapping[str, str]: "object"}
 """The types allowed for a workload's keys."""
 
 
@@ -141,8 +142,10 @@ def _parameter(field: dataclasses.Field[Any], kind: Any, types: Mapping[Any, str
     if kind not in types:
         raise TypeError(f"the type of {field.name} is {kind!r}, not str, int, float or bool")
     metadata, default = field.metadata, REQUIRED if field.default is dataclasses.MISSING else field.default
+    if types[kind] == "object" and field.default_factory is not dataclasses.MISSING:
+        default = field.default_factory()
     key = Key(
-        field.name,
+        metadata.get(KEY, field.name),
         types[kind],
         metadata.get("help", ""),
         default,

@@ -10,6 +10,7 @@ from typing import Any, TypeVar
 
 from kcontroller_chaos.catalogue.key import WORKLOAD_TYPES, InvalidKeyError, Key, check_values, parameters
 from kcontroller_chaos.workloads import Workload
+from kcontroller_chaos.workloads.workload import field_names
 from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
@@ -36,7 +37,8 @@ class WorkloadKind:
     def workload(self, arguments: Mapping[str, Any]) -> Workload:
         """Returns the workload with these keys and defaults for the rest. Raises InvalidKeyError."""
         values = check_values(self.declared.kind, self.keys, arguments)
-        return self.call(lambda: self.declared(**values))
+        names = field_names(self.declared)
+        return self.call(lambda: self.declared(**{names[key]: value for key, value in values.items()}))
 
     def call(self, plugin_code: Callable[[], T]) -> T:
         """Calls a method of the workload while a file is loaded. Raises InvalidKeyError if it raises or hangs."""

@@ -15,7 +15,7 @@ from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
-from kcontroller_chaos.history.operations import OperationLog
+from kcontroller_chaos.history.operations import COMMAND, OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
@@ -24,6 +24,7 @@ from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.order import Order
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
+from kcontroller_chaos.workloads.process import OperationRecorder
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS, ZOOKEEPERS
 from pytest_kcontroller.cluster.contract import Cluster
@@ -92,7 +93,8 @@ class Engine:
             await self.converge()
             self._order = Order(schedule, self.clock)
             self._admission = Admission(self.cluster, self.feed, self.clock, schedule, self._order)
-            workloads = WorkloadRunner(self.cluster, self.clock, self.record, self.operations, tasks)
+            recorder = OperationRecorder(self.operations, self.clock)
+            workloads = WorkloadRunner(self.cluster, self.clock, self.record, recorder, tasks)
             workloads.start(schedule.workloads, schedule.seed)
             running = [tasks.start(self._run_action(action), name=f"action {action.id}") for action in schedule.actions]
             for task in running:
@@ -102,13 +104,16 @@ class Engine:
                 await workloads.stop()
             await (self.converge() if self.cluster.has(BROKERS) else self._wait_for_programs())
             await workloads.read_back()
+            unread = await workloads.final_reads()
             if schedule.workloads and self.cluster.has(BROKERS):
                 await self.converge()  # a follower may have caught up, and joined an ISR, only during the final reads
             await self.settle()
             self.feed.poll()
-            self._record_overload()
+            self._record_overload(outside_clients=any(spec.does.kind == COMMAND for spec in schedule.workloads))
             await record_state(self.cluster, self.record)
             self.record(RunEnded())
+            if unread is not None:  # only now, because the final state may show a violation that explains it
+                raise unread
 
     async def _wait_for_brokers(self) -> None:
         """Waits until the controller knows all nodes, so that the initial topics always get the same leaders."""
@@ -268,8 +273,12 @@ class Engine:
         self.record(TriggerMissed(trigger=trigger, waited_s=waited_s))
         return why
 
-    def _record_overload(self) -> None:
-        """Records each session expiry that neither a fault nor an earlier process exit explains."""
+    def _record_overload(self, *, outside_clients: bool = False) -> None:
+        """Records each session expiry that neither a fault nor an earlier process exit explains.
+
+        With `outside_clients`, only the sessions of nodes count: a user's client may exit without closing its own.
+        """
+        of_nodes = {hex(session) for session in self._sessions(self.cluster.nodes)} if outside_clients else None
         excused = [hex(session) for session in self._excused]
         nodes, first_exit_us = nodes_of_sessions(build_history(self.feed.events)), dict[int | None, int]()
         for event in self.feed.events:
@@ -277,7 +286,11 @@ class Engine:
                 first_exit_us.setdefault(event["node"], event["t_us"])
         for event in self.feed.events:
             expired = event["kind"] == ZkTxn.kind and event["type"] == "close-session" and event["cxid"] == 0
-            if not expired or event["session"] in excused:
+            if (
+                not expired
+                or event["session"] in excused
+                or (of_nodes is not None and event["session"] not in of_nodes)
+            ):
                 continue
             if event["t_us"] < first_exit_us.get(nodes.get(event["session"]), event["t_us"] + 1):
                 self.record(HostOverload(session=event["session"], zxid=event["zxid"]))

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
-from kcontroller_chaos.history.operations import OperationLog
+from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.runner.fault_runner import describe_exception
 from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
+from kcontroller_chaos.workloads.workload import Workload, recorded_keys
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 from pytest_kcontroller.infra.timing import scaled
@@ -30,29 +31,38 @@ from pytest_kcontroller.runtime.timeouts import within
 class WorkloadRunner:
     """The workloads of one run. Their tasks belong to `tasks`, so a workload that raises ends the run."""
 
-    def __init__(self, cluster: Cluster, clock: Clock, record: Record, log: OperationLog, tasks: Nursery) -> None:
+    def __init__(
+        self, cluster: Cluster, clock: Clock, record: Record, recorder: OperationRecorder, tasks: Nursery
+    ) -> None:
         self._cluster, self._clock, self._record, self._tasks = cluster, clock, record, tasks
-        self._recorder = OperationRecorder(log, clock)
+        self._recorder = recorder
         self._stopping = asyncio.Event()
         self._running: list[asyncio.Task[None]] = []
         self._stop_s = 0.0
+        self._final: list[tuple[WorkloadSpec, Process]] = []
 
     def start(self, specs: Sequence[WorkloadSpec], seed: int) -> None:
         for spec in specs:
-            self._record(WorkloadStarted(workload=spec.id, name=spec.does.kind, arguments=spec.parameters))
+            self._record(WorkloadStarted(workload=spec.id, name=spec.does.kind, arguments=recorded_keys(spec.does)))
             self._stop_s = max(self._stop_s, spec.stop_s)
             for number in range(spec.processes):
-                process = Process(
-                    cluster=self._cluster,
-                    clock=self._clock,
-                    rng=NamedRng(seed).stream(f"workload/{spec.id}/{number}"),
-                    workload=spec.id,
-                    number=number,
-                    partitions=spec.partitions,
-                    _recorder=self._recorder,
-                    _stopping=self._stopping,
-                )
-                self._running.append(self._tasks.start(_run(spec, process), name=f"workload {spec.id}/{number}"))
+                work = _call(spec, "run", spec.does.run, self._process(spec, seed, number))
+                self._running.append(self._tasks.start(work, name=f"workload {spec.id}/{number}"))
+            if type(spec.does).final_read is not Workload.final_read:
+                self._final.append((spec, self._process(spec, seed, 0, final=True)))
+
+    def _process(self, spec: WorkloadSpec, seed: int, number: int, *, final: bool = False) -> Process:
+        return Process(
+            cluster=self._cluster,
+            clock=self._clock,
+            rng=NamedRng(seed).stream(f"workload/{spec.id}/{'final' if final else number}"),
+            workload=spec.id,
+            number=number,
+            partitions=spec.partitions,
+            _recorder=self._recorder,
+            _stopping=self._stopping,
+            _final=final,
+        )
 
     async def stop(self) -> None:
         """Lets the operations in progress finish. Those that take too long are cancelled and recorded as `info`."""
@@ -76,6 +86,17 @@ class WorkloadRunner:
         for task in [self._tasks.start(_read(read), name=f"final read {read.partition}") for read in reads]:
             await wait_done(task)
 
+    async def final_reads(self) -> EnvironmentFailure | None:
+        """Calls `final_read` of each workload in turn. Returns the first failure, so that the run can still be completed."""
+        try:
+            for spec, process in self._final:
+                await _call(spec, "final_read", spec.does.final_read, process)
+        except EnvironmentFailure as failure:
+            return failure
+        finally:
+            self._recorder.abandon_open()
+        return None
+
 
 async def _read(read: FinalRead) -> None:
     try:
@@ -84,14 +105,15 @@ async def _read(read: FinalRead) -> None:
         raise EnvironmentFailure(f"the final read of {read.partition} failed: {error}") from error
 
 
-async def _run(spec: WorkloadSpec, process: Process) -> None:
-    """Runs one process. Raises EnvironmentFailure, naming the plugin, for anything that the workload raises."""
-    failed = f"the workload {spec.id} (plugin {spec.plugin}) failed"
+async def _call(spec: WorkloadSpec, name: str, method: Callable[[Process], Awaitable[None]], process: Process) -> None:
+    """Calls a method of the workload. Raises EnvironmentFailure, naming the plugin, for anything that the workload raises."""
+    plugin = "" if spec.does.kind == COMMAND else f" (plugin {spec.plugin})"
+    failed = f"the workload {spec.id}{plugin} failed"
     try:
-        await await_guarded(lambda: spec.does.run(process), grace_s=scaled(CANCEL_GRACE_S))
+        await await_guarded(lambda: method(process), grace_s=scaled(CANCEL_GRACE_S))
     except CancellationIgnoredError as ignored:
-        raise EnvironmentFailure(f"{failed}: run() {ignored}") from None
+        raise EnvironmentFailure(f"{failed}: {name}() {ignored}") from None
     except KControllerError as error:
         raise EnvironmentFailure(f"{failed}: {error}") from error
     except (Exception, SystemExit, CallAborted) as error:
-        raise EnvironmentFailure(f"{failed}: {describe_exception('run', error)}") from error
+        raise EnvironmentFailure(f"{failed}: {describe_exception(name, error)}") from error

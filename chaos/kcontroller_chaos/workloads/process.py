@@ -15,6 +15,8 @@ from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 
 _RESERVED = ("id", "workload", "process", "type", "f", "t_us")
+STOPPED = "WORKLOAD_STOPPED"
+"""The `error` of an operation that was still open when its workload stopped."""
 
 
 class OperationRecorder:
@@ -23,33 +25,44 @@ class OperationRecorder:
     def __init__(self, log: OperationLog, clock: Clock) -> None:
         self._log, self._clock = log, clock
         self._count = 0
+        self.succeeded = 0
+        """The number of `ok` operations."""
         self._open: dict[int, dict[str, Any]] = {}
         self.written: dict[TopicPartition, None] = {}
         """The partitions of all `produce` operations, whatever their outcome."""
+        self.values: set[object] = set()
+        """Identifies the values that commands have written, which must be unique in the run."""
 
-    def invoke(self, workload: str, process: int, f: str, fields: dict[str, Any]) -> Invocation:
+    @property
+    def count(self) -> int:
+        return self._count
+
+    def invoke(
+        self, workload: str, process: int, f: str, fields: dict[str, Any], *, t_us: int | None = None
+    ) -> Invocation:
         head = {"id": self._count, "workload": workload, "process": process, "type": INVOKE, "f": f}
-        self._open[self._count] = self._write(head, fields)
+        self._open[self._count] = self._write(head, fields, t_us)
         self._count += 1
         if f == PRODUCE:
             self.written[TopicPartition(fields["topic"], fields["partition"])] = None
         return Invocation(self, self._count - 1)
 
-    def complete(self, operation: int, outcome: str, fields: dict[str, Any]) -> None:
+    def complete(self, operation: int, outcome: str, fields: dict[str, Any], *, t_us: int | None = None) -> None:
         if operation not in self._open:
             raise ValueError(f"operation {operation} is already complete")
-        self._write(self._open[operation] | {"type": outcome}, fields)
+        self._write(self._open[operation] | {"type": outcome}, fields, t_us)
         del self._open[operation]
+        self.succeeded += outcome == OK
 
     def abandon_open(self) -> None:
         """Completes every open operation as `info`."""
         for operation in list(self._open):
-            self.complete(operation, INFO, {"error": "WORKLOAD_STOPPED"})
+            self.complete(operation, INFO, {"error": STOPPED})
 
-    def _write(self, head: dict[str, Any], fields: dict[str, Any]) -> dict[str, Any]:
+    def _write(self, head: dict[str, Any], fields: dict[str, Any], t_us: int | None) -> dict[str, Any]:
         if reserved := [name for name in _RESERVED if name in fields]:
             raise ValueError(f"an operation cannot have its own field `{reserved[0]}`")
-        step = head | {"t_us": self._clock.now_us()} | fields
+        step = head | {"t_us": self._clock.now_us() if t_us is None else t_us} | fields
         self._log.append(step)
         return step
 
@@ -90,12 +103,17 @@ class Process:
     """The result of `Workload.partitions`."""
     _recorder: OperationRecorder
     _stopping: asyncio.Event
+    _final: bool = False
     _tick_us: int | None = field(default=None, init=False)
 
     @property
     def running(self) -> bool:
         """True until the campaign's duration has passed and its last fault has healed."""
         return not self._stopping.is_set()
+
+    async def wait_until_stopped(self) -> None:
+        """Waits until `running` is false."""
+        await self._stopping.wait()
 
     async def tick(self, rate: float) -> bool:
         """Waits until the next operation is due, at `rate` per second on average, and returns `running`.
@@ -112,4 +130,4 @@ class Process:
 
     def invoke(self, f: str, /, **fields: Any) -> Invocation:
         """Records the start of an operation. `f` names its function. The values of `fields` must be JSON."""
-        return self._recorder.invoke(self.workload, self.number, f, fields)
+        return self._recorder.invoke(self.workload, self.number, f, fields | ({"final": True} if self._final else {}))

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import ClassVar
+from dataclasses import dataclass, fields
+from typing import Any, ClassVar
 
 from kcontroller_chaos.injection import KeyProblem
 from kcontroller_chaos.workloads.process import Process
@@ -13,6 +13,8 @@ from pytest_kcontroller.cluster.capabilities import Capability
 from pytest_kcontroller.model.cluster import TopicPartition
 
 STOP_S = 10.0
+KEY = "key"
+"""The field metadata that names a key, if the field cannot have that name because a method has it."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -46,3 +48,20 @@ class Workload(ABC):
     @abstractmethod
     async def run(self, on: Process) -> None:
         """Performs operations until `on.running` is false. An exception gives the run the verdict `environment`."""
+
+    async def final_read(self, on: Process) -> None:  # noqa: B027 - optional
+        """Reads the final state. Called once, after all workloads have stopped and the cluster has converged.
+
+        Its operations get `final: true`. An exception gives the run the verdict `environment`.
+        """
+
+
+def field_names(declared: type[Workload]) -> dict[str, str]:
+    """Maps each key of a workload to its field."""
+    return {one.metadata.get(KEY, one.name): one.name for one in fields(declared)}
+
+
+def recorded_keys(workload: Workload) -> dict[str, Any]:
+    """Returns the keys for plans and histories. Of a table, such as `env`, only the names: values may be secrets."""
+    values = {key: getattr(workload, name) for key, name in field_names(type(workload)).items()}
+    return {key: sorted(value) if isinstance(value, Mapping) else value for key, value in values.items()}

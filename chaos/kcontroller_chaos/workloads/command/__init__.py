@@ -1,0 +1,1 @@
+"""The `command` workload: any program as a client, which prints its operations as JSON lines."""

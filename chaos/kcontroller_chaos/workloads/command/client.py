@@ -1,0 +1,145 @@
+"""One process of a user's client: starts it under a supervisor, and follows its stdout.
+
+Like a node, the client writes to files, so the harness never blocks it and its output survives a kill.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import BinaryIO
+
+from kcontroller_chaos.workloads.command.steps import InvalidStepError, Line, Step, StepParser
+from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.runtime.nursery import shielded
+from pytest_kcontroller.runtime.ports import Clock
+
+MAX_LINE_BYTES = 1 << 24
+CHUNK_BYTES = 1 << 14
+"""Bytes to parse before the event loop runs other tasks, such as faults."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Launch:
+    """How to start a client. `name` is the subject of messages; `log` gets its stderr, and `stdout` its steps."""
+
+    name: str
+    command: Sequence[str]
+    env: Mapping[str, str]
+    cwd: Path
+    work: Path
+    log: Path
+
+    @property
+    def stdout(self) -> Path:
+        return self.log.with_suffix(".out.log")
+
+    def failure(self, what: str, hint: str = "") -> EnvironmentFailure:
+        """Returns an error that quotes the client's last lines, preferably those on stderr."""
+        lines = last_lines(self.log)
+        log, lines = (self.log, lines) if lines else (self.stdout, last_lines(self.stdout))
+        quote = "".join(f"\n    {line}" for line in lines)
+        ending = f"; the last lines of {log}:{quote}" if lines else "; it printed nothing"
+        return EnvironmentFailure(f"{self.name} {what}{ending}", hint=hint)
+
+    def invalid(self, error: InvalidStepError) -> EnvironmentFailure:
+        what = f"{self.name} printed an invalid step in line {error.line} of {self.stdout}: {error}"
+        return EnvironmentFailure(what, hint="print one step per line (docs/workloads.md), and logs on stderr")
+
+
+class Client:
+    """A running client. `follow` passes each of its steps to `on_step`."""
+
+    def __init__(self, launch: Launch, process: Supervised, file: BinaryIO, clock: Clock, parser: StepParser) -> None:
+        self._launch, self._process, self._file, self._clock, self._parser = launch, process, file, clock, parser
+        self._rest = bytearray()
+        self._lines = 0
+        self._polled_us = parser.started_us
+        """Whatever has not been read yet was printed after this time."""
+        self.steps = 0
+        self.stopped = False
+        """True if the client was still running when `stop` was called."""
+
+    async def stop(self, grace_s: float) -> None:
+        """Sends SIGTERM, and SIGKILL after `grace_s`."""
+        self.stopped = self._process.state() is not None
+        await self._process.stop(grace_s)
+
+    async def follow(self, on_step: Callable[[Step], None]) -> int:
+        """Returns the exit status once all output is read. Raises EnvironmentFailure for invalid or too much output."""
+        try:
+            while (status := self._process.returncode) is None:
+                await self._read(on_step)
+                await asyncio.sleep(POLL_S)
+            await self._read(on_step)
+            # The last line may lack its newline. If the client did not finish, it may also be cut short.
+            with suppress(*([InvalidStepError] if status or self.stopped else [])):
+                self._parse(bytes(self._rest), self._parser.started_us, self._clock.now_us(), on_step)
+        except InvalidStepError as error:
+            raise self._launch.invalid(error) from None
+        return status
+
+    async def _read(self, on_step: Callable[[Step], None]) -> None:
+        earliest_us, self._polled_us = self._polled_us, self._clock.now_us()
+        size = os.fstat(self._file.fileno()).st_size
+        latest_us = self._clock.now_us() + 1
+        while True:
+            self._check_size()
+            if not (data := self._file.read(max(0, min(CHUNK_BYTES, size - self._file.tell())))):
+                return
+            first, *others = data.split(b"\n")
+            self._rest += first
+            if len(self._rest) > MAX_LINE_BYTES:
+                what = (
+                    f"the line is longer than {MAX_LINE_BYTES >> 20} MiB; split a long read into several `read` steps"
+                )
+                raise InvalidStepError(self._lines + 1, what)
+            for following in others:
+                self._parse(bytes(self._rest), earliest_us, latest_us, on_step)
+                self._rest[:] = following
+            await asyncio.sleep(0)
+
+    def _parse(self, text: bytes, earliest_us: int, latest_us: int, on_step: Callable[[Step], None]) -> None:
+        self._lines += 1
+        line = Line(number=self._lines, text=text, earliest_us=earliest_us, latest_us=latest_us)
+        if (step := self._parser.parse(line)) is not None:
+            self.steps += 1
+            on_step(step)
+
+    def _check_size(self) -> None:
+        if _is_oversized(self._launch):
+            what = f"has printed more than {MAX_OUTPUT_BYTES >> 20} MiB, which could fill the disk"
+            raise self._launch.failure(what, "is it in a loop?")
+
+
+def _is_oversized(launch: Launch) -> bool:
+    return launch.stdout.stat().st_size + launch.log.stat().st_size > MAX_OUTPUT_BYTES
+
+
+@asynccontextmanager
+async def running(launch: Launch, clock: Clock, parser: StepParser) -> AsyncIterator[Client]:
+    """Starts the client. When the block ends, kills whatever is left of it."""
+    launch.work.mkdir(exist_ok=True)
+    process = await Supervised.start(
+        launch.name,
+        launch.command,
+        log=launch.log,
+        output=launch.stdout,
+        cwd=launch.cwd,
+        env=launch.env,
+        cleanup=[launch.work],
+    )
+    try:
+        with launch.stdout.open("rb", buffering=0) as file:
+            yield Client(launch, process, file, clock, parser)
+    finally:
+        await shielded(process.kill())
+        if _is_oversized(launch):
+            shorten(launch.stdout)
+            shorten(launch.log)

@@ -1,0 +1,164 @@
+"""Parses and validates one line of a client's stdout (docs/workloads.md)."""
+
+from __future__ import annotations
+
+import codecs
+import json
+import math
+import re
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from kcontroller_chaos.history.operations import (
+    CONSUME,
+    FAIL,
+    FINAL_READ,
+    INFO,
+    INVOKE,
+    OK,
+    PRODUCE,
+    READ,
+    READ_REPLICA,
+    WRITE,
+)
+from pytest_kcontroller.model.text import printable
+
+MAX_PROCESS = 1 << 53
+_LOOKS_LIKE_STEP = re.compile(rb"""["']type["']\s*:\s*["'](invoke|ok|fail|info)["']""")
+_SCALARS = (str, int, float, bool)
+
+
+class InvalidStepError(ValueError):
+    """A line is meant as a step, but cannot be recorded."""
+
+    def __init__(self, line: int, what: str) -> None:
+        self.line = line
+        super().__init__(what)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Line:
+    """A line of stdout, and the run times between which it was printed."""
+
+    number: int
+    text: bytes
+    earliest_us: int
+    latest_us: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Step:
+    """An invoke or a completion, which happened between `earliest_us` and `latest_us`."""
+
+    line: int
+    type: str
+    f: str
+    process: int
+    fields: dict[str, Any]
+    """Those of `value`, `node` and `error` that the client printed."""
+    earliest_us: int
+    latest_us: int
+    start_us: int | None
+    """The client's `start_ns`."""
+
+
+@dataclass(frozen=True, slots=True)
+class StepParser:
+    """Parses the output of a client that was started at `started_us`. `run_time_us` converts a monotonic reading."""
+
+    nodes: Callable[[], Collection[int]]
+    run_time_us: Callable[[int], int]
+    started_us: int
+
+    def parse(self, line: Line) -> Step | None:
+        """Returns the line's step, or None for other output. Raises InvalidStepError."""
+        try:
+            printed = _object(line.text.removeprefix(codecs.BOM_UTF8))
+            return None if printed is None else self._step(line, printed)
+        except ValueError as error:
+            raise InvalidStepError(line.number, str(error)) from None
+
+    def _step(self, line: Line, printed: Mapping[str, Any]) -> Step:
+        kind, f, process = printed.get("type"), printed.get("f"), printed.get("process", 0)
+        if kind not in (INVOKE, OK, FAIL, INFO):
+            raise _invalid(printed, "type", "invoke, ok, fail or info")
+        if not isinstance(f, str) or not f:
+            raise _invalid(printed, "f", 'the name of the operation, such as "write"')
+        if f in (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA):
+            raise _invalid(printed, "f", f'a name that no built-in workload uses, such as "{WRITE}" or "{READ}"')
+        if type(process) is not int or not 0 <= process <= MAX_PROCESS:
+            raise _invalid(printed, "process", "an integer, 0 or more")
+        _check_value(printed)
+        at_us, start_us = self._time(printed, "at_ns", line), self._time(printed, "start_ns", line)
+        if at_us is not None and start_us is not None and start_us > at_us:
+            raise ValueError("`start_ns` is later than `at_ns`")
+        return Step(
+            line=line.number,
+            type=kind,
+            f=f,
+            process=process,
+            fields=self._fields(printed),
+            earliest_us=line.earliest_us if at_us is None else at_us,
+            latest_us=line.latest_us if at_us is None else at_us + 1,
+            start_us=start_us,
+        )
+
+    def _fields(self, printed: Mapping[str, Any]) -> dict[str, Any]:
+        fields = {name: printed[name] for name in ("value", "node", "error") if name in printed}
+        if "node" in fields and (type(fields["node"]) is not int or fields["node"] not in self.nodes()):
+            raise _invalid(printed, "node", f"the id of a node ({', '.join(map(str, self.nodes()))})")
+        if not isinstance(fields.get("error", ""), str):
+            fields["error"] = json.dumps(fields["error"])
+        return fields
+
+    def _time(self, printed: Mapping[str, Any], name: str, line: Line) -> int | None:
+        if name not in printed:
+            return None
+        if (
+            type(printed[name]) is int
+            and self.started_us <= (at_us := self.run_time_us(printed[name])) <= line.latest_us
+        ):
+            return at_us
+        raise _invalid(printed, name, "a reading of CLOCK_MONOTONIC in nanoseconds, taken while the client ran")
+
+
+def _object(text: bytes) -> dict[str, Any] | None:
+    """Returns the non-null fields of a line that is meant as a step. Skipping a damaged one could hide a lost write."""
+    try:
+        value = _decoder.decode(text.decode())
+    except (ValueError, RecursionError) as error:
+        if _LOOKS_LIKE_STEP.search(text):
+            raise ValueError(f"the line is not one JSON object ({error})") from None
+        return None
+    if not isinstance(value, dict) or not ("type" in value or "f" in value):
+        return None
+    return {name: item for name, item in value.items() if item is not None}
+
+
+def _check_value(printed: Mapping[str, Any]) -> None:
+    value = printed.get("value")
+    if printed["f"] == WRITE and value is not None and not isinstance(value, _SCALARS):
+        raise _invalid(printed, "value", "a string, a number or a boolean")
+    if printed["f"] == READ and printed["type"] == OK:
+        if not isinstance(value, list) or not all(isinstance(item, _SCALARS) for item in value):
+            raise _invalid(printed, "value", "the list of the stored strings, numbers or booleans")
+
+
+def _invalid(printed: Mapping[str, Any], name: str, expected: str) -> ValueError:
+    found = quoted(printed[name]) if name in printed else "missing"
+    return ValueError(f"`{name}` is {found}, expected {expected}")
+
+
+def quoted(value: object) -> str:
+    """Formats a JSON value for a message."""
+    return printable(json.dumps(value, ensure_ascii=False), 60)
+
+
+def _finite(text: str) -> float:
+    if not math.isfinite(number := float(text)):
+        raise ValueError(f"{text} is not a finite number")
+    return number
+
+
+_decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_finite)

@@ -1,0 +1,188 @@
+"""The keys of the `command` workload, and the life cycle of its clients."""
+
+from __future__ import annotations
+
+import asyncio
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
+from pytest_kcontroller.cluster.program.placeholders import Placeholders, substitute
+
+from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.history.operations import COMMAND, OK
+from kcontroller_chaos.injection import KeyProblem
+from kcontroller_chaos.workloads.command.client import Launch, running
+from kcontroller_chaos.workloads.command.pairing import Pairing
+from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, StepParser
+from kcontroller_chaos.workloads.process import Process
+from kcontroller_chaos.workloads.workload import KEY, STOP_S, Workload
+from pytest_kcontroller.cluster.capabilities import CLIENTS
+from pytest_kcontroller.cluster.nodes.program.node import DEFAULT_ENV
+from pytest_kcontroller.cluster.program import InvalidProgramError, Program
+from pytest_kcontroller.cluster.real.cluster import RealCluster
+from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.real import RealClock
+from pytest_kcontroller.runtime.timeouts import within
+
+PLACEHOLDERS = ("nodes", "nodes:NAME", "bootstrap", "zk", "python", "process", "dir", "seed")
+DRAIN_S = 30.0
+"""Timeout for reading the rest of a stopped client's output, before KC_TIMEOUT_SCALE."""
+RETRY_US = 500_000
+NO_OPERATION_HINT = 'print steps such as {"type": "ok", "f": "write", "value": 1} on stdout, and flush each line'
+
+
+@dataclass(frozen=True, kw_only=True)
+class Command(Workload):
+    """Runs any program as a client. It prints its operations on stdout, as JSON lines."""
+
+    kind = COMMAND
+    needs = (CLIENTS,)
+
+    command: str = parameter(help="the client's command line, split as by a shell but not run in one")
+    final_command: str = parameter("", "the command line that reads the stored values at the end of the run")
+    env: Mapping[str, str] = field(
+        default_factory=dict, hash=False, metadata={"help": "additional environment variables"}
+    )
+    directory: str = parameter("", "working directory; empty means that of `[system]`, or else the current one")
+    copies: int = field(default=1, metadata={KEY: "processes", "help": "copies of `command`", "least": 1, "most": 100})
+    grace_s: float = field(
+        default=STOP_S,
+        metadata={KEY: "stop_s", "help": "time from SIGTERM to SIGKILL", "unit": "s", "least": 0, "most": 600},
+    )
+    final_timeout_s: float = parameter(
+        30, "timeout of `final_command`, including retries", unit="s", least=0.1, most=3600
+    )
+
+    def check_with(self, program: Program | None) -> KeyProblem | None:
+        """Returns the first problem of the commands when the nodes run `program`, or are brokers if it is None."""
+        try:
+            self._check(program)
+        except InvalidProgramError as error:
+            return error.key, error.what, error.hint
+        return None
+
+    def _check(self, program: Program | None) -> None:
+        known = Placeholders(PLACEHOLDERS, ports=() if program is None else program.ports)
+        commands = {"command": self.command} | ({"final_command": self.final_command} if self.final_command else {})
+        env, cwd = parse_environment(self.env), self._cwd(program)
+        for key, text in (*commands.items(), *(("env", value) for value in env.values())):
+            known.check(key, text)
+            if program is not None and not program.listens and (used := known.used(text) & {"nodes", "bootstrap"}):
+                what = f"{{{min(used)}}} has the addresses of {{port}}, which [system] does not use"
+                hint = f"use {{nodes:{program.ports[0]}}}" if program.ports else "pass {port} to the nodes' command"
+                raise InvalidProgramError(key, what, hint)
+        if "\0" in self.directory or not cwd.is_dir():
+            hint = "a relative path starts at the current directory"
+            raise InvalidProgramError("directory", f"there is no directory {cwd}", hint)
+        for key, text in commands.items():
+            check_runnable(split_command(text, key=key), cwd, env, key=key)
+
+    def _cwd(self, program: Program | None) -> Path:
+        if self.directory or program is None or program.image:
+            return Path(self.directory).absolute()
+        return program.cwd
+
+    def processes(self, partitions: object) -> int:
+        return self.copies
+
+    def stop_s(self) -> float:
+        return self.grace_s + 2 * DRAIN_S  # `run` reports its own timeout first
+
+    async def run(self, on: Process) -> None:
+        launch = self._launch(on, "`command`", self.command, f"{on.workload}-{on.number}")
+        parser = _parser(on)
+        pairing = self._pairing(on, parser, final=False)
+        async with running(launch, on.clock, parser) as client, Nursery() as tasks:
+
+            async def stop() -> None:
+                await on.wait_until_stopped()
+                await client.stop(scaled(self.grace_s))
+                await asyncio.sleep(scaled(DRAIN_S))
+                raise launch.failure("prints faster than its output can be read", "print less on stdout")
+
+            tasks.start(stop(), name=f"stop {on.workload}/{on.number}")
+            status = await client.follow(pairing.add)
+        pairing.close()
+        if status and not client.stopped:
+            raise launch.failure(f"exited with status {status}", "a client must survive the errors that faults cause")
+        if not client.steps:
+            raise launch.failure("printed no operation", NO_OPERATION_HINT)
+
+    async def final_read(self, on: Process) -> None:
+        """Retries `final_command` until it succeeds. Records only that attempt, since a partial read looks like a loss."""
+        if not self.final_command:
+            return
+        timeout_s, attempt = scaled(self.final_timeout_s), 1
+        launch = self._final_launch(on, attempt)
+        reported, outcome = launch, "it was still running"
+        try:
+            async with within(timeout_s):
+                while problem := await self._attempt(on, launch):
+                    reported, outcome, attempt = launch, f"attempt {attempt} {problem}", attempt + 1
+                    await on.clock.sleep_us(RETRY_US)
+                    launch = self._final_launch(on, attempt)
+        except TimeoutError:
+            hint = "if the service needs longer to recover, increase `final_timeout_s` and the campaign's `overtime_s`"
+            raise reported.failure(f"did not succeed within {timeout_s:g} s: {outcome}", hint) from None
+
+    async def _attempt(self, on: Process, launch: Launch) -> str | None:
+        """Runs `final_command` once. Returns why it should be retried, or records its operations."""
+        parser, steps = _parser(on), list[Step]()
+        async with running(launch, on.clock, parser) as client:
+            status = await client.follow(steps.append)
+        if status:
+            return f"exited with status {status}"
+        if not steps:
+            raise launch.failure("printed no operation", 'print {"type": "ok", "f": "read", "value": [...]} on stdout')
+        if not any(step.type == OK for step in steps):
+            return "printed no `ok` step"
+        pairing = self._pairing(on, parser, final=True)
+        try:
+            for step in steps:
+                pairing.add(step)
+        except InvalidStepError as error:
+            raise launch.invalid(error) from None
+        pairing.close()
+        return None
+
+    def _pairing(self, on: Process, parser: StepParser, *, final: bool) -> Pairing:
+        return Pairing(
+            on._recorder, on.workload, copy=on.number, copies=self.copies, started_us=parser.started_us, final=final
+        )
+
+    def _final_launch(self, on: Process, attempt: int) -> Launch:
+        return self._launch(on, "`final_command`", self.final_command, f"{on.workload}-final-{attempt}")
+
+    def _launch(self, on: Process, name: str, command: str, log: str) -> Launch:
+        cluster = on.cluster
+        assert isinstance(cluster, RealCluster)  # only real clusters have CLIENTS
+        work = cluster.host.work / on.workload
+        values = {**_cluster_values(cluster), "python": sys.executable, "process": on.number, "dir": work}
+        return Launch(
+            name=name,
+            command=[substitute(word, values) for word in split_command(command, key="command")],
+            env={**DEFAULT_ENV, **{variable: substitute(value, values) for variable, value in self.env.items()}},
+            cwd=self._cwd(cluster.settings.program),
+            work=work,
+            log=cluster.directory / "logs" / f"{log}.log",
+        )
+
+
+def _parser(on: Process) -> StepParser:
+    assert isinstance(on.clock, RealClock)
+    return StepParser(lambda: on.cluster.nodes, on.clock.run_time_us, on.clock.now_us())
+
+
+def _cluster_values(cluster: RealCluster) -> dict[str, object]:
+    """Returns the placeholders that describe the cluster. The nodes' addresses lead over the client links."""
+    program, links = cluster.settings.program, cluster.links
+    values: dict[str, object] = {"zk": cluster.zookeeper.connect_string, "seed": cluster.settings.seed}
+    values["bootstrap"] = ",".join(str(links.client_address(node)) for node in cluster.nodes)
+    values["nodes"] = ",".join(f"{node}={links.client_address(node)}" for node in cluster.nodes)
+    for port in () if program is None else program.ports:
+        values[f"nodes:{port}"] = ",".join(f"{node}={links.client_address(node, port)}" for node in cluster.nodes)
+    return values
