@@ -106,7 +106,7 @@ async def _read(read: FinalRead) -> None:
 
 
 async def _call(spec: WorkloadSpec, name: str, method: Callable[[Process], Awaitable[None]], process: Process) -> None:
-    """Calls a method of the workload. Raises EnvironmentFailure, naming the plugin, for anything that the workload raises."""
+    """Calls a method of the workload. Raises EnvironmentFailure, naming the plugin, for anything that it raises."""
     plugin = "" if spec.does.kind == COMMAND else f" (plugin {spec.plugin})"
     failed = f"the workload {spec.id}{plugin} failed"
     try:

@@ -63,6 +63,9 @@ class Odd(Workload):
             operation.ok(value=b"bytes")
         raise SystemExit(3) if self.how == "exit" else KeyError("oops")
 
+    async def final_read(self, on):
+        on.invoke("count").ok(running=len(on.cluster.running))
+
 
 @hookimpl
 def kcontroller_workloads():
@@ -159,10 +162,14 @@ def test_a_workload_that_raises_names_its_plugin(
     assert history_of(summary).of("fault.healed")
 
 
-def test_a_workload_that_does_not_stop_is_cancelled(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_workload_that_does_not_stop_is_cancelled_before_its_final_read(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     summary = run_odd(tmp_path, monkeypatch, "hang")
     assert summary.verdict == "held"
-    assert [(step["type"], step.get("error")) for step in history_of(summary).operations()] == [
-        ("invoke", None),
-        ("info", "WORKLOAD_STOPPED"),
+    assert [(step["type"], step.get("error"), step.get("final")) for step in history_of(summary).operations()] == [
+        ("invoke", None, None),
+        ("info", "WORKLOAD_STOPPED", None),
+        ("invoke", None, True),
+        ("ok", None, True),
     ]

@@ -140,9 +140,9 @@ def _check_value(printed: Mapping[str, Any]) -> None:
     value = printed.get("value")
     if printed["f"] == WRITE and value is not None and not isinstance(value, _SCALARS):
         raise _invalid(printed, "value", "a string, a number or a boolean")
-    if printed["f"] == READ and printed["type"] == OK:
-        if not isinstance(value, list) or not all(isinstance(item, _SCALARS) for item in value):
-            raise _invalid(printed, "value", "the list of the stored strings, numbers or booleans")
+    is_list = isinstance(value, list) and all(isinstance(item, _SCALARS) for item in value)
+    if printed["f"] == READ and printed["type"] == OK and not is_list:
+        raise _invalid(printed, "value", "the list of the stored strings, numbers or booleans")
 
 
 def _invalid(printed: Mapping[str, Any], name: str, expected: str) -> ValueError:

@@ -126,7 +126,7 @@ class Command(Workload):
                     await on.clock.sleep_us(RETRY_US)
                     launch = self._final_launch(on, attempt)
         except TimeoutError:
-            hint = "if the service needs longer to recover, increase `final_timeout_s` and the campaign's `overtime_s`"
+            hint = "if the service needs longer to recover, increase `final_timeout_s`"
             raise reported.failure(f"did not succeed within {timeout_s:g} s: {outcome}", hint) from None
 
     async def _attempt(self, on: Process, launch: Launch) -> str | None:
@@ -184,5 +184,5 @@ def _cluster_values(cluster: RealCluster) -> dict[str, object]:
     values["bootstrap"] = ",".join(str(links.client_address(node)) for node in cluster.nodes)
     values["nodes"] = ",".join(f"{node}={links.client_address(node)}" for node in cluster.nodes)
     for port in () if program is None else program.ports:
-        values[f"nodes:{port}"] = ",".join(f"{node}={links.client_address(node, port)}" for node in cluster.nodes)
+        values[f"nodes:{port}"] = ",".join(f"{node}={links.port_address(node, port)}" for node in cluster.nodes)
     return values

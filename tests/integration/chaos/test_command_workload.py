@@ -1,0 +1,92 @@
+"""The `command` workload in real campaigns."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from pathlib import Path
+
+import pytest
+
+from kcontroller_chaos.campaign.file import parse_campaign
+from kcontroller_chaos.history import read_history
+from kcontroller_chaos.runner.run import Options, RunResult, run_once
+
+pytestmark = pytest.mark.slow
+
+PROGRAMS = Path(__file__).parents[2] / "data" / "programs"
+SYSTEM = f"""
+[campaign]
+name = "set"
+duration_s = 3
+
+[cluster]
+nodes = 2
+
+[system]
+command = "{{python}} elect.py {{zk}} {{id}} {{session_timeout_ms}}"
+directory = {json.dumps(str(PROGRAMS))}
+
+[[workload]]
+kind = "command"
+command = "{{python}} set_client.py write {{zk}} {{process}}"
+final_command = "{{python}} set_client.py read {{zk}} {{dir}}"
+env = {{ TOKEN = "secret" }}
+processes = 2
+
+[[faults]]
+kind = "kill"
+target = "node:0"
+at_s = 1
+duration_s = 1
+
+[[invariants]]
+kind = "no_lost_writes"
+"""
+BROKERS = """
+[campaign]
+name = "brokers"
+duration_s = 1
+
+[cluster]
+nodes = 1
+
+[[workload]]
+kind = "command"
+command = '''echo '{"type": "ok", "f": "connect", "value": "{bootstrap} {nodes}"}' '''
+final_command = "sh -c 'echo no leader >&2; exit 3'"
+final_timeout_s = 1
+
+[thresholds]
+faults_applied = 0
+operations_ok = 0
+"""
+
+
+def run(text: str, out: Path) -> RunResult:
+    return asyncio.run(run_once(parse_campaign(text.encode(), Path("c.toml")), 1, Options(out=out)))
+
+
+def test_two_copies_write_through_a_fault_and_the_final_read_is_retried(tmp_path: Path) -> None:
+    result = run(SYSTEM, tmp_path)
+    assert result.verdict == "held", (result.error, result.details)
+    history = read_history(result.path / "history")
+    steps = list(history.operations())
+    written = [step for step in steps if (step["type"], step["f"]) == ("ok", "write")]
+    assert {(step["process"], step["value"][0]) for step in written} == {(0, "0"), (1, "1")}
+    (invoke, read) = [step for step in steps if step.get("final")]  # the failed attempt left nothing
+    assert {step["value"] for step in written} <= set(read["value"])
+    assert invoke["t_us"] > max(step["t_us"] for step in written)
+    assert (result.path / "logs" / "command-0-final-1.log").read_text() == "no leader yet\n"
+    assert history.of("workload.started")[0]["arguments"]["env"] == ["TOKEN"]
+    assert result.details is not None
+    assert not result.details.get("records")
+
+
+def test_a_final_command_that_keeps_failing_is_an_environment_error(tmp_path: Path) -> None:
+    result = run(BROKERS, tmp_path)
+    assert result.verdict == "environment"
+    assert "`final_command` did not succeed within" in result.error
+    assert "exited with status 3" in result.error and "no leader" in result.error
+    bootstrap, nodes = list(read_history(result.path / "history").operations())[-1]["value"].split()
+    assert bootstrap.startswith("127.") and nodes == f"0={bootstrap}"
