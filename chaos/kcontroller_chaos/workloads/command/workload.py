@@ -8,9 +8,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
-from pytest_kcontroller.cluster.program.placeholders import Placeholders, substitute
-
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.history.operations import COMMAND, OK
 from kcontroller_chaos.injection import KeyProblem
@@ -22,6 +19,8 @@ from kcontroller_chaos.workloads.workload import KEY, STOP_S, Workload
 from pytest_kcontroller.cluster.capabilities import CLIENTS
 from pytest_kcontroller.cluster.nodes.program.node import DEFAULT_ENV
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program
+from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
+from pytest_kcontroller.cluster.program.placeholders import Placeholders, substitute
 from pytest_kcontroller.cluster.real.cluster import RealCluster
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.nursery import Nursery
