@@ -61,7 +61,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("your-service", "system"): [
         (KSystem, "", "nodes running address owner wait_for_owner messages wait_for_message kill stop restart pause"),
         (KSystem, "", "resume expire_session add_node wait_until_ready check zk zookeeper session_timeout_ms history"),
-        (KSystem, "", "directory"),
+        (KSystem, "", "directory workload"),
     ],
 }
 """Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""

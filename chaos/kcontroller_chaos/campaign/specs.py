@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.workloads import Workload
+from kcontroller_chaos.workloads.workload import recorded_keys
 from pytest_kcontroller.model.cluster import TopicPartition
 
 
@@ -76,7 +77,7 @@ class WorkloadSpec:
 
     @property
     def parameters(self) -> dict[str, Any]:
-        return asdict(self.does)
+        return recorded_keys(self.does)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
