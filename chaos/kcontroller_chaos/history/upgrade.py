@@ -47,6 +47,8 @@ _LIMITS_OF_SCHEMA_3 = (
     "max_offsets_rewritten",
     "max_client_unavailable_s",
 )
+_FIGURES_OF_SCHEMA_4 = ("failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns")
+_LIMITS_OF_SCHEMA_4 = ("max_failover_ms", "max_writes_lost", "max_respawns", "max_unexplained_respawns")
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""
 _EXIT_STATUSES = {"kill": (-9,), "graceful_stop": (0, -9)}
@@ -102,8 +104,11 @@ def upgrade_document(document: Json, file: Path) -> Json:
         document = upgrade(document, file.parent)
     if file.name == "verdicts.json":
         document = _with(document, figures=dict.fromkeys(_FIGURES_OF_SCHEMA_3), plugin_calls=[])
+        if isinstance(figures := document["figures"], dict):
+            document = {**document, "figures": _with(figures, **dict.fromkeys(_FIGURES_OF_SCHEMA_4))}
     if file.name == "run.json" and isinstance(thresholds := document.get("thresholds"), dict):
-        document = {**document, "thresholds": _with(thresholds, **dict.fromkeys(_LIMITS_OF_SCHEMA_3))}
+        limits = dict.fromkeys((*_LIMITS_OF_SCHEMA_3, *_LIMITS_OF_SCHEMA_4))
+        document = {**document, "thresholds": _with(thresholds, **limits)}
     return {**document, "schema": SCHEMA}
 
 
