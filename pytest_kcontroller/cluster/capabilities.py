@@ -111,8 +111,11 @@ class Reports(Protocol):
 class Clients(Protocol):
     """Lets Kafka clients outside the cluster connect to its nodes."""
 
-    def client_address(self, node: int) -> Address:
-        """Returns the address where clients reach `node`, through the proxy for client traffic."""
+    def client_address(self, node: int, port: str = "") -> Address:
+        """Returns the address where clients reach `node`, through the proxy for client traffic.
+
+        With `port`, one of a program's `ports`, returns the listen address of that port.
+        """
         ...
 
 

@@ -182,6 +182,19 @@ class Links:
         """Returns HOST:PORT for the node to listen on. The port stays bound here, which reserves it across restarts."""
         return f"127.0.0.1:{self._port(node, plane)}"
 
+    def port_address(self, node: int, name: str) -> Address:
+        """Returns the listen address of a program's named port. The name "" is its `{port}`."""
+        return self._reserved(node, f"port:{name}") if name else Address.parse(self.listen(node))
+
+    def advertised(self, node: int, name: str) -> Address:
+        """Like `port_address`, for the address that the node publishes (nodes/program/advertise_relay.py)."""
+        return self._reserved(node, f"advertise:{name}")
+
+    def _reserved(self, node: int, purpose: str) -> Address:
+        if (node, purpose) not in self._ports:
+            self._ports[node, purpose] = ReservedPort()
+        return Address("127.0.0.1", self._ports[node, purpose].number)
+
     def relay(self, node: int) -> str:
         """Like `listen`, for the node's peer relay."""
         return f"127.0.0.1:{self._port(node, 'relay')}"

@@ -100,6 +100,9 @@ class NodeKind(ABC, Generic[N]):
     def check_link(self, source: str, target: str) -> None:
         """Raises EnvironmentFailure if a fault on this link would have no effect."""
 
+    async def link_changed(self, source: str, target: str, plane: str) -> None:
+        """Called after a toxic was added to a link or removed from it."""
+
     @property
     def session_timeout_ms(self) -> int:
         return self._settings.session_timeout_ms

@@ -233,12 +233,15 @@ class RealCluster(BaseCluster):
         if plane == CONTROL_PLANE:
             self._kind.check_link(source, target)
         await self.links.impair(source, target, plane, toxic)
+        await self._kind.link_changed(source, target, plane)
 
     async def restore(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
         await self.links.restore(source, target, plane, toxic)
+        await self._kind.link_changed(source, target, plane)
 
     async def heal(self, source: str, target: str, plane: str) -> None:
         await self.links.heal(source, target, plane)
+        await self._kind.link_changed(source, target, plane)
 
     async def link_state(self, source: str, target: str, plane: str) -> LinkState:
         return LinkState(toxics=await self.links.in_force(source, target, plane))
@@ -284,8 +287,9 @@ class Endpoints(Clients, ZooKeeperBytes):
     def __init__(self, host: Host) -> None:
         self._host = host
 
-    def client_address(self, node: int) -> Address:
-        return self._host.links.client_address(node)
+    def client_address(self, node: int, port: str = "") -> Address:
+        links = self._host.links
+        return links.port_address(node, port) if port else links.client_address(node)
 
     def zookeeper_route(self, node: int) -> tuple[Transport, Address]:
         return SocketTransport(), self._host.links.to_zookeeper(node)[0]

@@ -141,12 +141,17 @@ class ContainerLinks(Links):
             zookeeper, ToxiproxyClient(url), process, by_name=False, relayed=relayed, data_links=data_links
         )
         self._network, self._published = network, process.container.published
+        self._port_numbers = {"": NODE_PORT}
 
     def _reserve_all(self, node: int) -> None:
         """Reserves no ports, because each node has its own address."""
 
     def listen(self, node: int, plane: str = "control") -> str:
         return f"{self._network.bridge.address(self._network.host_number(node))}:{NODE_PORT}"
+
+    def port_address(self, node: int, name: str) -> Address:
+        port = self._port_numbers.setdefault(name, NODE_PORT + len(self._port_numbers))
+        return Address(Address.parse(self.listen(node)).host, port)
 
     def relay(self, node: int) -> str:
         return f"{self._network.bridge.address(PEER_RELAYS)}:{RELAY_PORTS + self._network.nodes.index(node)}"

@@ -8,17 +8,19 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping, Sequence
 
 from pytest_kcontroller.cluster.base import NodeTraits
 from pytest_kcontroller.cluster.capabilities import PEERS
-from pytest_kcontroller.cluster.network.child import Child, describe_exit, start_module
+from pytest_kcontroller.cluster.contract import CONTROL_PLANE
 from pytest_kcontroller.cluster.network.connections import established, process_tree
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.program import peer_relay
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
+from pytest_kcontroller.cluster.nodes.program.placeholders import placeholder_values
 from pytest_kcontroller.cluster.nodes.program.readiness import Readiness
+from pytest_kcontroller.cluster.nodes.program.relays import Relays
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
@@ -56,7 +58,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         # Any exit status is accepted, because the program may not handle its stop signal.
         self.traits = NodeTraits(ready_s=program.ready_s, stop_s=program.stop_s, stop_statuses=())
         self._output: Output | None = None
-        self._peer_relays: Child | None = None
+        self._relays = Relays(context, program, self.nodes)
         self._respawns: dict[int, asyncio.Task[None]] = {}
         self._launch_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._readiness = Readiness(context, program)
@@ -74,18 +76,8 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self._output = Output(self._directory / "history", self._context.run_start, on_overflow)
 
     async def start_helpers(self) -> None:
-        if not self.relayed:
-            return
-        routes = self._host.links.relays(self._host.relays.nodes)
-        log = self._directory / "logs" / "peer-relay.log"
-        self._peer_relays = await start_module(
-            self._host.spawn_peer_relays,
-            "the peer relays",
-            [peer_relay.__name__, *(f"{listen}={target}" for listen, target in routes.items())],
-            log,
-            lambda: any(line.startswith(b'{"ready"') for line in log.read_bytes().splitlines()),
-        )
-        self._context.monitor.watch("the peer relays have exited", log.name, describe_exit(self._peer_relays))
+        if self.relayed:
+            await self._relays.start()
 
     async def start_all(self) -> None:
         """Starts all nodes. On failure, reports the node that exited first, since it is the likely cause."""
@@ -108,21 +100,12 @@ class ProgramNodes(NodeKind[ProgramNode]):
         for other in self.nodes.values():
             other.values = self._values(other.node, self._ids_with(node))
 
-    def _values(self, node: int, nodes: Iterable[int]) -> Mapping[str, object]:
-        """Returns the placeholder values for `node` in a cluster of `nodes`."""
-        links, own = self._host.links, self._listen_address(node)
-        peers = {peer: own if peer == node else links.address(str(node), str(peer), "control") for peer in nodes}
-        return {
-            "zk": links.connect_string(node),
-            "id": node,
-            "rack": self._settings.rack_of(node) or "",
-            "port": own.port,
-            "peers": ",".join(f"{peer}={address}" for peer, address in peers.items()),
-            **{f"peer:{peer}": address for peer, address in peers.items()},
-            "dir": self._host.work / f"node-{node}",
-            "python": self._host.python,
-            "session_timeout_ms": self._settings.session_timeout_ms,
-        }
+    def _values(self, node: int, nodes: Sequence[int]) -> Mapping[str, object]:
+        return placeholder_values(self._context, self._program, node, nodes)
+
+    async def link_changed(self, source: str, target: str, plane: str) -> None:
+        if plane == CONTROL_PLANE:
+            await self._relays.link_changed(int(source), int(target))
 
     def _listen_address(self, node: int) -> Address:
         return Address.parse(self._host.links.listen(node))
@@ -168,7 +151,8 @@ class ProgramNodes(NodeKind[ProgramNode]):
         concurrent = lock.locked()
         async with lock:
             if not (concurrent and self.nodes[node].alive):
-                await super().launch(node)
+                with self._relays.launching():
+                    await super().launch(node)
 
     async def wait_ready(self, node: int) -> None:
         if not (self._program.respawn and self._started):
@@ -209,5 +193,4 @@ class ProgramNodes(NodeKind[ProgramNode]):
             monitor = self._context.monitor
             if self._output.failure and monitor.failure is None:  # `fail` ignores failures during shutdown
                 monitor.failure = EnvironmentFailure(self._output.failure, where=str(self._directory / "logs"))
-        if self._peer_relays is not None:
-            await self._peer_relays.stop(scaled(2))
+        await self._relays.stop()

@@ -51,7 +51,7 @@ class PeerRelay:
             elif head is not None:
                 await self._forward(head, reader, writer)
         except OSError:
-            _reset(writer)
+            reset(writer)
         finally:
             writer.close()
 
@@ -62,7 +62,7 @@ class PeerRelay:
             return  # the program is not listening: close the connection, as a proxy does
         pumps = [
             asyncio.ensure_future(_upstream(head, reader, program_writer)),
-            asyncio.ensure_future(_pump(program_reader, writer)),
+            asyncio.ensure_future(pump(program_reader, writer)),
         ]
         try:
             await asyncio.gather(*pumps)
@@ -71,11 +71,11 @@ class PeerRelay:
             program_writer.close()
             await serve(SocketStream(reader, writer), PROBE_SERVICE)
         except OSError:
-            _reset(program_writer)
+            reset(program_writer)
             raise
         finally:
-            for pump in pumps:
-                pump.cancel()
+            for task in pumps:
+                task.cancel()
             program_writer.close()
 
 
@@ -89,7 +89,7 @@ async def _upstream(head: bytes, reader: asyncio.StreamReader, writer: asyncio.S
             raise _LateProbeError
         head = first or b""
     writer.write(head)
-    await _pump(reader, writer)
+    await pump(reader, writer)
 
 
 async def _read_head(reader: asyncio.StreamReader, limit_s: float | None) -> bytes | None:
@@ -107,14 +107,14 @@ async def _read_head(reader: asyncio.StreamReader, limit_s: float | None) -> byt
     return head
 
 
-async def _pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+async def pump(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
     while data := await reader.read(CHUNK_BYTES):
         writer.write(data)
         await writer.drain()
     writer.write_eof()
 
 
-def _reset(writer: asyncio.StreamWriter) -> None:
+def reset(writer: asyncio.StreamWriter) -> None:
     """Closes the connection with a TCP reset."""
     if not writer.transport.is_closing():
         writer.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)

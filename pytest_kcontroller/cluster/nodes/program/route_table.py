@@ -1,0 +1,44 @@
+"""What the advertise relay needs to know about a cluster. The harness rewrites it in a file after each change."""
+
+from __future__ import annotations
+
+import pickle
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from pytest_kcontroller.model.cluster import Address
+
+
+@dataclass(frozen=True, slots=True)
+class NodeAddresses:
+    """One node's addresses. `listen` and `advertised` have an entry for each port, in the same order on all nodes."""
+
+    relay: Address
+    """Where the links to the node end."""
+    listen: tuple[Address, ...]
+    advertised: tuple[Address, ...]
+
+
+@dataclass(slots=True)
+class RouteTable:
+    nodes: dict[int, NodeAddresses] = field(default_factory=dict)
+    """Includes the nodes that may join later."""
+    roots: dict[int, int] = field(default_factory=dict)
+    """The node of each root pid."""
+    launching: int = 0
+    """The number of nodes that may already run, although `roots` does not have them yet."""
+    proxies: dict[tuple[int, int], Address] = field(default_factory=dict)
+    """The proxy of each link, by source and target."""
+    impaired: dict[tuple[int, int], dict[str, float]] = field(default_factory=dict)
+    """The links that have toxics, each with the delay of `slow_close` in seconds by stream."""
+
+    def write(self, path: Path) -> None:
+        part = path.with_suffix(".part")
+        part.touch(0o600)
+        part.write_bytes(pickle.dumps(self))
+        part.replace(path)
+
+    @staticmethod
+    def read(path: Path) -> RouteTable:
+        table: RouteTable = pickle.loads(path.read_bytes())
+        return table

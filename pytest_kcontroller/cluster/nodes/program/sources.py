@@ -1,0 +1,145 @@
+"""Finds the node that opened a loopback connection: from the socket to its process, and from there to a node. Linux only."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import socket
+import struct
+from collections import deque
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Literal
+
+import psutil
+
+from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.infra.supervision.tree import descendants, lineage
+from pytest_kcontroller.model.cluster import Address
+
+Source = int | Literal["client", "closed"]
+"""A node id, "client" for a process outside the nodes, or "closed" if no process has the socket any more."""
+
+RECENT = 8
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, TCP_LISTEN = 4, 20, 1, 10
+ANY = 0xFFFFFFFF
+REQUEST = struct.Struct("=IHHII BBxxI 4s16s16sIII")
+"""nlmsghdr and inet_diag_req_v2; see sock_diag(7)."""
+RESPONSE = struct.Struct("=4xH10x xB2x48x16xI")
+"""The type in nlmsghdr, and the state and inode in inet_diag_msg."""
+
+
+def socket_inode(local: Address, remote: Address) -> int | None:
+    """Returns the inode of the TCP socket with these addresses, or None if no process has it open.
+
+    psutil reads the kernel's whole connection table for this, which takes tens of milliseconds on a busy machine.
+    """
+    header = (REQUEST.size, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, 0, 0)
+    ends = (struct.pack("!HH", local.port, remote.port), socket.inet_aton(local.host), socket.inet_aton(remote.host))
+    with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+        kernel.send(REQUEST.pack(*header, socket.AF_INET, socket.IPPROTO_TCP, ANY, *ends, 0, ANY, ANY))
+        response = kernel.recv(8192)
+    kind, state, inode = RESPONSE.unpack_from(response.ljust(RESPONSE.size, b"\0"))
+    return int(inode) if kind == SOCK_DIAG_BY_FAMILY and state != TCP_LISTEN and inode else None
+
+
+def check_supported() -> None:
+    """Raises EnvironmentFailure unless this system can look up a socket."""
+    with (
+        contextlib.suppress(OSError, AttributeError),  # AF_NETLINK exists only on Linux
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as probe,
+    ):
+        if socket_inode(Address(*probe.getsockname()), Address(*probe.getpeername())) is not None:
+            return
+    raise EnvironmentFailure(
+        "advertised addresses need Linux with sock_diag, to find the node that opens a connection",
+        hint="load the kernel module tcp_diag, or use only {peers}",
+    )
+
+
+class SourceFinder:
+    """Searches the processes that opened the last connections first, then all processes of the nodes."""
+
+    def __init__(self) -> None:
+        self._recent = deque[int](maxlen=RECENT)
+
+    def find(self, local: Address, remote: Address, roots: Mapping[int, int]) -> Source:
+        """Returns the source of the connection from `local` to `remote`. `roots` maps each root pid to its node.
+
+        Raises EnvironmentFailure if the source may be a node's process that cannot be inspected.
+        """
+        if (inode := socket_inode(local, remote)) is None:
+            return "closed"
+        name, denied = f"socket:[{inode}]", set[int]()
+
+        def candidates() -> Iterator[int]:
+            yield from tuple(self._recent)
+            for _ in range(2):  # during one scan, a process may pass the socket to a new child
+                if socket_inode(local, remote) != inode:
+                    return
+                yield from (*reversed(descendants(*roots)), *roots)
+
+        for pid in candidates():
+            if (holds := _holds(pid, name)) is None:
+                denied.add(pid)
+            elif holds and (node := _node_of(pid, roots)) is not None:
+                if pid not in self._recent:
+                    self._recent.appendleft(pid)
+                return node
+        suspects = {pid: node for pid in denied if (node := _node_of(pid, roots)) is not None}
+        unknown = suspects and not any(_holds(pid, name) for pid in psutil.pids())
+        if socket_inode(local, remote) != inode:
+            return "closed"
+        if unknown:
+            pid, node = suspects.popitem()
+            raise EnvironmentFailure(
+                f"cannot find the source of a connection to {remote}: access to process {pid} of node {node} is denied",
+                hint="run as root with CAP_SYS_PTRACE, or use only {peers}",
+            )
+        return "client"
+
+
+def _node_of(pid: int, roots: Mapping[int, int]) -> int | None:
+    return next((roots[ancestor] for ancestor in lineage(pid) if ancestor in roots), None)
+
+
+def _holds(pid: int, name: str) -> bool | None:
+    """Returns whether the process has the file `name` open, or None if access is denied."""
+    try:
+        try:
+            return _scan(pid, name)
+        except PermissionError:
+            if not psutil.Process(pid).memory_info().vms:  # it is exiting, and its /proc entries now belong to root
+                return False
+            with _as_owner_of(pid):
+                return _scan(pid, name)
+    except (PermissionError, psutil.AccessDenied):
+        return None
+    except (FileNotFoundError, ProcessLookupError, psutil.NoSuchProcess):
+        return False
+
+
+def _scan(pid: int, name: str) -> bool:
+    directory = os.open(f"/proc/{pid}/fd", os.O_RDONLY)
+    try:
+        for descriptor in reversed(os.listdir(directory)):  # noqa: PTH208 - a descriptor
+            with contextlib.suppress(FileNotFoundError):  # it has just been closed
+                if os.readlink(descriptor, dir_fd=directory) == name:
+                    return True
+        return False
+    finally:
+        os.close(directory)
+
+
+@contextlib.contextmanager
+def _as_owner_of(pid: int) -> Iterator[None]:
+    """Switches to the process's user. Root in a container lacks CAP_SYS_PTRACE, so it cannot inspect a node's `user`."""
+    owner, uid, gid = Path(f"/proc/{pid}").stat(), os.geteuid(), os.getegid()
+    try:
+        os.setegid(owner.st_gid)
+        os.seteuid(owner.st_uid)
+        yield
+    finally:
+        os.seteuid(uid)
+        os.setegid(gid)
