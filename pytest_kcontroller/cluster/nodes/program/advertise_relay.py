@@ -24,7 +24,7 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
-from pytest_kcontroller.cluster.nodes.program.peer_relay import PROBE_MARKER, PROBE_SERVICE, reset
+from pytest_kcontroller.cluster.nodes.program.peer_relay import PROBE_MARKER, PROBE_SERVICE, keep_current_task, reset
 from pytest_kcontroller.cluster.nodes.program.route_table import RouteTable
 from pytest_kcontroller.cluster.nodes.program.sources import Source, SourceFinder
 from pytest_kcontroller.cluster.nodes.program.tunnel import PORT, Connection, carry, splice
@@ -59,6 +59,7 @@ class AdvertiseRelay:
 
     async def _listen(self, address: Address, handle: Callable[[Connection], Awaitable[None]]) -> asyncio.Server:
         async def accept(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            keep_current_task()
             try:
                 await handle((reader, writer))
             except (OSError, EOFError):  # above all, the program is not listening: a reset is closest to a refusal

@@ -35,6 +35,16 @@ CHUNK_BYTES = 1 << 16
 NO_LINGER = struct.pack("ii", 1, 0)
 PROBE_SERVICE = Service(handlers={})
 
+_handlers: set[asyncio.Task[object]] = set()
+
+
+def keep_current_task() -> None:
+    """Protects a connection's task from garbage collection: asyncio has no reference to it after a half-close."""
+    task = asyncio.current_task()
+    assert task is not None
+    _handlers.add(task)
+    task.add_done_callback(_handlers.discard)
+
 
 class PeerRelay:
     def __init__(self, listen: Address, target: Address) -> None:
@@ -44,6 +54,7 @@ class PeerRelay:
         return await asyncio.start_server(self._accept, self._listen.host, self._listen.port)
 
     async def _accept(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        keep_current_task()
         try:
             head = await _read_head(reader, SILENT_S)
             if head == PROBE_MARKER:
