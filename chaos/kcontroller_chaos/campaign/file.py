@@ -292,7 +292,7 @@ def _check_partition_targets(campaign: Campaign) -> None:
 
 
 def _with_program(campaign: Campaign, row: Row, document: Mapping[str, Any], directory: str) -> Campaign:
-    row = {**row, "directory": directory or row["directory"]}
+    row = {**row, "root": Path(directory)} if row["image"] else {**row, "directory": directory or row["directory"]}
     try:
         program = parse_program(**row, nodes=campaign.cluster.ids)
     except InvalidProgramError as error:
