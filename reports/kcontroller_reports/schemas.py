@@ -82,6 +82,8 @@ VERDICTS_JSON: Final = _struct(
         **_numbers("acknowledged", "lost"), lost_by_cause=MapType(_TEXT, _NUMBER), client_unavailable_s=DoubleType()
     ),
     **_strings("overall", "unexpected", DAMAGED),
+    failovers=ArrayType(_struct(**_strings("fault", "kind", "mode", "path", "outcome"), elapsed_us=_NUMBER)),
+    respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
 )
 
 #: One line of a shard summary (docs/ci.md).

@@ -124,6 +124,10 @@ class Thresholds:
     max_records_lost: float | None = None
     max_offsets_rewritten: float | None = None
     max_client_unavailable_s: float | None = None
+    max_failover_ms: float | None = None
+    max_writes_lost: float | None = None
+    max_respawns: float | None = None
+    max_unexplained_respawns: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

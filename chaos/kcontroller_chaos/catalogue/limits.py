@@ -21,6 +21,8 @@ class Limit:
     unit: str
     needs_elections: bool = False
     """Whether the figure comes from the elections that built-in nodes record."""
+    system: bool | None = False
+    """Whether only runs with `[system]` have the figure (True), only other runs (False), or both (None)."""
 
     @property
     def name(self) -> str:
@@ -37,7 +39,11 @@ LIMITS = (
     Limit("leaderless_partition_s", "the time without a leader, summed over all partitions", "s"),
     Limit("records_lost", "the acknowledged records that are lost, whatever the cause", "records"),
     Limit("offsets_rewritten", "the records that a consumer read and that are then replaced or removed", "records"),
-    Limit("client_unavailable_s", "the time in which a producer was not served", "s"),
+    Limit("client_unavailable_s", "the time in which writing clients were not served", "s", system=None),
+    Limit("failover_ms", "the time from a fault on a leader znode's owner until the next owner", "ms", system=True),
+    Limit("writes_lost", "the acknowledged writes that the final read does not return", "writes", system=None),
+    Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", system=True),
+    Limit("unexplained_respawns", "the restarts by `respawn` that no fault explains", "respawns", system=True),
 )
 
 

@@ -13,6 +13,7 @@ from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
 from kcontroller_chaos.records.analysis import RecordCounts
 from kcontroller_chaos.records.availability import ClientSpan
+from kcontroller_chaos.znode_invariants.failovers import Failover
 
 
 class Part(TypedDict):
@@ -70,6 +71,15 @@ class Recovery(TypedDict):
     recovery_us: int | None
 
 
+class Respawn(TypedDict):
+    """An exit after which the node was restarted. `fault` is None if no fault explains it."""
+
+    node: int
+    status: int
+    exited_us: int
+    fault: str | None
+
+
 class PluginCalls(TypedDict):
     """How often a chosen plugin was called. `reason` is a selector's election reason."""
 
@@ -116,6 +126,8 @@ class Verdicts(Findings):
     lapsed: list[str]
     did_not_come: list[str]
     records: NotRequired[RecordCounts]
+    failovers: NotRequired[list[Failover]]
+    respawns: NotRequired[list[Respawn]]
 
 
 class Span(TypedDict):

@@ -1,4 +1,4 @@
-"""The figures of a run that a selector or an assignment strategy can influence (docs/formats.md, Figures)."""
+"""Lists the figures of a run, and measures those of a Kafka cluster (docs/formats.md, Figures)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,12 @@ FIGURES = (
     Figure("rack_replica_imbalance", "replica imbalance over racks", "replicas"),
     Figure("replicas_moved", "replicas moved", "replicas"),
     Figure("records_lost", "records lost", "records"),
-    Figure("client_unavailable_s", "time unavailable to producers", "s"),
+    Figure("client_unavailable_s", "time unavailable to clients", "s"),
+    Figure("failover_ms", "failover time", "ms"),
+    Figure("writes_acknowledged", "writes acknowledged", "writes", lower_is_better=False),
+    Figure("writes_lost", "writes lost", "writes"),
+    Figure("respawns", "respawns", "respawns"),
+    Figure("unexplained_respawns", "unexplained respawns", "respawns"),
 )
 """The figures that comparisons and reports show."""
 _RECORD_FIGURES = {

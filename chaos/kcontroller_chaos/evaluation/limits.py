@@ -13,9 +13,12 @@ from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us
 from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.records.analysis import RecordCounts
+from kcontroller_chaos.records.writes import write_analysis
+from kcontroller_chaos.znode_invariants.failovers import Failover
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunEnded, RunStarted
 
+_NO_FINAL_READ = "no write was acknowledged, or the workload has no `final_command`"
 _EXCEEDED_US: Mapping[str, Callable[[History, float], int | None]] = {"leaderless_partition_s": leaderless_exceeded_us}
 """Figure -> a function that finds when the figure passed a value."""
 
@@ -26,6 +29,7 @@ class Measurements:
     figures: Figures
     recovery: Sequence[Recovery]
     records: RecordCounts | None = None
+    failovers: Sequence[Failover] = ()
 
 
 def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[InvariantEntry]:
@@ -37,14 +41,14 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
     for limit, maximum in limits_in(run.get("thresholds") or {}).items():
         if problem := limit.key.check(maximum):
             raise UsageError(problem[0], where=f"`thresholds.{limit.name}`", hint=problem[1])
-        if run.get("system"):
-            verdict = Verdict.unknown("a [system] run has no figures")
+        if run.get("system") and limit.system is False:
+            verdict = Verdict.unknown("a [system] run does not have this figure")
         elif not measured.history.of(RunStarted):
             verdict = Verdict.of(0, "the cluster did not start")
         elif measured.history.log_error is not None:
             verdict = Verdict.unknown("ZooKeeper's log is unreadable")
         else:
-            verdict = (_check_recoveries if limit.figure == "recovery_ms" else _check_figure)(limit, maximum, measured)
+            verdict = _CHECKS.get(limit.figure, _check_figure)(limit, maximum, measured)
         entries.append(verdict.entry(limit.name, LIVENESS, f"at most {_amount(maximum, limit)} for {limit.subject}"))
     return entries
 
@@ -54,6 +58,8 @@ def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdi
     causes = _causes(limit, measured.records)
     if value is None and causes is not None:
         return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
+    if value is None and limit.figure == "writes_lost" and measured.figures["writes_acknowledged"] is not None:
+        return Verdict.unknown("; ".join(write_analysis(measured.history).doubts) or _NO_FINAL_READ)
     if value is None:
         return Verdict.of(0, f"the run has no value for {limit.figure}")
     if value <= maximum:
@@ -93,7 +99,29 @@ def _check_recoveries(limit: Limit, maximum: float, measured: Measurements) -> V
     return Verdict.of(len(recoveries), "no fault caused an election")
 
 
-def _label(entry: Recovery) -> str:
+def _check_failovers(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
+    """Checks each failover, including the unfinished ones, which the figure lacks."""
+    entries = [entry for entry in measured.failovers if entry["outcome"] != "kept"]
+    slowest = max(entries, key=lambda entry: entry["elapsed_us"], default=None)
+    if slowest is not None and (value := slowest["elapsed_us"] / 1000) > maximum:
+        took = "had not finished after" if slowest["outcome"] == "unfinished" else "took"
+        seen = f"the failover of {slowest['path']} after {_label(slowest)} {took} {_amount(value, limit)}"
+        witness = {"fault": slowest["fault"], "path": slowest["path"], "node": slowest["node"]}
+        return Verdict.violated(
+            len(entries),
+            seen=f"{seen}; the limit is {_amount(maximum, limit)}",
+            where=f"fault {slowest['fault']}",
+            witness={**witness, "value": value, "limit": maximum, "t_us": slowest["start_us"]},
+        )
+    if unfinished := [_label(entry) for entry in entries if entry["outcome"] == "unfinished"]:
+        return Verdict.unknown(f"the run ended before the failover after {', '.join(unfinished)} finished")
+    return Verdict.of(len(entries), "no fault cost a node a znode that `owner-of:` or an ownership invariant names")
+
+
+_CHECKS = {"recovery_ms": _check_recoveries, "failover_ms": _check_failovers}
+
+
+def _label(entry: Recovery | Failover) -> str:
     return f"{entry['fault']} ({entry['kind']}{':' + entry['mode'] if entry['mode'] else ''})"
 
 

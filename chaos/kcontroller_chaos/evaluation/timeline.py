@@ -23,6 +23,7 @@ from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.records.analysis import analyse, has_records
+from kcontroller_chaos.records.write_availability import write_availability
 from kcontroller_chaos.znode_invariants.leadership_claims import claims
 from kcontroller_chaos.znode_invariants.ownership import owned_paths
 from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
@@ -56,6 +57,8 @@ def timeline(history: History, findings: Findings) -> Timeline:
     }
     if has_records(history):
         result["clients"] = analyse(history).clients
+    elif (writes := write_availability(history)) is not None:
+        result["clients"] = writes.clients
     return result
 
 

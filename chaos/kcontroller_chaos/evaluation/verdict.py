@@ -27,8 +27,16 @@ from kcontroller_chaos.evaluation.limits import Measurements, check_limits
 from kcontroller_chaos.evaluation.outcome import invariants_verdict, overall_verdict
 from kcontroller_chaos.evaluation.plugin_calls import plugin_calls
 from kcontroller_chaos.evaluation.recovery import SKIPPED, FaultRecord, elections, fault_records, recoveries
+from kcontroller_chaos.evaluation.respawns import respawn_notes, respawns
+from kcontroller_chaos.evaluation.service_figures import (
+    failover_figures,
+    leader_failovers,
+    respawn_figures,
+    write_figures,
+)
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
+from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory, write_json
 from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
@@ -38,7 +46,14 @@ from kcontroller_chaos.invariants import Invariant, check_all, for_run
 from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
-from pytest_kcontroller.model.history import ClockStepped, HostOverload, RunEnded, RunFailed, RunStarted
+from pytest_kcontroller.model.history import (
+    ClockStepped,
+    HostOverload,
+    RunEnded,
+    RunFailed,
+    RunStarted,
+    WorkloadStarted,
+)
 from pytest_kcontroller.model.history.engine import describe_clock_step
 
 
@@ -114,12 +129,19 @@ def evaluate_history(
     ended = bool(history.of(RunEnded) or errors) or history.tree is not None
     liveness = [e["verdict"] for e in entries if e["kind"] == LIVENESS and e["verdict"] != Outcome.NEVER_EXERCISED]
     converged = ended and set(liveness) == {Outcome.HELD}
-    # The harness cannot tell when a user's program has recovered.
+    # The harness cannot tell when a user's program has recovered. Such a run has failovers instead.
     recovery = [] if run.get("system") else recoveries(history, faults, elected, converged=converged)
     measured = unmeasured() if run.get("system") else figures(history, recovery)
     records = analyse(history).counts if history.log_error is None and has_records(history) else None
+    if records is None or any(event["name"] == COMMAND for event in history.of(WorkloadStarted)):
+        measured |= write_figures(history)  # it reads all operations again
     measured |= {} if records is None else record_figures(records)
-    limits = check_limits(run, Measurements(history, measured, recovery, records))
+    failovers = leader_failovers(history, run) if run.get("system") and history.log_error is None else []
+    respawned = respawns(history)
+    measured |= failover_figures(failovers)
+    if (run.get("system") or {}).get("respawn") and history.of(RunStarted):
+        measured |= respawn_figures(respawned)
+    limits = check_limits(run, Measurements(history, measured, recovery, records, failovers))
     entries = sorted((*entries, *limits), key=lambda entry: entry["name"])
     for entry in entries:
         entry["began_us"] = violation_start_us(history, entry)
@@ -151,7 +173,11 @@ def evaluate_history(
         plugin_calls=plugin_calls(history),
         overloaded=[str(event["session"]) for event in history.of(HostOverload)],
         cut=list(history.cut),
-        notes=[*_clock_notes(history), *(note for note in idle if note not in parts["invariants"]["detail"])],
+        notes=[
+            *respawn_notes(respawned),
+            *_clock_notes(history),
+            *(note for note in idle if note not in parts["invariants"]["detail"]),
+        ],
         unexpected=Outcome.UNKNOWN,
         expected=[],
         lapsed=[],
@@ -159,6 +185,8 @@ def evaluate_history(
     )
     if records is not None:
         verdicts["records"] = records
+    if run.get("system"):
+        verdicts["failovers"], verdicts["respawns"] = failovers, respawned
     verdicts["overall"] = overall_verdict(verdicts)
     mark_known(verdicts, run, shortfall)
     return verdicts

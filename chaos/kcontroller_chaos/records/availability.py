@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass
 from statistics import median_low
 from typing import TypedDict
@@ -16,7 +17,7 @@ MIN_BUCKET_US = 100_000
 
 
 class ClientSpan(TypedDict):
-    """The produce operations that completed in one period. The latencies are those of the acknowledged ones."""
+    """The produce or write operations that completed in one period. The latencies are those of the acknowledged ones."""
 
     from_us: int
     to_us: int
@@ -73,22 +74,29 @@ class Availability:
         return total_us / 1e6
 
     def spans(self) -> list[ClientSpan]:
-        """Returns at most `MAX_BUCKETS` equal periods, from the start of the run to the last completion."""
-        last_us = max((*self._errors_us, *(t_us for t_us, _ in self._latencies)), default=None)
-        if last_us is None:
-            return []
-        width_us = (last_us // (MAX_BUCKETS * MIN_BUCKET_US) + 1) * MIN_BUCKET_US
-        errors, latencies = Counter(t_us // width_us for t_us in self._errors_us), defaultdict[int, list[float]](list)
-        for t_us, latency_us in self._latencies:
-            latencies[t_us // width_us].append(latency_us / 1000)
-        return [
-            ClientSpan(
-                from_us=bucket * width_us,
-                to_us=(bucket + 1) * width_us,
-                ok=len(latencies[bucket]),
-                errors=errors[bucket],
-                p50_ms=median_low(latencies[bucket]) if latencies[bucket] else None,
-                max_ms=max(latencies[bucket], default=None),
-            )
-            for bucket in range(last_us // width_us + 1)
-        ]
+        return client_spans(self._latencies, self._errors_us)
+
+
+def client_spans(latencies: Sequence[tuple[int, int]], errors_us: Sequence[int]) -> list[ClientSpan]:
+    """Returns at most `MAX_BUCKETS` equal periods, from the start of the run to the last completion.
+
+    `latencies` has the completion time and the latency of each acknowledged operation.
+    """
+    last_us = max((*errors_us, *(t_us for t_us, _ in latencies)), default=None)
+    if last_us is None:
+        return []
+    width_us = (last_us // (MAX_BUCKETS * MIN_BUCKET_US) + 1) * MIN_BUCKET_US
+    errors, by_bucket = Counter(t_us // width_us for t_us in errors_us), defaultdict[int, list[float]](list)
+    for t_us, latency_us in latencies:
+        by_bucket[t_us // width_us].append(latency_us / 1000)
+    return [
+        ClientSpan(
+            from_us=bucket * width_us,
+            to_us=(bucket + 1) * width_us,
+            ok=len(by_bucket[bucket]),
+            errors=errors[bucket],
+            p50_ms=median_low(by_bucket[bucket]) if by_bucket[bucket] else None,
+            max_ms=max(by_bucket[bucket], default=None),
+        )
+        for bucket in range(last_us // width_us + 1)
+    ]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import tomllib
 from collections.abc import Mapping
 from dataclasses import replace
@@ -14,12 +15,13 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.kafka_config import find_invalid
 
 KEYS_HINT = "use selectors.REASON, assignment or config.NAME, as in selectors.offline=least-loaded"
+SYSTEM_KEYS_HINT = "use env.NAME or system.KEY, as in env.SYNCHRONOUS=on"
 
 
 def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any], where: str) -> RunSpec:
     """Returns the spec with the settings applied. Raises UsageError, located at `where`, if one is invalid."""
     if settings and campaign.program is not None:
-        raise UsageError("needs built-in nodes, but [system] runs your own program", where=where)
+        return _system_variant(spec, campaign, settings, where)
     config: dict[str, Any] = {}
     for key, value in settings.items():
         group, _, name = key.partition(".")
@@ -42,7 +44,35 @@ def variant_spec(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any],
     return spec
 
 
+def _system_variant(spec: RunSpec, campaign: Campaign, settings: Mapping[str, Any], where: str) -> RunSpec:
+    document = tomllib.loads(campaign.text)
+    system, env = document["system"], {}
+    for key, value in settings.items():
+        group, _, name = key.partition(".")
+        if group == "env" and name:
+            env[name] = value if isinstance(value, str) else json.dumps(value)
+        elif group == "system" and name:
+            system[name] = value
+        else:
+            raise UsageError(f"a campaign with [system] has no setting {key!r}", where=where, hint=SYSTEM_KEYS_HINT)
+    if env and isinstance(own := system.get("env", {}), dict):
+        system["env"] = own | env
+    try:
+        spec = replace(spec, campaign=_text(document))
+    except TypeError as error:
+        raise UsageError(str(error), where=where, hint="give a value that [system] accepts") from None
+    try:
+        spec.check()
+    except UsageError as error:  # its location is a line of a text that the user never sees
+        raise UsageError(error.what, where=where, hint=error.hint) from None
+    return spec
+
+
 def _with_config(campaign: Campaign, config: Mapping[str, Any]) -> str:
     document = tomllib.loads(campaign.text)
     document["cluster"] = {**document.get("cluster", {}), "config": {**campaign.cluster.config, **config}}
+    return _text(document)
+
+
+def _text(document: Mapping[str, Any]) -> str:
     return "".join(f"{line}\n" for line in document_lines(document))

@@ -36,6 +36,8 @@ class _Variant:
     """For each seed that held."""
     calls: Counter[str] = field(default_factory=Counter)
     known_failures: int = 0
+    unfinished_failovers: int = 0
+    """The number of held runs that have one."""
 
     def add(self, run: RunSummary) -> None:
         details: Mapping[str, Any] = run.details or {}
@@ -47,6 +49,7 @@ class _Variant:
         if run.unexpected == Outcome.HELD:
             self.figures[run.spec.seed] = details.get("figures", {})
             self.known_failures += run.verdict != Outcome.HELD
+            self.unfinished_failovers += any(one["outcome"] == "unfinished" for one in details.get("failovers", ()))
 
 
 def compare(
@@ -61,9 +64,10 @@ def compare(
 ) -> Comparison:
     """Runs the spec with the settings `a` and with the settings `b`, once for each seed, and compares their figures.
 
-    The keys are `selectors.REASON`, `assignment` and `config.NAME`. The runs use the spec's backend, and simulated runs
-    get a directory only with `keep`. `on_run` is called for each finished run. A violation is a result, not an
-    exception. Raises UsageError before anything runs if a setting is invalid or the extra `compare` is missing.
+    The keys are `selectors.REASON`, `assignment` and `config.NAME`, or with `[system]`, `env.NAME` and `system.KEY`.
+    The runs use the spec's backend, and simulated runs get a directory only with `keep`. `on_run` is called for each
+    finished run. A violation is a result, not an exception. Raises UsageError before anything runs if a setting is
+    invalid or the extra `compare` is missing.
     """
     from kcontroller_chaos.comparison.statistics import compare_figures
 
@@ -145,6 +149,9 @@ def _notes(variant: _Variant, other: _Variant, seeds: list[int]) -> Iterator[str
         yield f"{variant.name} never called {plugin}, so the figures do not show its effect."
     if variant.known_failures:
         yield f"The runs of {variant.name} with an [[expected]] violation ({variant.known_failures}) count as held."
+    if variant.unfinished_failovers:
+        count = variant.unfinished_failovers
+        yield f"A failover never finished in {count} of the runs of {variant.name}. The failover time leaves them out."
     for figure in FIGURES:
         values = ((variant.figures[seed].get(figure.name), other.figures[seed].get(figure.name)) for seed in seeds)
         if count := sum(own is None and others is not None for own, others in values):

@@ -12,6 +12,7 @@ from kcontroller_chaos.evaluation.documents import PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
+from kcontroller_chaos.znode_invariants.failovers import Failover
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import shell_command
 
@@ -36,12 +37,22 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     for name, label in (("injected", "faults applied"), ("operations", "operations succeeded")):
         if (part := run.parts.get(name)) and part.get("of"):
             items.append(f"{part['count']} of {part['of']} {label}")
-    if run.details and (records := run.details.get("records")):
-        lost = "loss unknown" if records["lost"] is None else f"{records['lost']:,} lost"
-        items.append(f"{records['acknowledged']:,} records acknowledged, {lost}")
-        if records["client_unavailable_s"] is not None:
-            items.append(f"unavailable for {records['client_unavailable_s']:.1f} s")
+    items += _figure_items(run.details) if run.details else ()
     return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
+
+
+def _figure_items(details: Verdicts) -> Iterator[str]:
+    if failovers := [one for one in details.get("failovers", ()) if one["outcome"] != "kept"]:
+        worst = max(failovers, key=lambda one: (one["outcome"] == "unfinished", one["elapsed_us"]))
+        took = f"{'unfinished after' if worst['outcome'] == 'unfinished' else 'in'} {worst['elapsed_us'] / 1e6:.1f} s"
+        yield f"failover {took}" + (f" (worst of {len(failovers)})" if len(failovers) > 1 else "")
+    figures = details.get("figures", {})
+    for noun in ("records", "writes"):
+        if (acknowledged := figures.get(f"{noun}_acknowledged")) is not None:
+            lost = figures.get(f"{noun}_lost")
+            yield f"{acknowledged:,} {noun} acknowledged, {'loss unknown' if lost is None else f'{lost:,} lost'}"
+    if (unavailable_s := figures.get("client_unavailable_s")) is not None:
+        yield f"unavailable for {unavailable_s:.1f} s"
 
 
 def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = False) -> list[str]:
@@ -114,12 +125,24 @@ def _coverage_lines(run: RunSummary, details: Verdicts) -> Iterator[str]:
     yield f"checked: {', '.join(counts)}; {details['transactions']} transactions"
     skipped = Counter(fault["why"] for fault in details["faults"] if fault["status"] == "skipped")
     yield from (f"{text} ({count} times)" if count > 1 else text for text, count in skipped.most_common())
+    yield from map(_failover_line, details.get("failovers", ()))
     for entry in run.invariants:
         if entry["verdict"] == Outcome.HELD and entry["seen"]:
             yield f"{entry['name']}: {entry['seen']}"
     notes = never_exercised_notes(run)
     if names := [name for name in run.never_exercised if not any(name in note for note in notes)]:
         yield f"{Outcome.NEVER_EXERCISED}: {', '.join(names)}"
+
+
+def _failover_line(entry: Failover) -> str:
+    node, path, after = f"node {entry['node']}", entry["path"], f"after {entry['elapsed_us'] / 1e6:.3f} s"
+    outcomes = {
+        "replaced": f"{path} passed from {node} to node {format_value(entry['successor'])} {after}",
+        "regained": f"{node} owned {path} again {after}",
+        "kept": f"{node} kept {path}",
+        "unfinished": f"no node had taken {path} over from {node} {after}",
+    }
+    return f"{entry['fault']} ({entry['kind']}): {outcomes[entry['outcome']]}"
 
 
 def never_exercised_notes(run: RunSummary) -> list[str]:

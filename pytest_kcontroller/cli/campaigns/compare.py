@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -26,11 +27,12 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
     for name in "ab":
-        text = f"a setting of variant {name.upper()}: selectors.REASON, assignment or config.NAME; may be repeated"
+        keys = "selectors.REASON, assignment or config.NAME, or with [system], env.NAME or system.KEY"
+        text = f"a setting of variant {name.upper()}: {keys}; may be repeated"
         add(f"--{name}", action="append", default=[], metavar="KEY=VALUE", help=text)
     add("--seeds", default="1..50", metavar="A..B", help="seeds to run in both variants (default: %(default)s)")
-    text = "how to run the cluster (default: %(default)s)"
-    add("--backend", choices=backends.NAMES, default=backends.simulated().name, help=text)
+    text = "how to run the cluster (default: sim, or process with [system])"
+    add("--backend", choices=backends.NAMES, help=text)
     add("--jobs", type=int, metavar="N", help="number of parallel simulated runs (default: all cores)")
     executors.add_arguments(parser)
     text = "write comparison.json to this directory, for `kcontroller report`; an earlier one is replaced"
@@ -43,6 +45,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             "kcontroller compare builtin:smoke --a selectors.offline=offline --b selectors.offline=least-loaded",
             "kcontroller compare builtin:smoke --b config.controlled.shutdown.enable=false --seeds 1..20 --out compared",
+            "kcontroller compare service.toml --b env.SYNCHRONOUS=on --seeds 1..10",
         ],
         statuses="0 compared, whichever variant is better; 1 a run violated an invariant, 2 invalid file or option,\n"
         "4 a run could not be evaluated or no pair tested anything, 6 environment error, 130 Ctrl-C",
@@ -62,7 +65,9 @@ def run(args: argparse.Namespace) -> int:
     except ValueError as error:
         raise UsageError(str(error), where="--seeds") from None
     options: dict[str, Any] = arguments.overrides(args) | {"out": args.out or Path("runs")}
-    spec = RunSpec.from_file(args.file, backend=args.backend, **options)
+    spec = RunSpec.from_file(args.file, backend=args.backend or backends.simulated().name, **options)
+    if args.backend is None and spec.load_campaign().program is not None:
+        spec = replace(spec, backend=backends.DEFAULT)
     executors.check(args, spec.backend)
     jobs = _jobs(args, spec)
     keep = args.keep or args.executor == executors.SPARK

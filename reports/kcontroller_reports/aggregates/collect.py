@@ -18,6 +18,7 @@ from kcontroller_reports.aggregates.figures import fault_failure_rows, fault_kin
 from kcontroller_reports.aggregates.history import History, build_history
 from kcontroller_reports.aggregates.listing import RUN_FIELDS, run_of
 from kcontroller_reports.aggregates.records import sum_records
+from kcontroller_reports.aggregates.service import summarize_service
 from kcontroller_reports.aggregates.summary import (
     SHOWN_FAILURES,
     Fault,
@@ -26,6 +27,7 @@ from kcontroller_reports.aggregates.summary import (
     Invariant,
     Recovery,
     Run,
+    Service,
     Setup,
     Summary,
 )
@@ -49,6 +51,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         raise UsageError("there is nothing to report: the input has no run", hint="pass directories that hold runs")
     history = threads.submit(_history, runs, stored, summary)
     records = threads.submit(sum_records, runs) if summary.runs_with_records else None
+    service = threads.submit(summarize_service, runs) if summary.runs_with_service else None
     found = failure_rows(runs, f"struct({', '.join(RUN_FIELDS)})").collect() if summary.failing else []
     failures = _ordered([(_failure(row), row) for row in found], summary.setups)
     shown = failures[:SHOWN_FAILURES]
@@ -64,6 +67,7 @@ def summarize(rows: DataFrame, stored: DataFrame | None, threads: Executor) -> t
         history=history.result(),
         coverage=coverage.result(),
         records=records.result() if records else (),
+        service=service.result() if service else Service(),
     )
     return summary, [run_of(row["example"]) for _, row in shown]
 

@@ -13,7 +13,7 @@ NEEDED_FOR_P50, NEEDED_FOR_P95, NEEDED_FOR_P99 = 3, 20, 100
 #: The most recovery times that are collected per row. They include the minimum, the quartiles and the maximum.
 QUANTILES = 301
 
-_FAULT_NAME = "concat_ws(':', kind, mode)"  # as in `session_expiry:natural`
+FAULT_NAME = "concat_ws(':', kind, mode)"  # as in `session_expiry:natural`
 _FAILED = f"(why != '' OR startswith(status, 'not-')) AND NOT status <=> '{SKIPPED}'"
 
 
@@ -38,7 +38,7 @@ def fault_kind_rows(faults: DataFrame) -> DataFrame:
     delays = {"apply": "applied_us - asked_us", "observe": "observed_us - applied_us"}
     median = "bigint(percentile_disc(0.5) WITHIN GROUP (ORDER BY {}))"
     kinds = aggregate(
-        faults.withColumns({"fault": F.expr(_FAULT_NAME), "recovered": F.expr(recovered)}).groupBy("setup", "fault"),
+        faults.withColumns({"fault": F.expr(FAULT_NAME), "recovered": F.expr(recovered)}).groupBy("setup", "fault"),
         asked="count(*)",
         skipped=f"count_if(status = '{SKIPPED}')",
         failed=f"count_if({_FAILED})",
@@ -50,9 +50,14 @@ def fault_kind_rows(faults: DataFrame) -> DataFrame:
         idle="count_if(recovered = 'nothing to recover')",
         all_times=f"sort_array(collect_list({took}))",
     )
+    return with_percentiles(kinds)
+
+
+def with_percentiles(groups: DataFrame) -> DataFrame:
+    """Replaces `all_times`, a sorted array of `n` values, with its percentiles, its maximum and the sample `times`."""
     needed = {50: NEEDED_FOR_P50, 95: NEEDED_FOR_P95, 99: NEEDED_FOR_P99}
     quantiles = f"transform(sequence(0, {QUANTILES - 1}), i -> {_nearest_rank('i', QUANTILES - 1)})"
-    return kinds.selectExpr(
+    return groups.selectExpr(
         "* EXCEPT (all_times)",
         *(f"if(n >= {n}, {_nearest_rank(str(p), 100)}, NULL) AS p{p}_us" for p, n in needed.items()),
         "array_max(all_times) AS max_us",
@@ -69,7 +74,7 @@ def fault_failure_rows(faults: DataFrame) -> DataFrame:
     """Returns one row per setup, fault and failure reason, worded as in its first run. Skipped faults are not failures."""
     return aggregate(
         faults.where(_FAILED)
-        .selectExpr("setup", "directory", f"{_FAULT_NAME} AS fault", "if(why != '', why, status) AS why")
+        .selectExpr("setup", "directory", f"{FAULT_NAME} AS fault", "if(why != '', why, status) AS why")
         .groupBy("setup", "fault", F.expr(without_numbers("why"))),
         n="count(*)",
         example="min(struct(directory, why))",

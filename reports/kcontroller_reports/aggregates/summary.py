@@ -210,6 +210,54 @@ class Records:
 
 
 @dataclass(frozen=True, slots=True)
+class Failovers:
+    """The failovers after one kind of fault. Of `n`, `not_ended` had no end. `kept` more faults caused none."""
+
+    setup: str
+    campaign: str
+    fault: str
+    n: int
+    not_ended: int
+    kept: int
+    p50_us: float | None
+    p95_us: float | None
+    p99_us: float | None
+    max_us: float | None
+
+
+@dataclass(frozen=True, slots=True)
+class Writes:
+    """The sums over a campaign's runs with `write` operations."""
+
+    setup: str
+    campaign: str
+    runs: int
+    acknowledged: int
+    lost: int
+    uncounted: int  # the number of runs whose losses are unknown
+    unavailable_max_us: int | None  # the largest `client_unavailable_s` of a run
+
+
+@dataclass(frozen=True, slots=True)
+class Respawns:
+    """How often a node exited with one status and was restarted. No fault explains `unexplained` of the `n` exits."""
+
+    setup: str
+    campaign: str
+    node: int
+    status: int
+    n: int
+    unexplained: int
+
+
+@dataclass(frozen=True, slots=True)
+class Service:
+    failovers: tuple[Failovers, ...] = ()
+    writes: tuple[Writes, ...] = ()
+    respawns: tuple[Respawns, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class Seeds:
     """The distinct seeds of a report."""
 
@@ -253,6 +301,8 @@ class Summary:
     store: StoreCounts | None = None
     runs_with_records: int = 0
     records: tuple[Records, ...] = ()
+    runs_with_service: int = 0
+    service: Service = field(default_factory=Service)
 
     def count(self, outcome: str) -> int:
         return sum(setup.count(outcome) for setup in self.setups)

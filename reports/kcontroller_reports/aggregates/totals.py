@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pyspark.sql import DataFrame
 
 from kcontroller_reports.aggregates.figures import aggregate
+from kcontroller_reports.aggregates.service import HAS_SERVICE_FIGURES
 from kcontroller_reports.aggregates.summary import DIFFERENCES, FACTS, Seeds, Setup, Summary
 from kcontroller_reports.columns import SETTINGS, outcome_of
 from kcontroller_reports.schemas import PARTS
@@ -34,6 +35,7 @@ class Tally:
     last_started: str | None
     counts: dict[str, int | None]
     with_records: int = 0
+    with_service: int = 0
 
 
 def count_runs(rows: DataFrame) -> Summary:
@@ -53,6 +55,7 @@ def count_runs(rows: DataFrame) -> Summary:
         "last_started": f"max({_START})",
         "counts": f"struct({', '.join(f'sum({name}) AS {name}' for name in COUNTS)})",
         "with_records": "count(result.records.acknowledged)",
+        "with_service": f"count_if({HAS_SERVICE_FIGURES})",
     }
     groups = rows.selectExpr("* EXCEPT (setup)", *(f"{value} AS {name}" for name, value in keys.items())).groupBy(*keys)
     (total,) = (
@@ -88,6 +91,7 @@ def totals(tallies: Sequence[Tally], seeds: Seeds, remark_count: int = 0) -> Sum
         noted_count=sum(one.noted for one in tallies),
         remark_count=remark_count,
         runs_with_records=sum(one.with_records for one in tallies),
+        runs_with_service=sum(one.with_service for one in tallies),
     )
 
 

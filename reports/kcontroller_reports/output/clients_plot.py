@@ -1,4 +1,4 @@
-"""Plots the latency and errors of a run's produce requests, on the time axis of its timeline."""
+"""Plots the latency and errors of a run's produce or write operations, on the time axis of its timeline."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _draw_latency(axes: Axes, buckets: Sequence[Requests]) -> None:
     axes.yaxis.set_major_formatter(FuncFormatter(lambda ms, _: f"{ms:g} ms" if ms < 1000 else f"{ms / 1000:g} s"))
     axes.yaxis.set_minor_locator(NullLocator())
     axes.tick_params(axis="x", labelbottom=False)
-    axes.set_ylabel("produce\nlatency", rotation=0, ha="right", va="center")
+    axes.set_ylabel("write\nlatency", rotation=0, ha="right", va="center")
     axes.legend(loc="lower right", bbox_to_anchor=(1, 1), ncols=2, frameon=False, borderaxespad=0, fontsize=7.5)
 
 

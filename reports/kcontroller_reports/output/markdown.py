@@ -15,6 +15,7 @@ from kcontroller_reports.formatting import seconds
 from kcontroller_reports.output.overview import RECOVERY_ENDS, FailureLines, Overview, RecoveryLine
 from kcontroller_reports.output.records import NUMBER_COLUMNS, RecordsLine, records_lines
 from kcontroller_reports.output.sections import Section
+from kcontroller_reports.output.service import ServiceTable, service_tables
 from kcontroller_reports.tables import PARTS
 from pytest_kcontroller.model.text import printable
 
@@ -38,6 +39,7 @@ def report_md(
     writer.part("comparison sections", "", [comparisons] if comparisons else [])
     writer.add(_setups(overview))
     writer.add(_records(records_lines(summary, overview)))
+    writer.part("service tables", "", map(_service_table, service_tables(summary, overview)))
     if any(lines.rows for lines in overview.recovery):
         writer.add(f"## Recovery\n\nA recovery {RECOVERY_ENDS}.\n")
     for lines in overview.recovery:
@@ -179,6 +181,12 @@ def _records(lines: Sequence[RecordsLine]) -> str:
     head += "|---" * len(named) + "|--:" * len(NUMBER_COLUMNS) + "|---|\n"
     rows = (table_row([*[escape(line.setup)] * len(named), *line.numbers, escape(line.causes)]) for line in lines)
     return f"## Records\n\n{head}{''.join(rows)}\n"
+
+
+def _service_table(table: ServiceTable) -> str:
+    head = table_row([*table.names, *table.numbers]) + "|---" * len(table.names) + "|--:" * len(table.numbers) + "|\n"
+    rows = "".join(table_row(map(escape, row)) for row in table.rows)
+    return f"## {table.title}\n\n{table.note}\n\n{head}{rows}\n"
 
 
 def _failure(failure: FailureLines) -> str:

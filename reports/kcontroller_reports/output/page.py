@@ -37,6 +37,7 @@ from kcontroller_reports.output.plots import nearest_rank, recovery_svg
 from kcontroller_reports.output.records import NUMBER_COLUMNS, records_lines
 from kcontroller_reports.output.run_details import RunDetails, build_run_details
 from kcontroller_reports.output.sections import Section
+from kcontroller_reports.output.service import service_tables
 from kcontroller_reports.output.templating import render
 from kcontroller_reports.tables import PARTS
 
@@ -118,6 +119,7 @@ def _values(summary: Summary, overview: Overview) -> dict[str, Any]:
         "facts": _facts(summary),
         "records": records_lines(summary, overview),
         "record_columns": NUMBER_COLUMNS,
+        "service": service_tables(summary, overview),
         "part_names": PARTS,
         "verdict_words": VERDICTS,
         "pluralize": pluralize,

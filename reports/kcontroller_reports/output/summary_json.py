@@ -10,7 +10,7 @@ from dataclasses import asdict
 from typing import IO, Any
 
 from kcontroller_reports.aggregates.history import Origin
-from kcontroller_reports.aggregates.summary import OUTCOMES, Recovery, Run, Summary
+from kcontroller_reports.aggregates.summary import OUTCOMES, Failovers, Recovery, Run, Service, Summary
 from kcontroller_reports.output.overview import replay_command
 
 SCHEMA_VERSION = 1
@@ -85,7 +85,17 @@ def _aggregates(summary: Summary) -> dict[str, Any]:
         "history": asdict(summary.history),
         "coverage": asdict(summary.coverage),
         **({"records": [asdict(row) for row in summary.records]} if summary.records else {}),
+        **_service(summary.service),
     }
+
+
+def _service(service: Service) -> dict[str, Any]:
+    lists = {
+        "failovers": [asdict(row) | _percentiles(row) for row in service.failovers],
+        "writes": [asdict(row) for row in service.writes],
+        "respawns": [asdict(row) for row in service.respawns],
+    }
+    return {key: rows for key, rows in lists.items() if rows}
 
 
 def _origin(origin: Origin | None) -> dict[str, Any]:
@@ -104,18 +114,21 @@ def _without(row: dict[str, Any], name: str, **more: Any) -> dict[str, Any]:
 
 
 def _recovery(row: Recovery) -> dict[str, Any]:
-    """A percentile is null if it has too few values or falls on a recovery without an end. `no_value` says which."""
-    times = {name: getattr(row, name) for name in ("p50_us", "p95_us", "p99_us", "max_us")}
-    finite = {name: None if us is None or math.isinf(us) else int(us) for name, us in times.items()}
     return {
         "setup": row.setup,
         "fault": row.fault,
         "n": row.n,
         "not_ended": row.not_ended,
         "nothing_to_recover": row.idle,
-        **finite,
-        "no_value": {name: _why_null(us) for name, us in times.items() if finite[name] is None},
+        **_percentiles(row),
     }
+
+
+def _percentiles(row: Recovery | Failovers) -> dict[str, Any]:
+    """A percentile is null if it has too few values or falls on a recovery without an end. `no_value` says which."""
+    times = {name: getattr(row, name) for name in ("p50_us", "p95_us", "p99_us", "max_us")}
+    finite = {name: None if us is None or math.isinf(us) else int(us) for name, us in times.items()}
+    return {**finite, "no_value": {name: _why_null(us) for name, us in times.items() if finite[name] is None}}
 
 
 def _why_null(us: float | None) -> str:

@@ -86,6 +86,11 @@ def test_faults_target_the_znode_owner_and_claims_are_recorded(tmp_path: Path) -
     ]
     overlap_us = dual_leadership_us(history, frozen["node"])
     assert overlap_us > 100_000, "the paused node must claim leadership past its session"
+    failovers = {entry["fault"]: entry for entry in value["failovers"]}
+    assert (failovers["frozen"]["outcome"], failovers["frozen"]["successor"]) == ("replaced", 1 - frozen["node"])
+    assert 1_000_000 < failovers["frozen"]["elapsed_us"] < 8_000_000, "the session of 3 s has to expire"
+    assert failovers["dead"]["outcome"] in ("replaced", "regained")
+    assert ", failover " in done.stdout
     timeline = json.loads((run / "timeline.json").read_text())
     assert {entry["node"] for entry in timeline["sessions"] if entry["view"] == "zookeeper"} >= {0, 1}
 

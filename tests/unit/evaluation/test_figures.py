@@ -19,6 +19,7 @@ from tests.tools.stored_runs import RUNS
 
 TOPIC, MARKER = "/brokers/topics/t", "/admin/delete_topics/t"
 RECORD_FIGURES = {"records_acknowledged", "records_lost", "offsets_rewritten", "client_unavailable_s"}
+SERVICE_FIGURES = {"failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns"}
 
 
 def broker(number, **value):
@@ -69,7 +70,7 @@ def test_a_balanced_cluster_without_racks_or_faults():
         "replica_imbalance": 0,
         "rack_replica_imbalance": None,
         "replicas_moved": 0,
-        **dict.fromkeys(RECORD_FIGURES),
+        **dict.fromkeys(RECORD_FIGURES | SERVICE_FIGURES),
     }
 
 
@@ -214,4 +215,4 @@ def test_a_simulated_run_shows_the_effect_of_a_selector():
     assert stock["figures"]["leader_moves"] == spread["figures"]["leader_moves"] == 2
     # The survivors lead (4, 2, 2) or (3, 3, 2) partitions.
     assert stock["figures"]["leader_imbalance"] > 2 * spread["figures"]["leader_imbalance"] > 0
-    assert {name for name, value in stock["figures"].items() if value is None} == RECORD_FIGURES
+    assert {name for name, value in stock["figures"].items() if value is None} == RECORD_FIGURES | SERVICE_FIGURES

@@ -1,0 +1,51 @@
+"""Lists the exits after which `respawn = true` restarted a node, and the faults that can explain them."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Sequence
+
+from kcontroller_chaos.evaluation.documents import Respawn
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.znode_invariants.failovers import applied_faults, session_timeout_us
+from pytest_kcontroller.model.history import NodeRespawned, ProcessExited
+
+
+def respawns(history: History) -> list[Respawn]:
+    """Returns an entry for each respawn, in order.
+
+    A fault on any node or on ZooKeeper explains an exit, because a service may exit when it loses a peer. The entry
+    names the latest such fault, and prefers one that targeted the node.
+    """
+    faults, result = applied_faults(history), list[Respawn]()
+    exits = {}
+    for event in history.of(ProcessExited, NodeRespawned):
+        node = event["node"]
+        if event["kind"] == ProcessExited.kind:
+            exits[node] = event
+        elif (exited := exits.pop(node, None)) is not None:
+            timeout_us = session_timeout_us(history, node)
+            active = [fault for fault in faults if fault.reaches(exited["t_us"], timeout_us)]
+            causes = [fault for fault in active if fault.targets(node)] or active
+            fault = causes[-1].request["fault"] if causes else None
+            result.append(Respawn(node=node, status=exited["status"], exited_us=exited["t_us"], fault=fault))
+    return result
+
+
+def respawn_notes(entries: Sequence[Respawn]) -> Iterator[str]:
+    """Yields a line for each node that was respawned."""
+    for node in sorted({one["node"] for one in entries}):
+        own = [one for one in entries if one["node"] == node]
+        counts = Counter(one["status"] for one in own)
+        statuses = ", ".join(f"{_times(count)} with status {status}" for status, count in counts.items())
+        statuses = statuses if len(counts) > 1 else f"exit status {own[0]['status']}"
+        line = f"node {node} exited by itself and was restarted {_times(len(own))} ({statuses}); "
+        if unexplained := [one for one in own if one["fault"] is None]:
+            which = "the exit" if len(unexplained) == 1 else f"{len(unexplained)} of the exits, the first"
+            yield f"{line}no fault explains {which} at {unexplained[0]['exited_us'] / 1e6:.3f} s"
+        else:
+            yield f"{line}explained by {', '.join(dict.fromkeys(str(one['fault']) for one in own))}"
+
+
+def _times(count: int) -> str:
+    return "once" if count == 1 else f"{count} times"

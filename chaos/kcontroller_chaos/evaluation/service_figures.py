@@ -1,0 +1,50 @@
+"""The figures of a user's service: failovers, client writes and respawns (docs/formats.md, Figures)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from kcontroller_chaos.evaluation.documents import Respawn
+from kcontroller_chaos.evaluation.figures import Figures
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.records.write_availability import write_availability
+from kcontroller_chaos.records.writes import write_analysis
+from kcontroller_chaos.znode_invariants.failovers import Failover, failovers
+from kcontroller_chaos.znode_invariants.znodes import Pattern
+from pytest_kcontroller.model.history import FaultAsked
+
+_OWNER_OF = "owner-of:"
+_OWNERSHIP_KINDS = ("one_owner", "only_owner_writes", "owned_after_healing", "failover_within", "steps_down_within")
+"""The kinds of `[[invariants]]` whose `path` is a leader znode."""
+
+
+def leader_failovers(history: History, run: Mapping[str, Any]) -> list[Failover]:
+    """Returns the failovers of the znodes that an `owner-of:` target or an ownership invariant of run.json names."""
+    targets = (request.get("target") or "" for request in history.of(FaultAsked))
+    paths = {target.removeprefix(_OWNER_OF) for target in targets if target.startswith(_OWNER_OF)}
+    paths |= {entry["path"] for entry in run.get("invariants", ()) if entry["kind"] in _OWNERSHIP_KINDS}
+    return failovers(history, *map(Pattern, sorted(paths)))
+
+
+def failover_figures(entries: Sequence[Failover]) -> Figures:
+    """There is no figure if a failover is unfinished, because that one may be the longest."""
+    times_us = [one["elapsed_us"] for one in entries if one["outcome"] != "kept"]
+    finished = times_us and all(one["outcome"] != "unfinished" for one in entries)
+    return {"failover_ms": max(times_us) / 1000 if finished else None}
+
+
+def respawn_figures(entries: Sequence[Respawn]) -> Figures:
+    return {"respawns": len(entries), "unexplained_respawns": sum(one["fault"] is None for one in entries)}
+
+
+def write_figures(history: History) -> Figures:
+    """Returns no figure for a run without `write` operations."""
+    if (availability := write_availability(history)) is None:
+        return {}
+    writes = write_analysis(history)
+    return {
+        "writes_acknowledged": len(writes.acknowledged),
+        "writes_lost": None if writes.lost is None else len(writes.lost),
+        "client_unavailable_s": availability.unavailable_s,
+    }

@@ -1,0 +1,56 @@
+"""Aggregates the failovers, client writes and respawns of a user's service.
+
+The rows separate campaigns, because two configurations of a service often differ only in their campaign files.
+"""
+
+from __future__ import annotations
+
+from pyspark.sql import DataFrame
+
+from kcontroller_reports.aggregates.figures import FAULT_NAME, aggregate, with_percentiles
+from kcontroller_reports.aggregates.summary import Failovers, Respawns, Service, Writes
+
+HAS_SERVICE_FIGURES = "size(result.failovers) > 0 OR size(result.respawns) > 0 OR writes_acknowledged IS NOT NULL"
+"""An SQL condition on a run with the columns of the table `runs`."""
+_KEY = ("setup", "campaign")
+
+
+def summarize_service(runs: DataFrame) -> Service:
+    return Service(failovers=_failovers(runs), writes=_writes(runs), respawns=_respawns(runs))
+
+
+def _failovers(runs: DataFrame) -> tuple[Failovers, ...]:
+    took = "CASE outcome WHEN 'kept' THEN NULL WHEN 'unfinished' THEN double('inf') ELSE double(elapsed_us) END"
+    entries = runs.selectExpr(*_KEY, "inline(result.failovers)").selectExpr(
+        *_KEY, f"{FAULT_NAME} AS fault", "outcome", f"{took} AS took"
+    )
+    groups = aggregate(
+        entries.groupBy(*_KEY, "fault"),
+        n="count(took)",
+        not_ended="count_if(outcome = 'unfinished')",
+        kept="count_if(outcome = 'kept')",
+        all_times="sort_array(collect_list(took))",
+    )
+    rows = (Failovers(**row.asDict()) for row in with_percentiles(groups).drop("times").collect())
+    return tuple(sorted(rows, key=lambda row: (row.setup, row.campaign, row.fault)))
+
+
+def _writes(runs: DataFrame) -> tuple[Writes, ...]:
+    groups = aggregate(
+        runs.where("writes_acknowledged IS NOT NULL").groupBy(*_KEY),
+        runs="count(*)",
+        acknowledged="bigint(sum(writes_acknowledged))",
+        lost="bigint(coalesce(sum(writes_lost), 0))",
+        uncounted="count_if(writes_lost IS NULL)",
+        unavailable_max_us="bigint(round(max(client_unavailable_s) * 1e6))",
+    )
+    return tuple(
+        sorted((Writes(**row.asDict()) for row in groups.collect()), key=lambda row: (row.setup, row.campaign))
+    )
+
+
+def _respawns(runs: DataFrame) -> tuple[Respawns, ...]:
+    entries = runs.selectExpr(*_KEY, "inline(result.respawns)").where("node IS NOT NULL AND status IS NOT NULL")
+    groups = aggregate(entries.groupBy(*_KEY, "node", "status"), n="count(*)", unexplained="count_if(fault IS NULL)")
+    rows = (Respawns(**row.asDict()) for row in groups.collect())
+    return tuple(sorted(rows, key=lambda row: (row.setup, row.campaign, row.node, row.status)))

@@ -1,0 +1,141 @@
+"""Failovers, client writes and respawns of small histories, against the definitions in docs/formats.md."""
+
+from __future__ import annotations
+
+import pytest
+
+from kcontroller_chaos.evaluation.timeline import timeline
+from kcontroller_chaos.search import RunSpec, RunSummary, compare, describe
+from kcontroller_chaos.search.compared_variants import variant_spec
+from kcontroller_chaos.search.executor import Executor
+from pytest_kcontroller.errors import UsageError
+from tests.tools.service_runs import CAMPAIGN, Service
+
+
+def limit(verdicts, name):
+    (entry,) = (one for one in verdicts["invariants"] if one["name"] == name)
+    return entry
+
+
+def summary(verdicts, spec=None):
+    return RunSummary(spec=spec or RunSpec(campaign=CAMPAIGN), verdict=verdicts["overall"], details=verdicts)
+
+
+def outcomes(verdicts):
+    return [(one["kind"], one["outcome"], one["elapsed_us"] / 1e6) for one in verdicts["failovers"]]
+
+
+def test_a_failover_lasts_from_the_fault_until_the_next_owner():
+    service = Service().fault(2, "kill", 0, until_s=9).loses(4, 0).owns(4.5, 1)
+    verdicts = service.verdicts(max_failover_ms=2500)
+    assert outcomes(verdicts) == [("kill", "replaced", 2.5)]
+    assert verdicts["figures"]["failover_ms"] == 2500
+    assert verdicts["overall"] == limit(verdicts, "max_failover_ms")["verdict"] == "held"
+    assert describe.summary_line(summary(verdicts)).endswith(", failover in 2.5 s")
+    lines = describe.detail_lines(summary(verdicts), verbose=True)
+    assert "kill-2 (kill): /leader passed from node 0 to node 1 after 2.500 s" in lines
+    exceeded = limit(service.verdicts(max_failover_ms=2499), "max_failover_ms")
+    assert exceeded["seen"] == "the failover of /leader after kill-2 (kill) took 2500 ms; the limit is 2499 ms"
+
+
+def test_an_ownership_invariant_names_the_znode_too():
+    service = Service().fault(2, "kill", 0, until_s=9, target="node:0").loses(4, 0).owns(5, 1)
+    assert outcomes(service.verdicts()) == []
+    assert outcomes(service.verdicts([{"kind": "one_owner", "path": "/leader"}])) == [("kill", "replaced", 3)]
+
+
+def test_a_fault_is_not_blamed_for_a_loss_that_it_did_not_cause():
+    service = Service().fault(1, "latency", 0, until_s=15).fault(2, "pause", 1, until_s=3)
+    service.fault(8, "kill", 0, until_s=10).loses(9, 0).owns(9, 1)
+    verdicts = service.fault(11, "pause", 1, until_s=11.5).loses(18, 1).owns(19, 0).verdicts()
+    assert outcomes(verdicts) == [("latency", "kept", 14), ("kill", "replaced", 1), ("pause", "kept", 0.5)]
+    assert verdicts["figures"]["failover_ms"] == 1000
+
+
+def test_a_session_may_expire_after_the_healing_and_the_same_node_may_win():
+    verdicts = Service().fault(2, "kill", 0, until_s=2.5).loses(3.5, 0).owns(4, 0).verdicts()
+    assert outcomes(verdicts) == [("kill", "regained", 2)]
+
+
+def test_a_failover_that_ends_while_the_fault_is_applied_counts_from_the_request():
+    verdicts = Service().fault(2, "graceful_stop", 0, until_s=5, takes_s=1).loses(2.25, 0).owns(2.5, 1).verdicts()
+    assert outcomes(verdicts) == [("graceful_stop", "replaced", 0.5)]
+
+
+@pytest.mark.parametrize("session_ends", [True, False])
+def test_an_unfinished_failover_passes_no_limit(session_ends):
+    service = Service().fault(2, "kill", 0, until_s=3).loses(3, 0).owns(3, 1).fault(15, "kill", 1, until_s=19)
+    service.loses(16, 1) if session_ends else service.exits(15.1, 1, -9, respawned=False)
+    verdicts = service.verdicts(max_failover_ms=6000)
+    assert (verdicts["figures"]["failover_ms"], verdicts["overall"]) == (None, "unknown")
+    assert describe.summary_line(summary(verdicts)).endswith("failover unfinished after 5.0 s (worst of 2)")
+    assert service.verdicts(max_failover_ms=4000)["overall"] == "violated"
+
+
+def test_respawns_are_reported_and_limited():
+    service = Service().fault(2, "pause", 1, until_s=3).exits(1, 0, 1).exits(3.5, 1, 7).exits(9, 0, 1).exits(12, 0, -11)
+    verdicts = service.exits(19, 1, -9, respawned=False).verdicts(max_respawns=3, max_unexplained_respawns=3)
+    assert [one["fault"] for one in verdicts["respawns"]] == [None, "pause-2", None, None]
+    assert describe.detail_lines(summary(verdicts))[:2] == [
+        "node 0 exited by itself and was restarted 3 times (2 times with status 1, once with status -11); "
+        "no fault explains 3 of the exits, the first at 1.000 s",
+        "node 1 exited by itself and was restarted once (exit status 7); explained by pause-2",
+    ]
+    assert limit(verdicts, "max_respawns")["verdict"] == "violated"
+    assert limit(verdicts, "max_unexplained_respawns")["verdict"] == "held"
+
+
+def test_refusals_by_replicas_and_idle_clients_are_no_outage():
+    service = Service()
+    for at_s in (1, 3, 5):
+        service.write(at_s, 0, "ok").write(at_s + 0.1, 1, "fail").write(at_s + 0.2, 2, "info", takes_s=1)
+    verdicts = service.verdicts()
+    assert verdicts["figures"]["client_unavailable_s"] == 0
+    spans = timeline(service.history(), verdicts)["clients"]
+    assert (sum(one["ok"] for one in spans), sum(one["errors"] for one in spans)) == (3, 0)
+
+
+def test_an_outage_lasts_until_any_node_acknowledges_or_the_clients_stop():
+    service = Service().write(1, 0, "ok").write(2, 0, "info", takes_s=5).write(2.5, 1, "fail").write(3.99, 1, "ok")
+    service.write(8, 1, "fail").write(8.99, 1, "fail")
+    assert service.verdicts()["figures"]["client_unavailable_s"] == pytest.approx(2 + 1)
+    assert service.verdicts(max_client_unavailable_s=2)["overall"] == "violated"
+
+
+def test_lost_writes_are_unknown_without_a_final_read():
+    service = Service().write(1, 0, "ok").write(2, 0, "ok").write(3, 0, "info")
+    assert service.verdicts(max_writes_lost=0)["overall"] == "unknown"
+    verdicts = service.final_read([0]).verdicts(max_writes_lost=0)
+    assert limit(verdicts, "max_writes_lost")["seen"] == "writes_lost is 1 writes; the limit is 0 writes"
+    assert describe.summary_line(summary(verdicts)).endswith("2 writes acknowledged, 1 lost, unavailable for 0.0 s")
+
+
+def test_a_limit_for_a_service_is_rejected_without_one():
+    with pytest.raises(UsageError, match=r"without \[system\] cannot measure"):
+        RunSpec(campaign='[campaign]\nname = "c"\nduration_s = 5\n[thresholds]\nmax_respawns = 0\n').check()
+
+
+def test_a_variant_changes_the_system():
+    spec = RunSpec(campaign=CAMPAIGN)
+    changed = variant_spec(spec, spec.load_campaign(), {"env.FAST": True, "system.respawn": False}, "variant B")
+    program = changed.load_campaign().program
+    assert (dict(program.env), program.respawn) == ({"ZK": "{zk}", "FAST": "true"}, False)
+    for invalid in ({"config.x": 1}, {"system.comand": "x"}, {"system.ready": None}, {"system.env": 1, "env.A": 1}):
+        with pytest.raises(UsageError, match="variant B"):
+            variant_spec(spec, spec.load_campaign(), invalid, "variant B")
+
+
+def test_a_comparison_reports_failovers_that_finish_in_neither_variant():
+    class Built(Executor):
+        def run(self, specs):
+            for spec in specs:
+                service = Service().fault(2, "kill", 0, until_s=9).loses(3, 0)
+                if spec.seed == 1:
+                    service.owns(4 if "FAST" in spec.campaign else 6, 1)
+                yield summary(service.verdicts(max_respawns=0), spec)
+
+    result = compare(RunSpec(campaign=CAMPAIGN), {}, {"env.FAST": "1"}, [1, 2], executor=Built())
+    assert {one.name: one.difference for one in result.figures} == {
+        "failover_ms": -2000, "respawns": 0, "unexplained_respawns": 0,
+    }  # fmt: skip
+    assert sum("A failover never finished in 1 of the runs" in note for note in result.notes) == 2
