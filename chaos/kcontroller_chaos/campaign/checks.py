@@ -16,7 +16,7 @@ from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSp
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
 from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, is_group
 from kcontroller_chaos.catalogue import Catalogue
-from kcontroller_chaos.catalogue.limits import limits_in
+from kcontroller_chaos.catalogue.limits import LIMITS, limits_in
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import (
     EVENTS,
@@ -128,9 +128,12 @@ def check_thresholds(rows: Mapping[str, list[Row]]) -> None:
         if not generated and minimum[key] > max(1, len(planned)):
             what = f"{minimum[key]} is more than the {len(planned)} {noun} of the file"
             raise InvalidEntryError("thresholds", 0, key, what, "lower it, or no run can pass")
-    if rows["system"] and (limit := next(iter(limits_in(minimum)), None)):
-        what = "a run with [system] cannot measure this figure"
-        raise InvalidEntryError("thresholds", 0, limit.name, what, "remove it, and use `within_s` in [[invariants]]")
+    system = bool(rows["system"])
+    for limit in limits_in(minimum):
+        if limit.system not in (None, system):
+            what = f"a run {'with' if system else 'without'} [system] cannot measure this figure"
+            usable = ", ".join(one.name for one in LIMITS if one.system in (None, system))
+            raise InvalidEntryError("thresholds", 0, limit.name, what, f"remove it; this campaign can set {usable}")
 
 
 def check_reserved_ids(rows: Mapping[str, list[Row]]) -> None:
