@@ -36,7 +36,10 @@ from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.workloads import Workload
+from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
+from kcontroller_chaos.znode_invariants.client_writes import NoLostWrites
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
 from pytest_kcontroller.model.suggestions import nearest
@@ -197,6 +200,8 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
     limits = [limit.name for limit in limits_in(rows["thresholds"][0])]
     for index, row in enumerate(rows["workload"]):
         checks.check_start_time("workload", index, row.get("at_s"), duration_s)
+    clients = workload_specs(rows, catalogue)
+    _check_final_read(rows["invariants"], [spec.does for spec in clients])
     return Campaign(
         name=head["name"],
         file=file,
@@ -214,7 +219,7 @@ def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str,
         expected=_expected(rows["expected"], [*(one.name for one in (*catalogue.invariants, *own)), *limits]),
         text=text,
         catalogue=catalogue,
-        client_workloads=workload_specs(rows, catalogue),
+        client_workloads=clients,
     )
 
 
@@ -239,6 +244,19 @@ def _own_invariants(rows: list[Row]) -> tuple[ZnodeInvariant, ...]:
                 raise InvalidEntryError("invariants", index, "", f"duplicate invariant {invariant.name}", "remove one")
             by_name[invariant.name] = invariant
     return tuple(by_name.values())
+
+
+def _check_final_read(rows: list[Row], workloads: Sequence[Workload]) -> None:
+    """Rejects `no_lost_writes` if no workload has a final read, because it could never hold."""
+    if any(
+        one.final_command if isinstance(one, Command) else type(one).final_read is not Workload.final_read
+        for one in workloads
+    ):
+        return
+    for index, row in enumerate(rows):
+        if isinstance(row["invariants"][0], NoLostWrites):
+            what = "no_lost_writes needs a final read, but no workload has one"
+            raise InvalidEntryError("invariants", index, "kind", what, "set `final_command` in a `command` workload")
 
 
 def _faults(rows: list[Row], duration_s: float, at: Placement, *, programs: bool) -> tuple[FaultSpec, ...]:

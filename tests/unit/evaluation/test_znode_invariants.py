@@ -547,6 +547,13 @@ def test_campaign_declares_invariants_by_kind(tmp_path: Path) -> None:
 
 
 BAD = [
+    ('kind = "no_lost_writes"', "c.toml:11: `invariants.kind`", "needs a final read"),
+    (
+        'kind = "no_lost_writes"\n[[workload]]\nkind = "command"\ncommand = "true"',
+        "c.toml:11: `invariants.kind`",
+        "set `final_command`",
+    ),
+    ('kind = "failover_within"\npath = "/a"', "c.toml:10: `invariants.within_s`", "is missing"),
     ('path = "/a"', "c.toml:10: `invariants.kind`", "the key `kind` is missing"),
     ('kind = "one_ovner"\npath = "/a"', "c.toml:11: `invariants.kind`", "did you mean `one_owner`?"),
     ('kind = "one_owner"\npaht = "/a"', "c.toml:12: `invariants.paht`", "did you mean `path`?"),
