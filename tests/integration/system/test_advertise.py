@@ -13,7 +13,6 @@ import pytest
 from pytest_kcontroller import KSystem, KSystems
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
-from tests.integration.system.test_peers import TOGETHER
 
 PUBLISH = Path(__file__).parents[2] / "data" / "programs" / "publish.py"
 COMMAND = [sys.executable, PUBLISH, "{zk}", "{id}", "{port}", "{advertise}", "{port:api}", "{advertise:api}"]
@@ -60,13 +59,9 @@ def test_link_faults_apply_to_addresses_that_are_published_in_zookeeper(kc_syste
     wait_until_down(system, {(joined, 0), (0, joined)})
     system.net.heal()
 
-    for faults in TOGETHER[:3]:
-        injected = [system.chaos.inject(kind, target=f"node:{node}", **given) for kind, node, given in faults]
-        for fault in injected:
-            assert fault.observed(), fault.name
-        for fault in injected:
-            fault.heal()
-    wait_until_down(system, ())
+    sliced = system.chaos.inject("slicer", target="node:1", peer=2)
+    assert sliced.observed(), "the relay responds to probes"
+    sliced.heal()
 
     system.kill(1)
     with pytest.raises(ConnectionResetError):

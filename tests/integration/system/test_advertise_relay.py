@@ -16,6 +16,7 @@ import pytest
 from pytest_kcontroller.cluster.nodes.program.advertise_relay import MAX_DROPPED, AdvertiseRelay
 from pytest_kcontroller.cluster.nodes.program.route_table import NodeAddresses, RouteTable
 from pytest_kcontroller.cluster.nodes.program.sources import SourceFinder
+from pytest_kcontroller.cluster.nodes.program.tunnel import LENGTH, PORT
 from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
 from pytest_kcontroller.model.cluster import Address
 from tests.integration.system.test_peers import EchoProgram, exchange, reset_at_close, run_with_timeout
@@ -101,6 +102,23 @@ def test_greetings_half_closes_and_resets_pass(tmp_path: Path, roots: dict[int, 
             reset_at_close(writer)
             writer.transport.abort()
             assert await program.connections.get() == (b"", "broke")
+
+    run_with_timeout(scenario())
+
+
+def test_a_frame_is_passed_on_in_pieces_and_a_link_that_closes_in_it_is_a_reset(tmp_path: Path) -> None:
+    """This is what `slicer` and `limit_data` do to a link."""
+
+    async def scenario() -> None:
+        program = EchoProgram()
+        async with relayed(tmp_path, program) as setup:
+            relay = setup.table.nodes[1].relay
+            _, link = await asyncio.open_connection(relay.host, relay.port)
+            for byte in PORT.pack(0) + LENGTH.pack(10) + b"part":
+                link.write(bytes([byte]))
+                await asyncio.sleep(0.01)
+            link.close()
+            assert await program.connections.get() == (b"part", "broke")
 
     run_with_timeout(scenario())
 

@@ -7,14 +7,14 @@ import os
 import socket
 import struct
 from collections import deque
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
 from typing import Literal
 
 import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.infra.supervision.tree import descendants, lineage
+from pytest_kcontroller.infra.supervision.tree import lineage
 from pytest_kcontroller.model.cluster import Address
 
 Source = int | Literal["client", "closed"]
@@ -59,7 +59,7 @@ def check_supported() -> None:
 
 
 class SourceFinder:
-    """Searches the processes that opened the last connections first, then all processes of the nodes."""
+    """Searches the processes that opened the last connections first, then all processes from the highest pid down."""
 
     def __init__(self) -> None:
         self._recent = deque[int](maxlen=RECENT)
@@ -71,65 +71,64 @@ class SourceFinder:
         """
         if (inode := socket_inode(local, remote)) is None:
             return "closed"
-        name, denied = f"socket:[{inode}]", set[int]()
-
-        def candidates() -> Iterator[int]:
-            yield from tuple(self._recent)
-            for _ in range(2):  # during one scan, a process may pass the socket to a new child
-                if socket_inode(local, remote) != inode:
-                    return
-                yield from (*reversed(descendants(*roots)), *roots)
-
-        for pid in candidates():
-            if (holds := _holds(pid, name)) is None:
-                denied.add(pid)
-            elif holds and (node := _node_of(pid, roots)) is not None:
-                if pid not in self._recent:
-                    self._recent.appendleft(pid)
-                return node
-        suspects = {pid: node for pid in denied if (node := _node_of(pid, roots)) is not None}
-        unknown = suspects and not any(_holds(pid, name) for pid in psutil.pids())
+        name, denied = f"socket:[{inode}]", dict[int, int]()
+        for pid in self._candidates(lambda: socket_inode(local, remote) == inode):
+            try:
+                if not _holds(pid, name):
+                    continue
+            except PermissionError:
+                if (node := _node_of(pid, roots)) is None:
+                    continue
+                if (holds := _holds_as_owner(pid, name)) is None:
+                    denied[pid] = node
+                if not holds:
+                    continue
+            if pid not in self._recent:
+                self._recent.appendleft(pid)
+            for _ in range(2):  # a lineage is incomplete if an ancestor exits while it is read
+                if (node := _node_of(pid, roots)) is not None:
+                    return node
+            if psutil.pid_exists(pid):
+                return "client"
         if socket_inode(local, remote) != inode:
             return "closed"
-        if unknown:
-            pid, node = suspects.popitem()
+        if denied:
+            pid, node = denied.popitem()
             raise EnvironmentFailure(
                 f"cannot find the source of a connection to {remote}: access to process {pid} of node {node} is denied",
                 hint="run as root with CAP_SYS_PTRACE, or use only {peers}",
             )
-        return "client"
+        return "client"  # a process of another user
+
+    def _candidates(self, is_open: Callable[[], bool]) -> Iterator[int]:
+        yield from tuple(self._recent)
+        for _ in range(2):  # during one scan, a process may pass the socket to a new child
+            if is_open():
+                yield from reversed(psutil.pids())
 
 
 def _node_of(pid: int, roots: Mapping[int, int]) -> int | None:
     return next((roots[ancestor] for ancestor in lineage(pid) if ancestor in roots), None)
 
 
-def _holds(pid: int, name: str) -> bool | None:
-    """Returns whether the process has the file `name` open, or None if access is denied."""
-    try:
-        try:
-            return _scan(pid, name)
-        except PermissionError:
-            if not psutil.Process(pid).memory_info().vms:  # it is exiting, and its /proc entries now belong to root
-                return False
-            with _as_owner_of(pid):
-                return _scan(pid, name)
-    except (PermissionError, psutil.AccessDenied):
-        return None
-    except (FileNotFoundError, ProcessLookupError, psutil.NoSuchProcess):
-        return False
-
-
-def _scan(pid: int, name: str) -> bool:
-    directory = os.open(f"/proc/{pid}/fd", os.O_RDONLY)
-    try:
-        for descriptor in reversed(os.listdir(directory)):  # noqa: PTH208 - a descriptor
+def _holds(pid: int, name: str) -> bool:
+    """Returns True if the process has the file `name` open. Raises PermissionError."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # it has exited
+        for descriptor in reversed(os.listdir(f"/proc/{pid}/fd")):  # noqa: PTH208 - pathlib is several times slower
             with contextlib.suppress(FileNotFoundError):  # it has just been closed
-                if os.readlink(descriptor, dir_fd=directory) == name:
+                if os.readlink(f"/proc/{pid}/fd/{descriptor}") == name:  # noqa: PTH115
                     return True
+    return False
+
+
+def _holds_as_owner(pid: int, name: str) -> bool | None:
+    """Like `_holds`, for a node's process that denied access. Returns None if it still does."""
+    with contextlib.suppress(PermissionError, FileNotFoundError), _as_owner_of(pid):
+        return _holds(pid, name)
+    try:  # the /proc entries of an exiting process belong to root
+        return None if psutil.Process(pid).memory_info().vms else False
+    except psutil.Error:
         return False
-    finally:
-        os.close(directory)
 
 
 @contextlib.contextmanager
