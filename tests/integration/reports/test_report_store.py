@@ -10,14 +10,17 @@ import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from importlib import resources
 from pathlib import Path
 from typing import Any
 
+import jsonschema
 import pytest
 from pyspark.sql import DataFrame, SparkSession
 
-from kcontroller_chaos.history.shard_summary import SummaryWriter
+from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter
 from kcontroller_reports.inputs.read import find_sources, read_rows
+from kcontroller_reports.report import write_report
 from kcontroller_reports.spark.filesystem import Location
 from kcontroller_reports.store import Merged, Store, merge
 from kcontroller_reports.store.layout import ABANDONED_AFTER, Layout, new_write_id
@@ -25,6 +28,7 @@ from kcontroller_reports.store.rows import STORED_ROWS
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import store_writers, stored_runs, stored_stores
+from tests.tools.service_runs import Service
 
 pytestmark = pytest.mark.slow
 
@@ -239,3 +243,35 @@ def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: Spa
 
     (file,) = stored_stores.CURRENT.rglob("*.parquet")
     assert leaves(spark.read.parquet(str(file)).schema) <= leaves(STORED_ROWS)
+
+
+def test_a_released_store_takes_the_figures_of_a_service(spark: SparkSession, tmp_path: Path) -> None:
+    def service(successor_s: float | None) -> Service:
+        run = Service().fault(1, "latency", 0, until_s=2).fault(8, "kill", 0, until_s=12).loses(9, 0).exits(5, 2, 3)
+        run.write(1, 0, "ok").write(2, 0, "ok").write(8, 0, "info", takes_s=2)
+        return run if successor_s is None else run.owns(successor_s, 1).exits(10, 2, 3).final_read([0])
+
+    with SummaryWriter(tmp_path / f"runs{SUFFIX}") as writer:
+        for seed, successor_s in enumerate((10, 11, None)):
+            writer.add(f"seed-{seed}", run_json(seed, "service"), service(successor_s).verdicts())
+    store, out = Path(shutil.copytree(stored_stores.CURRENT, tmp_path / "store")), tmp_path / "report"
+    write_report(spark, find_sources(spark, [Location.of(writer.path)]), out, store=store, everything=True)
+    document = json.loads((out / "summary.json").read_text())
+    jsonschema.validate(
+        document, json.loads((resources.files("kcontroller_reports") / "summary.schema.json").read_text())
+    )
+
+    def rows(key: str, *names: str) -> list[tuple[Any, ...]]:
+        return [tuple(row[name] for name in names) for row in document[key]]
+
+    assert document["runs"]["total"] == 4
+    assert rows("failovers", "fault", "n", "not_ended", "kept", "p50_us", "max_us") == [
+        ("kill", 3, 1, 0, 3_000_000, None),
+        ("latency", 0, 0, 3, None, None),
+    ]
+    assert rows("writes", "runs", "acknowledged", "lost", "uncounted", "unavailable_max_us") == [
+        (3, 6, 2, 1, 2_000_000)
+    ]
+    assert rows("respawns", "node", "status", "n", "unexplained") == [(2, 3, 5, 3)]
+    assert "| service | kill | 3 | 1 | 0 | 3.00 s |  | no end seen |" in (out / "report.md").read_text()
+    assert '<h2 id="respawns">' in (out / "report.html").read_text()
