@@ -41,7 +41,7 @@ def warning(comparison: Comparison) -> str:
 
 
 def title(figure: FigureComparison) -> str:
-    return f"{figure.label} ({figure.unit})" if figure.unit not in figure.label else figure.label
+    return f"{figure.label} ({figure.unit})" if figure.unit not in figure.label.split() else figure.label
 
 
 def conclusion(comparison: Comparison, figure: FigureComparison) -> str:
