@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from kcontroller_chaos.znode_invariants.client_writes import MAX_GAP_S, NoLostWrites, OneWriter
+from kcontroller_chaos.znode_invariants.deadlines import FailoverWithin, StepsDownWithin
 from kcontroller_chaos.znode_invariants.invariant import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant, OneOwner, OnlyOwnerWrites, OwnedAfterHealing
 from kcontroller_chaos.znode_invariants.persistence import EphemeralBackWithin, ExistsAfterHealing, ValueNeverDecreases
@@ -23,11 +24,13 @@ __all__ = [
     "ZnodeInvariant",
     "ephemeral_back_within",
     "exists_after_healing",
+    "failover_within",
     "no_lost_writes",
     "one_owner",
     "one_writer",
     "only_owner_writes",
     "owned_after_healing",
+    "steps_down_within",
     "value_never_decreases",
 ]
 
@@ -40,6 +43,8 @@ KINDS: Mapping[str, tuple[type[ZnodeInvariant], ...]] = {
     "exists_after_healing": (ExistsAfterHealing,),
     "no_lost_writes": (NoLostWrites,),
     "one_writer": (OneWriter,),
+    "failover_within": (FailoverWithin,),
+    "steps_down_within": (StepsDownWithin,),
 }
 """Maps a campaign's `kind` to its invariant classes, which all take the same parameters."""
 
@@ -54,6 +59,8 @@ EXAMPLES: Mapping[str, str] = {
         "exists_after_healing": 'path = "/my/members/*"\ncount = 3',
         "no_lost_writes": "",
         "one_writer": "",
+        "failover_within": 'path = "/my/leader"\nwithin_s = 15',
+        "steps_down_within": 'path = "/my/leader"\nwithin_s = 10',
     }.items()
 }
 """Maps each `kind` to an example entry for a campaign file."""
@@ -99,6 +106,16 @@ def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
 def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...]:
     """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`."""
     return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
+
+
+def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
+    """Another node leads in time after the owner of the znode is stopped or loses it. `within` is "5s" or seconds."""
+    return _create("failover_within", path=path, within_s=_seconds(within))
+
+
+def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
+    """A leader that loses ZooKeeper or the znode stops claiming it, and stops acknowledging writes, in time."""
+    return _create("steps_down_within", path=path, within_s=_seconds(within))
 
 
 def _create(kind: str, **parameters: Any) -> tuple[ZnodeInvariant, ...]:

@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
-from kcontroller_chaos.history.read import History
+from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import seconds
 from kcontroller_chaos.znode_invariants.znodes import end_us
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
-from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultHealed, FaultSkipped, TestAction
+from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultEvent, FaultHealed, FaultSkipped, TestAction
 
 _ENDED_BY = {
     "pause": ("resume", "kill", "stop", "restart"),
@@ -24,16 +24,30 @@ _ENDED_BY = {
     "net.reset": (),
 }
 """Maps each disruptive test action to the actions that end it. An action without any is instantaneous."""
+_CUTS = {
+    *("disconnect", "zombie_session", "session_expiry:natural"),
+    *("net.cut:zookeeper", "partition:zookeeper", "partition:all", "timeout:zookeeper"),
+}
+"""What leaves a node without responses from ZooKeeper, as KIND or KIND:MODE."""
+_STOPS = {
+    *("pause", "kill", "stop", "graceful_stop", "bounce", "restart", "disk_wipe"),
+    *("session_expiry", "expire_session", "expiry_storm"),
+}
+"""What else certainly keeps a node from leading."""
+_SLACK_US = 100_000
+"""How long after its record a test action can take effect, and how long before its record a healing can."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
 class Disruption:
-    """A fault or test action. It took effect between `asked_us` and `applied_us`, and was over by `to_us`.
+    """A fault or test action. The times are those of its records; `healed` is false if it outlasts the run.
 
     `kind` is the fault's kind or the test's method. A test action on a link to ZooKeeper has the mode `zookeeper`.
     """
 
     name: str
+    fault: str | None
+    """The id of a fault, or None for a test action."""
     kind: str
     mode: str | None
     nodes: tuple[int, ...]
@@ -41,6 +55,27 @@ class Disruption:
     asked_us: int
     applied_us: int
     to_us: int
+    healed: bool
+
+    @property
+    def certain(self) -> tuple[int, int]:
+        """The period in which it was certainly in effect. It may end before it begins."""
+        if self.fault is None:
+            return self.applied_us + _SLACK_US, self.to_us
+        return self.applied_us, self.to_us - _SLACK_US * self.healed
+
+    @property
+    def possible(self) -> tuple[int, int]:
+        """The period in which it may have been in effect."""
+        return self.asked_us, self.to_us + (_SLACK_US if self.fault is None else 0)
+
+    def cuts_off(self, node: int) -> bool:
+        """Whether it cuts the node off from ZooKeeper."""
+        return node in self.nodes and bool({self.kind, f"{self.kind}:{self.mode}"} & _CUTS)
+
+    def stops(self, node: int) -> bool:
+        """Whether it keeps the node from leading, unlike latency or a cut between nodes."""
+        return self.cuts_off(node) or (node in self.nodes and self.kind in _STOPS)
 
     def __str__(self) -> str:
         until = f" to {seconds(self.to_us)}" if self.to_us > self.applied_us else ""
@@ -65,22 +100,29 @@ def _faults(history: History) -> Iterator[Disruption]:
     last_us = end_us(history)
     for applied in history.of(FaultApplied):
         fault, applied_us = applied["fault"], int(applied["t_us"])
-        requests = [one for one in history.of(FaultAsked) if one["fault"] == fault and one["t_us"] <= applied_us]
-        asked = requests[-1] if requests else applied
-        ends = (*history.of(FaultHealed), *history.of(FaultSkipped))
+        if _steps(history, FaultSkipped, applied):
+            continue  # it was armed, but never fired
+        asked = next(reversed(_steps(history, FaultAsked, applied)), applied)
+        healed = _steps(history, FaultHealed, applied)
         nodes = tuple(asked.get("nodes") or (() if applied["node"] is None else (applied["node"],)))
         kind = ":".join(filter(None, (applied["fault_kind"], applied["mode"])))
         target = f" on node{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}" if nodes else ""
         yield Disruption(
             name=f"fault {fault} ({kind}{target})",
+            fault=fault,
             kind=applied["fault_kind"],
             mode=applied["mode"],
             nodes=nodes,
             parameters=asked.get("parameters") or {},
             asked_us=int(asked["t_us"]),
             applied_us=applied_us,
-            to_us=min((e["t_us"] for e in ends if e["fault"] == fault and e["t_us"] >= applied_us), default=last_us),
+            to_us=int(healed[0]["t_us"]) if healed else last_us,
+            healed=bool(healed),
         )
+
+
+def _steps(history: History, step: type[FaultEvent], of: Event) -> list[Event]:
+    return [one for one in history.of(step) if one["fault"] == of["fault"] and one.get("node") == of.get("node")]
 
 
 def _test_actions(history: History) -> Iterator[Disruption]:
@@ -89,16 +131,18 @@ def _test_actions(history: History) -> Iterator[Disruption]:
         if (enders := _ENDED_BY.get(action["action"])) is None:
             continue
         t_us, (targets, keywords) = int(action["t_us"]), _arguments(action["arguments"])
-        ends = (e for e in actions[index + 1 :] if e["action"] in enders and _arguments(e["arguments"])[0] <= targets)
+        ends = [e for e in actions[index + 1 :] if e["action"] in enders and _arguments(e["arguments"])[0] <= targets]
         yield Disruption(
             name=f"the test's {action['action']}({action['arguments']})",
+            fault=None,
             kind=action["action"],
             mode=ZOOKEEPER if ZOOKEEPER in targets else None,
             nodes=tuple(sorted(int(target) for target in targets if target.isdigit())),
             parameters=keywords,
             asked_us=t_us,
             applied_us=t_us,
-            to_us=next((int(end["t_us"]) for end in ends), last_us) if enders else t_us,
+            to_us=int(ends[0]["t_us"]) if ends else last_us if enders else t_us,
+            healed=bool(ends) or not enders,
         )
 
 

@@ -22,13 +22,15 @@ from pytest_kcontroller.model.text import int_or_none, printable
 class Claim:
     """`node` certainly claims `lock` from `from_us` to `certain_until_us`.
 
-    The claim has ended by `to_us`, which is None if it never ends. `read_us` is when its first line was read.
+    The claim has ended by `to_us`, which is None if it never ends. `read_us` is when its first line was read, and
+    `earliest_us` the earliest time at which it can have been written.
     """
 
     lock: str
     node: int
     epoch: int | None
     read_us: int
+    earliest_us: int
     from_us: int
     certain_until_us: int
     to_us: int | None = None
@@ -65,6 +67,7 @@ def claims(history: History, pattern: Pattern) -> tuple[Claim, ...]:
                 node=node,
                 epoch=_epoch(line),
                 read_us=t_us,
+                earliest_us=_exact_or(exact_us, event["since_us"]),
                 from_us=_exact_or(exact_us, t_us),
                 certain_until_us=last_us,
             )

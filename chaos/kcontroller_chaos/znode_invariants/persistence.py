@@ -18,6 +18,7 @@ from kcontroller_chaos.znode_invariants.invariant import (
     session_nodes,
     violation_at,
 )
+from kcontroller_chaos.znode_invariants.outages import time_outside
 from kcontroller_chaos.znode_invariants.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
 from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped, ProcessExited
 from pytest_kcontroller.model.text import json_or_none
@@ -136,7 +137,7 @@ class EphemeralBackWithin(ZnodeInvariant):
                 continue
             back_us = next((max(one.from_us, znode.to_us) for one in matching if _replaces(one, znode, nodes)), None)
             down = _downtimes(history, znode, nodes, last_us)
-            took_us = _time_outside([*faults, *down], znode.to_us, last_us if back_us is None else back_us)
+            took_us = time_outside([*faults, *down], znode.to_us, last_us if back_us is None else back_us)
             yield znode, back_us, took_us, any(end >= last_us for _, end in down)
 
 
@@ -172,15 +173,6 @@ def _downtimes(history: History, znode: Lifetime, nodes: dict[str, int] | None, 
     ends = [int(event["t_us"]) for event in history.of(ProcessExited) if event["node"] == node]
     ends += ended_by_test(history, node)  # a process may close its session long before it exits
     return [(at_us, min((t for t in opened if t > at_us), default=last_us)) for at_us in ends if at_us <= last_us]
-
-
-def _time_outside(periods: list[tuple[int, int]], from_us: int, to_us: int) -> int:
-    """Returns the time between `from_us` and `to_us` that lies outside all these periods."""
-    total_us, at_us = 0, from_us
-    for begin, end in sorted(periods):
-        total_us += max(0, min(begin, to_us) - at_us)
-        at_us = max(at_us, min(end, to_us))
-    return total_us + max(0, to_us - at_us)
 
 
 @dataclass(kw_only=True, eq=False)

@@ -13,11 +13,12 @@ from functools import lru_cache
 
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.cluster.owners import SEQUENCE
 from pytest_kcontroller.model.history import NodeReady, RunEnded, ZkTree
 
-DELETED, CLOSED, EXPIRED = "deleted", "closed", "expired"
-"""How a znode ends: by a delete request, or because its client closed the session or ZooKeeper expired it."""
+DELETED, CLOSED, EXPIRED, WIPED = "deleted", "closed", "expired", "wiped"
+"""How a znode ends: by a delete request, with its closed or expired session, or with all of ZooKeeper's data."""
 _CREATES = ("create", "create2", "create-container", "create-ttl")
 
 
@@ -131,6 +132,9 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
         if txn["type"] == "close-session":
             for path in [path for path, znode in existing.items() if znode.ephemeral and znode.session == session]:
                 end(existing.pop(path), txn, CLOSED if txn.get("cxid") else EXPIRED)
+        elif txn["type"] == WIPE:
+            for path in list(existing):
+                end(existing.pop(path), txn, WIPED)
         for op in accepted(txn):
             if op["type"] == "delete" and op["path"] in existing:
                 end(existing.pop(op["path"]), txn, DELETED)
@@ -160,6 +164,8 @@ def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
         queue = existing.setdefault(lock, [])
         queue.append(znode) if begins else queue.remove(znode)
         owner = min(queue, key=lambda one: _sequence(one.path) or 0, default=None)
+        if not begins and znode.end == WIPED:
+            owner = None  # the other candidates vanish in the same transaction
         holder, owned = current.get(lock, (None, None))
         if holder is owner:
             continue

@@ -1,0 +1,285 @@
+"""Invariants on how fast leadership moves: another node takes over, and the old leader steps down."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
+from kcontroller_chaos.history.operations import OK
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.records.writes import Call, format_json, write_analysis
+from kcontroller_chaos.znode_invariants.disruptions import Disruption, describe_faults, disruptions
+from kcontroller_chaos.znode_invariants.failovers import Failover, failovers, session_timeout_us
+from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter, seconds
+from kcontroller_chaos.znode_invariants.leadership_claims import Claim, claims
+from kcontroller_chaos.znode_invariants.outages import (
+    Period,
+    gaps,
+    merged,
+    pauses,
+    time_outside,
+    unable_to_lead,
+    without_zookeeper,
+)
+from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
+from kcontroller_chaos.znode_invariants.znodes import DELETED, Ownership, Pattern, end_us, ownerships
+from pytest_kcontroller.model.history import ProcessExited
+
+
+@dataclass(frozen=True, slots=True)
+class _Term:
+    """A node's ownership of a lock, and the later ownerships of that lock with their nodes."""
+
+    node: int
+    owned: Ownership
+    later: Sequence[tuple[int | None, Ownership]]
+
+    def covers(self, t_us: int) -> bool:
+        return self.owned.from_us <= t_us and (self.owned.to_us is None or t_us <= self.owned.to_us)
+
+
+def _terms(history: History, pattern: Pattern) -> Iterator[_Term]:
+    nodes, by_lock = nodes_of_sessions(history), dict[str, list[tuple[int | None, Ownership]]]()
+    for owned in ownerships(history, pattern):
+        by_lock.setdefault(owned.lock, []).append((nodes.get(owned.session), owned))
+    for owners in by_lock.values():
+        for index, (node, owned) in enumerate(owners):
+            if node is not None:
+                yield _Term(node, owned, owners[index + 1 :])
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Vacancy:
+    """A period in which no node leads. `candidate` could have led throughout `waited`, its longest such part."""
+
+    term: _Term
+    from_us: int
+    to_us: int
+    successor: int | None
+    """The next owner, if it has the znode at `to_us`."""
+    filled: bool
+    """Whether the successor leads at `to_us`."""
+    candidate: int | None
+    waited: Period
+
+
+@dataclass(kw_only=True, eq=False)
+class FailoverWithin(ZnodeInvariant):
+    """After the leader is stopped by a fault or loses its znode, another node leads in time.
+
+    A node leads when it owns the znode and, if the program prints claims, claims it. The limit applies to a stretch in
+    which ZooKeeper is up and some other node runs without a fault.
+    """
+
+    rule = "failover-within"
+    kind = LIVENESS
+    expected = "another node leads in time"
+    source = "ZooKeeper's transaction log, and the program's leadership claims if it prints any"
+    path: str = parameter(..., LEADER_PATH)
+    within_s: float = parameter(..., "the limit, including the session timeout", unit="s", least=0.001)
+
+    def check(self, history: History) -> Verdict:
+        vacancies, limit_us = list(_vacancies(history, Pattern(self.path), self.within_s)), self.within_s * US_PER_S
+        timely = [one for one in vacancies if one.filled and one.to_us - one.from_us <= limit_us]
+        checks = sum(one.successor != one.term.node for one in timely)
+        if late := [one for one in vacancies if self._is_late(one)]:
+            return self._violation(history, checks + len(late), min(late, key=lambda one: one.from_us))
+        if vacancies:
+            return Verdict.of(checks, "the same node led again, no other node could lead, or the run ended too early")
+        if any(_terms(history, Pattern(self.path))):
+            return Verdict.of(0, f"the owner of {self.path} was never stopped and never lost it")
+        return Verdict.of(0, f"no node owned {self.path}")
+
+    def pending(self, history: History) -> bool:
+        last_us, vacancies = end_us(history), _vacancies(history, Pattern(self.path), self.within_s)
+        return any(one.to_us >= last_us and not one.filled and not self._is_late(one) for one in vacancies)
+
+    @property
+    def min_wait_s(self) -> float:
+        return self.within_s
+
+    def _is_late(self, vacancy: _Vacancy) -> bool:
+        return vacancy.waited[1] - vacancy.waited[0] > self.within_s * US_PER_S
+
+    def _violation(self, history: History, checks: int, late: _Vacancy) -> Verdict:
+        node, lock, took_us = late.term.node, late.term.owned.lock, late.to_us - late.from_us
+        seen = f"node {node} stopped leading at {seconds(late.from_us)}, "
+        seen += f"{describe_faults(history, late.from_us, late.from_us)}; "
+        if late.filled:
+            seen += f"node {late.successor} led only {seconds(took_us)} later"
+        elif late.successor is not None:
+            seen += f"node {late.successor} took the znode, but had not claimed it {seconds(took_us)} later"
+        else:
+            seen += f"no other node led in the next {seconds(took_us)}"
+        seen += f", although node {late.candidate} had no fault from {seconds(late.waited[0])} to "
+        seen += f"{seconds(late.waited[1])}; the limit is {self.within_s:g} s"
+        t_us = late.waited[0] + round(self.within_s * US_PER_S)
+        witness = {"t_us": t_us, "node": node, "path": lock, "successor": late.successor}
+        witness |= {"from_us": late.from_us, "took_us": took_us}
+        return Verdict.violated(checks, seen=seen, where=f"{seconds(t_us)} into the run, {lock}", witness=witness)
+
+
+def _vacancies(history: History, pattern: Pattern, within_s: float) -> Iterator[_Vacancy]:
+    measured, claimed = failovers(history, pattern), claims(history, pattern)
+    unable = {node: unable_to_lead(history, node) for node in sorted({*nodes_of_sessions(history).values()})}
+
+    def vacancy(term: _Term, from_us: int, to_us: int, successor: int | None, filled: bool) -> _Vacancy:
+        # While a successor that has the znode is disrupted itself, no other node can take over.
+        taken_us = to_us if successor is None else term.later[0][1].from_us
+        blocked = [] if successor is None else [(max(a, taken_us), b) for a, b in unable[successor] if b > taken_us]
+        others = (node for node in unable if node != term.node)
+        stretches = [(node, gap) for node in others for gap in gaps([*unable[node], *blocked], from_us, to_us)]
+        candidate, waited = max(stretches, key=lambda one: one[1][1] - one[1][0], default=(None, (from_us, from_us)))
+        return _Vacancy(
+            term=term, from_us=from_us, to_us=to_us, successor=successor, filled=filled, candidate=candidate,
+            waited=waited,
+        )  # fmt: skip
+
+    for term in _terms(history, pattern):
+        to_us, successor, filled = _takeover(term, [one for one in claimed if one.lock == term.owned.lock], history)
+        hits = [one for one in disruptions(history) if one.stops(term.node) and term.covers(one.asked_us)]
+        from_us, cause = _start(history, term, hits, measured) or (term.owned.to_us, None)
+        if cause is not None and successor == term.node and cause.to_us - cause.applied_us <= within_s * US_PER_S:
+            from_us = term.owned.to_us  # healed in time with the same leader
+        if from_us is not None:
+            yield vacancy(term, from_us, max(from_us, to_us), successor, filled)
+        for hit in hits:
+            if hit is not cause and hit.certain[0] < min(hit.certain[1], to_us):
+                yield vacancy(term, hit.certain[0], min(hit.certain[1], to_us), None, False)
+
+
+def _takeover(term: _Term, claimed: Sequence[Claim], history: History) -> tuple[int, int | None, bool]:
+    """Returns the earliest time at which the next owner can have led, that node, and whether it led at all."""
+    if not term.later:
+        return end_us(history), None, False
+    node, owned = term.later[0]
+    if not claimed or node is None:
+        return owned.from_us, node, node is not None
+    until_us = end_us(history) if owned.to_us is None else owned.to_us
+    for claim in claimed:
+        if claim.node == node and claim.earliest_us <= until_us and (claim.to_us or until_us) >= owned.from_us:
+            return max(owned.from_us, claim.earliest_us), node, True
+    return until_us, node, False
+
+
+def _start(
+    history: History, term: _Term, hits: Sequence[Disruption], measured: Sequence[Failover]
+) -> tuple[int, Disruption] | None:
+    """Returns when the leader was stopped, and by what, if that is why it lost the znode."""
+    if not hits:
+        return None
+    hit, owned = hits[-1], term.owned
+    if owned.end == DELETED and (owned.to_us or 0) > hit.to_us:
+        return None  # the leader outlived the fault and resigned later
+    if hit.fault is not None:
+        entries = (one for one in measured if (one["fault"], one["path"]) == (hit.fault, owned.lock))
+        return next(((one["start_us"], hit) for one in entries if one["outcome"] != "kept"), None)
+    if owned.to_us is None or owned.to_us > hit.to_us + 2 * session_timeout_us(history, term.node):
+        return None
+    return min(hit.certain[0], owned.to_us), hit
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Loss:
+    """A period in which a leader is without ZooKeeper or without its znode, and what the node did in it."""
+
+    term: _Term
+    from_us: int
+    to_us: int
+    overdue: tuple[int, str] | None
+    """The last time past the limit at which the node certainly claimed leadership, and how it did."""
+    stepped_down: bool
+    claiming: bool
+
+
+@dataclass(kw_only=True, eq=False)
+class StepsDownWithin(ZnodeInvariant):
+    """A leader that loses ZooKeeper or its znode stops claiming leadership, and stops acknowledging writes, in time.
+
+    Time in which the node is paused does not count. If only its main process is paused, that time counts for writes.
+    """
+
+    rule = "steps-down-within"
+    kind = SAFETY
+    expected = "a leader that has lost ZooKeeper or its znode steps down in time"
+    source = "the faults and ZooKeeper's transaction log; the program's leadership claims and the client's writes"
+    path: str = parameter(..., LEADER_PATH)
+    within_s: float = parameter(..., "the limit after the loss, excluding pauses", unit="s", least=0.001)
+
+    def check(self, history: History) -> Verdict:
+        losses = sorted(self._losses(history), key=lambda loss: loss.from_us)
+        checks = sum(loss.stepped_down or loss.overdue is not None for loss in losses)
+        for loss in losses:
+            if loss.overdue is not None:
+                return self._violation(history, checks, loss, *loss.overdue)
+        if not claims(history, Pattern(self.path)) and all(
+            w.node is None for w in write_analysis(history).acknowledged
+        ):
+            return Verdict.of(0, f"no program claimed {self.path}, and no acknowledged write has a `node`")
+        if losses:
+            return Verdict.of(checks, "the leader exited, recovered before the limit, or was sent no write")
+        return Verdict.of(0, f"no running owner of {self.path} lost ZooKeeper or the znode")
+
+    def pending(self, history: History) -> bool:
+        return any(loss.claiming and loss.overdue is None for loss in self._losses(history))
+
+    @property
+    def min_wait_s(self) -> float:
+        return self.within_s
+
+    def _losses(self, history: History) -> Iterator[_Loss]:
+        pattern, last_us = Pattern(self.path), end_us(history)
+        terms, claimed = list(_terms(history, pattern)), claims(history, pattern)
+        # A write does not name its lock, so with several locks it may belong to one that the node still owns.
+        writes = write_analysis(history).writes if len({term.owned.lock for term in terms}) == 1 else ()
+        for term in terms:
+            periods = [period for period in without_zookeeper(history, term.node) if term.covers(period[0])]
+            if term.owned.to_us is not None:
+                back_us = next((owned.from_us for node, owned in term.later if node == term.node), last_us)
+                periods.append((term.owned.to_us, back_us))
+            own_claims = [one for one in claimed if (one.node, one.lock) == (term.node, term.owned.lock)]
+            own_writes = [write for write in writes if write.node == term.node]
+            for period in merged(periods):
+                yield self._loss(history, term, period, own_claims, own_writes)
+
+    def _loss(
+        self, history: History, term: _Term, period: Period, claimed: Sequence[Claim], writes: Sequence[Call]
+    ) -> _Loss:
+        (from_us, to_us), limit_us = period, self.within_s * US_PER_S
+        paused, frozen = pauses(history, term.node), pauses(history, term.node, all_processes=True)
+        overdue: list[tuple[int, str]] = []
+        for claim in claimed:
+            t_us = min(claim.certain_until_us, to_us)
+            if claim.from_us <= t_us and time_outside(paused, from_us, t_us) > limit_us:
+                overdue.append((t_us, "still claimed to lead"))
+        during = [write for write in writes if from_us <= write.end_us <= to_us]
+        late = [one for one in during if one.outcome == OK and time_outside(frozen, from_us, one.start_us) > limit_us]
+        if late:
+            count = "a write" if len(late) == 1 else f"{len(late):,} writes"
+            overdue.append(
+                (late[-1].start_us, f"acknowledged {count} past the limit, last {format_json(late[-1].value)}")
+            )
+        held = [
+            one for one in claimed if one.from_us <= to_us and (one.to_us is None or one.to_us >= term.owned.from_us)
+        ]
+        wrote = any(one.outcome == OK and term.covers(one.end_us) for one in writes)
+        signs = [all(one.to_us is not None and one.to_us <= to_us for one in held)] if held else []
+        signs += [during[-1].outcome != OK] if wrote and during else []
+        exited = any(one["node"] == term.node and term.covers(one["t_us"]) for one in history.of(ProcessExited))
+        return _Loss(
+            term=term,
+            from_us=from_us,
+            to_us=to_us,
+            overdue=max(overdue, default=None),
+            stepped_down=bool(signs) and all(signs) and not (exited and from_us == term.owned.to_us),
+            claiming=to_us >= end_us(history) and any(one.to_us is None for one in held),
+        )
+
+    def _violation(self, history: History, checks: int, loss: _Loss, t_us: int, how: str) -> Verdict:
+        node, lock = loss.term.node, loss.term.owned.lock
+        seen = f"node {node} lost {lock if loss.from_us == loss.term.owned.to_us else 'ZooKeeper'} at "
+        seen += f"{seconds(loss.from_us)}, {describe_faults(history, loss.from_us, loss.from_us)}; it {how} at "
+        seen += f"{seconds(t_us)}, {seconds(t_us - loss.from_us)} later; the limit is {self.within_s:g} s"
+        witness = {"t_us": t_us, "node": node, "path": lock, "from_us": loss.from_us}
+        return Verdict.violated(checks, seen=seen, where=f"{seconds(t_us)} into the run, {lock}", witness=witness)
