@@ -8,12 +8,10 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import Any
 
-from kcontroller_chaos.history.operations import FAIL, INFO, INVOKE, OK, Operation
+from kcontroller_chaos.history.operations import FAIL, INFO, INVOKE, OK, READ, WRITE, Operation
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import WorkloadStarted
 from pytest_kcontroller.model.text import printable
-
-WRITE, READ = "write", "read"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True, eq=False)
