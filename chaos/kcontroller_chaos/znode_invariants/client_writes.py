@@ -62,7 +62,7 @@ class NoLostWrites(ZnodeInvariant):
         seen += ", ..." if len(lost) > 3 else ""
         witness: dict[str, Any] = {"t_us": first.end_us, "lost": len(lost), "acknowledged": analysis.compared}
         witness |= {"nodes": [node for node in by_node if node is not None]}
-        witness |= {"writes": [write_witness(write) for write in lost[:_LISTED]]}
+        witness |= {"writes": [_witness(write) for write in lost[:_LISTED]]}
         where = f"{seconds(first.end_us)} into the run, workload {first.workload}"
         return Verdict.violated(analysis.compared, seen=seen, where=where, witness=witness)
 
@@ -99,7 +99,7 @@ class OneWriter(ZnodeInvariant):
         seen += f"between writes that node {before.node} acknowledged at {seconds(before.end_us)} "
         seen += f"and {seconds(after.end_us)}"
         witness: dict[str, Any] = {"t_us": write.end_us, "node": write.node, "nodes": nodes}
-        witness |= {"until_us": episode[-1].end_us, "writes": [write_witness(one) for one in overlaps[0]]}
+        witness |= {"until_us": episode[-1].end_us, "writes": [_witness(one) for one in overlaps[0]]}
         where = f"{seconds(write.end_us)} into the run"
         return Verdict.violated(len(acknowledged), seen=seen, where=where, witness=witness)
 
@@ -127,8 +127,8 @@ class _Writer:
     def __init__(self, writes: Sequence[Call]) -> None:
         self._by_end = sorted((write for write in writes if write.outcome == OK), key=_END)
         self._by_start = sorted(self._by_end, key=_START)
-        self._latest_start = list(accumulate(self._by_end, lambda a, b: max(a, b, key=_START)))
-        self._earliest_end = list(accumulate(reversed(self._by_start), lambda a, b: min(a, b, key=_END)))[::-1]
+        self._latest_start = list(accumulate(self._by_end, _later_start))
+        self._earliest_end = list(accumulate(reversed(self._by_start), _earlier_end))[::-1]
         # A write that hangs and times out counts only at its end, or it would excuse the node for its whole duration.
         self._rejections = sorted(
             (write.start_us if write.outcome == FAIL else write.end_us, write.end_us)
@@ -150,6 +150,14 @@ class _Writer:
         return begun > 0 and self._rejected_until[begun - 1] > from_us
 
 
+def _later_start(one: Call, other: Call) -> Call:
+    return max(one, other, key=_START)
+
+
+def _earlier_end(one: Call, other: Call) -> Call:
+    return min(one, other, key=_END)
+
+
 def _failbacks(history: History) -> Iterator[tuple[int, int, int]]:
     """Yields (node, lost, regained) whenever a node regains a znode that another node has owned in between."""
     nodes = nodes_of_sessions(history)
@@ -162,7 +170,7 @@ def _failbacks(history: History) -> Iterator[tuple[int, int, int]]:
             yield node, lost_us[owned.lock, node], owned.from_us
 
 
-def write_witness(write: Call) -> dict[str, Any]:
+def _witness(write: Call) -> dict[str, Any]:
     return {"node": write.node, "value": write.value, "from_us": write.start_us, "to_us": write.end_us}
 
 

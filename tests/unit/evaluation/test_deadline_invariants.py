@@ -82,7 +82,11 @@ FAILOVERS = {
     "run ends": ([expired(17, "0xa")], IDLE, "the run ended"),
     "other node paused": ([*CUT, *fault("pause", 3, 10, 1), *moves(6, 11)], IDLE, "no other node could lead"),
     "other node down": ([*CUT, exited(1.5, 1), expired(6, "0xa")], IDLE, "no other node could lead"),
-    "ZooKeeper down": ([*CUT, *fault("zookeeper_restart", 4, 8, None, server="follower"), *moves(12, 12.5)], IDLE, "could lead"),
+    "ZooKeeper down": (
+        [*CUT, *fault("zookeeper_restart", 4, 8, None, server="follower"), *moves(12, 12.5)],
+        IDLE,
+        "could lead",
+    ),
     "claimed late": ([*CUT, CLAIM, *moves(6, 6.5), printed(1, 9, leads=LEADER)], "violated", "only 7.000 s"),
     "claim read late": ([*CUT, CLAIM, *moves(6, 6.5), printed(1, 9, 2.4, leads=LEADER)], "held", ""),
     "never claimed": ([*CUT, CLAIM, *moves(6, 6.5)], "violated", "had not claimed it"),
