@@ -90,6 +90,7 @@ nav:
       - Kafka releases: kafka-releases.md
       - Containers: containers.md
       - Your service as nodes: your-service.md
+      - Links between your nodes: service-links.md
       - Plugins: extending.md
       - Plugin contracts: contracts.md
       - Campaign files: campaigns.md
