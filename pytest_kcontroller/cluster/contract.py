@@ -128,18 +128,21 @@ class Nodes(Protocol):
 
 
 class Processes(Protocol):
-    """Pauses and resumes a node's process."""
+    """Pauses and resumes all processes of a node."""
 
     async def pause(self, node: int) -> None:
-        """Sends SIGSTOP to the node's process."""
+        """Sends SIGSTOP to the node's processes."""
         ...
 
     async def resume(self, node: int) -> None:
-        """Sends SIGCONT to the node's process."""
+        """Sends SIGCONT to the node's processes."""
         ...
 
     def process_state(self, node: int) -> str | None:
-        """Returns "T" if the node's process is paused, None if it has exited, and otherwise "S"."""
+        """Returns "T" if the node is paused, None if all of its processes have exited, and otherwise "S".
+
+        After `pause`, the node is paused only while every process is stopped. Otherwise its main process decides.
+        """
         ...
 
 

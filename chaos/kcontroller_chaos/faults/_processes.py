@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
+from typing import Any
 
-from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import PROCESS, PROGRAM_READY_TIMEOUT_S, SESSION, TASKS, Evidence, Injection
-from pytest_kcontroller.cluster.capabilities import BROKERS
+from pytest_kcontroller.cluster.capabilities import BROKERS, MainProcesses
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.cluster.process_choice import ALL, CHOICES, main_processes
 from pytest_kcontroller.errors import EnvironmentFailure, StartError, WaitTimeoutError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProcessExited
@@ -21,6 +24,37 @@ START_TIMEOUT_S = 15.0
 STOP_MARGIN_S = 1.0
 """Added to the observation timeout, so that the specific "did not stop" error is raised before the generic timeout."""
 POLL_US = 10_000
+_SESSION_ELSEWHERE = object()
+"""In `Injection.kept` if the fault spares a process that may hold the session."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SignalFault(Fault):
+    """A fault that signals all processes of a node, or only the main one."""
+
+    processes: str = parameter(
+        ALL,
+        "which processes of a `[system]` node get the signal; with `main`, the others keep running",
+        choices=CHOICES,
+    )
+
+    def _signalled(self, on: Injection) -> Cluster | MainProcesses:
+        """Returns the object that signals the chosen processes."""
+        if (main := main_processes(on.cluster, self.processes)) is None:
+            return on.cluster
+        if not main.holds_sessions(on.node):
+            on.kept.append(_SESSION_ELSEWHERE)
+        return main
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """Omits the default of `processes`, which is irrelevant for brokers."""
+        return {name: value for name, value in asdict(self).items() if (name, value) != ("processes", ALL)}
+
+
+def affects_session(on: Injection) -> bool:
+    """Whether the signalled processes hold the node's session. If not, ZooKeeper has no evidence of the fault."""
+    return _SESSION_ELSEWHERE not in on.kept
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -46,7 +80,12 @@ class ProcessDownFault(Fault):
 async def wait_killed(on: Injection) -> Evidence:
     """Waits until the process has died of SIGKILL and ZooKeeper has expired its session."""
     ended = await wait_exit(on, SIGKILLED)
-    return {"status": ended["status"], "exited_us": ended["t_us"], **await on.wait_closed(by_client=False)}
+    closed = await on.wait_closed(by_client=False) if affects_session(on) else {}
+    return {**exit_evidence(ended), **closed}
+
+
+def exit_evidence(ended: Event) -> Evidence:
+    return {"status": ended["status"], "exited_us": ended["t_us"]}
 
 
 async def wait_exit(on: Injection, *statuses: int) -> Event:
@@ -72,7 +111,7 @@ async def wait_clean_exit(on: Injection) -> Event:
             )
     raise EnvironmentFailure(
         f"node {on.node} is still running {limit_s:g} s after its stop signal",
-        hint="check that it handles the signal and receives it (use `exec` in a shell script), or increase `stop_s`",
+        hint='check that all of its processes handle the signal (or set kill_mode = "mixed"), or increase `stop_s`',
     )
 
 

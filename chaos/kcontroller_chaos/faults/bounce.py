@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     START_TIMEOUT_S,
+    SignalFault,
+    affects_session,
+    exit_evidence,
     restart_node,
     wait_exit,
     wait_next_session,
@@ -19,7 +21,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, StartError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Bounce(Fault):
+class Bounce(SignalFault):
     """Kills a node with SIGKILL and restarts it at once, while its old session still owns the broker registration."""
 
     kind = "bounce"
@@ -37,12 +39,14 @@ at_s = 2
         return (*self.exit_statuses, *cluster.conflict_statuses)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.kill(on.node)
+        await self._signalled(on).kill(on.node)
         await on.cluster.launch(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that the new session was created before the old one expired."""
         ended = await wait_exit(on, SIGKILLED)
+        if not affects_session(on):
+            return exit_evidence(ended)
         created = await wait_next_session(on)
         closed = await on.feed.wait(
             lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since
@@ -57,8 +61,7 @@ at_s = 2
                 hint="set `session_timeout_ms` to several times the node's start-up time",
             )
         return {
-            "status": ended["status"],
-            "exited_us": ended["t_us"],
+            **exit_evidence(ended),
             "new_session": created["session"],
             "new_zxid": created["zxid"],
             "zxid": closed["zxid"],

@@ -7,6 +7,9 @@ from dataclasses import dataclass
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     ProcessDownFault,
+    SignalFault,
+    affects_session,
+    exit_evidence,
     restart_node,
     stop_timeout_s,
     wait_clean_exit,
@@ -16,7 +19,7 @@ from kcontroller_chaos.injection import Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class GracefulStop(ProcessDownFault):
+class GracefulStop(SignalFault, ProcessDownFault):
     """Stops the node with SIGTERM: it does a controlled shutdown, closes its session and exits. Healing restarts it on
     its data.
     """
@@ -34,17 +37,17 @@ duration_s = 1.5
 
     async def inject(self, on: Injection) -> None:
         """Sends the stop signal without waiting: a node paused at a crash point cannot exit until it resumes."""
-        await on.cluster.terminate(on.node)
+        await self._signalled(on).terminate(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits until the process has exited cleanly and its session has ended."""
         ended = await wait_clean_exit(on)
-        return {"status": ended["status"], "exited_us": ended["t_us"], **await wait_session_end(on)}
+        return {**exit_evidence(ended), **(await wait_session_end(on) if affects_session(on) else {})}
 
     async def heal(self, on: Injection) -> None:
         """Kills a node that has not stopped yet. Otherwise it could exit later and never be restarted."""
         if on.node in on.cluster.running:
-            await on.cluster.kill(on.node)
+            await self._signalled(on).kill(on.node)
         await restart_node(on)
 
     def within_s(self, on: Injection) -> float:

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, wait_killed
+from kcontroller_chaos.faults._processes import SIGKILLED, ProcessDownFault, SignalFault, wait_killed
 from kcontroller_chaos.injection import Evidence, Injection
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Kill(ProcessDownFault):
-    """Kills the node's process with SIGKILL. Healing restarts it on its data.
+class Kill(SignalFault, ProcessDownFault):
+    """Kills the node's processes with SIGKILL. Healing restarts it on its data.
 
     ZooKeeper only notices when the session times out.
     """
@@ -26,7 +26,7 @@ duration_s = 1.5
     exit_statuses = (SIGKILLED,)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.kill(on.node)
+        await self._signalled(on).kill(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
         return await wait_killed(on)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._processes import SignalFault, affects_session
 from kcontroller_chaos.injection import PROCESS, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.errors import EnvironmentFailure
 
@@ -12,8 +12,8 @@ POLL_US = 10_000
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Pause(Fault):
-    """Pauses the node's process with SIGSTOP, like a long GC pause or a suspended machine. Healing sends SIGCONT."""
+class Pause(SignalFault):
+    """Pauses the node's processes with SIGSTOP, like a long GC pause or a suspended machine. Healing sends SIGCONT."""
 
     kind = "pause"
     example = """\
@@ -27,14 +27,14 @@ duration_s = 3
     claims = (PROCESS, SESSION, TASKS)
 
     async def inject(self, on: Injection) -> None:
-        await on.cluster.pause(on.node)
+        await self._signalled(on).pause(on.node)
 
     async def observe(self, on: Injection) -> Evidence:
-        """Waits until the kernel shows the process as stopped and, if the fault lasts long enough, for session expiry."""
+        """Waits until the kernel shows each process as stopped and, if the fault lasts long enough, for session expiry."""
         while (state := on.cluster.process_state(on.node)) != "T":
             await on.clock.sleep_us(POLL_US)
         stopped = {"state": state, "stopped_us": on.clock.now_us()}
-        if not on.outlives_session:
+        if not (on.outlives_session and affects_session(on)):
             return stopped
         return {**stopped, **await on.wait_closed(by_client=False)}
 

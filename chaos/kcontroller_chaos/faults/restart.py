@@ -6,10 +6,12 @@ import asyncio
 import contextlib
 from dataclasses import dataclass
 
-from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import (
     SIGKILLED,
     START_TIMEOUT_S,
+    SignalFault,
+    affects_session,
+    exit_evidence,
     stop_timeout_s,
     wait_clean_exit,
     wait_next_session,
@@ -21,7 +23,7 @@ from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Restart(Fault):
+class Restart(SignalFault):
     """Stops the node with SIGTERM and restarts it as soon as it has exited, like one step of a rolling restart."""
 
     kind = "restart"
@@ -38,23 +40,26 @@ at_s = 2
 
     async def inject(self, on: Injection) -> None:
         """Sends the stop signal without waiting. A background task restarts the node after its exit."""
-        await on.cluster.terminate(on.node)
+        await self._signalled(on).terminate(on.node)
         on.kept.append(asyncio.ensure_future(_relaunch_after_exit(on)))
 
     async def observe(self, on: Injection) -> Evidence:
         """Waits for a clean exit, the end of the old session and the new process's session."""
         ended = await wait_clean_exit(on)
+        if not affects_session(on):
+            return exit_evidence(ended)
         closed, created = await wait_session_end(on), await wait_next_session(on)
-        return {"status": ended["status"], "exited_us": ended["t_us"], **closed, "new_session": created["session"]}
+        return {**exit_evidence(ended), **closed, "new_session": created["session"]}
 
     async def heal(self, on: Injection) -> None:
         """Waits until the node is registered or ready. Kills it first if it has not stopped yet."""
-        for starting in on.kept:
+        tasks: list[asyncio.Future[None]] = [each for each in on.kept if isinstance(each, asyncio.Future)]
+        for starting in tasks:
             starting.cancel()
             with contextlib.suppress(asyncio.CancelledError, KControllerError):
                 await starting
-        if on.kept and not on.has_ended() and on.node in on.cluster.running:
-            await on.cluster.kill(on.node)
+        if tasks and not on.has_ended() and on.node in on.cluster.running:
+            await self._signalled(on).kill(on.node)
         if on.node not in on.cluster.running:
             await on.cluster.launch(on.node)
         await wait_ready(on)

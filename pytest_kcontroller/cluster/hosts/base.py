@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-import signal
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -19,6 +18,7 @@ from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.supervision.processes import state_of
+from pytest_kcontroller.infra.supervision.signalling import state_of_threads
 from pytest_kcontroller.infra.supervision.tree import descendants
 from pytest_kcontroller.infra.zookeeper.ensemble import Ensemble
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
@@ -68,15 +68,18 @@ class Machine(ABC):
 
     def pids(self) -> list[int]:
         """Returns all of the node's live processes. A parent comes before its children."""
-        return [pid for pid in descendants(*self.root_pids) if state_of(pid) is not None]
+        return [pid for pid in descendants(*self.root_pids) if state_of(pid) or state_of_threads(pid)]
 
     @abstractmethod
     def shell_command(self, spec: ProcessSpec) -> str:
         """Returns a command that starts the process manually, or "" if that is not possible."""
 
     @abstractmethod
-    def signal_tree(self, pid: int, number: signal.Signals) -> None:
-        """Sends a signal to the process and its descendants."""
+    def kill(self) -> None:
+        """Kills all of the node's processes, without waiting."""
+
+    async def wait_empty(self) -> None:  # noqa: B027 - optional
+        """Waits for the processes that have outlived the main process."""
 
     @abstractmethod
     def state(self, pid: int) -> str | None:
@@ -85,9 +88,6 @@ class Machine(ABC):
     def start_hint(self, spec: ProcessSpec) -> str:
         """Returns advice for a process that failed to start, or "" if there is none."""
         return ""
-
-    async def finish_pause(self, pid: int) -> None:  # noqa: B027 - optional
-        """Stops descendants that missed SIGSTOP."""
 
     def free_disk(self) -> None:  # noqa: B027 - optional
         """Frees the space that a disk-full fault took."""

@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import shlex
 import shutil
-import signal
 import stat
 import sys
 import tempfile
@@ -58,7 +56,7 @@ def process_state(pid: int) -> str | None:
 
 
 class LocalMachine(Machine):
-    """Runs a node as a child process that leads its own process group."""
+    """Runs each start of a node under a supervisor. That of a user's program stays until its last process has exited."""
 
     def __init__(self, node: int, work: Path) -> None:
         super().__init__(node, work)
@@ -78,6 +76,7 @@ class LocalMachine(Machine):
             env=child_environment() if spec.builtin else spec.env,
             cleanup=[self.work],
             forkable=spec.builtin,
+            stay=spec.program is not None,
         )
         self._children = [*(each for each in self._children if each.root_pid is not None), child]
         return child
@@ -89,9 +88,13 @@ class LocalMachine(Machine):
         variables = [f"{name}={shlex.quote(value)}" for name, value in spec.redacted_env.items()]
         return f"cd {shlex.quote(str(spec.program.cwd))} && {' '.join([*variables, command])}{NO_ZOOKEEPER}"
 
-    def signal_tree(self, pid: int, number: signal.Signals) -> None:
-        with contextlib.suppress(ProcessLookupError):
-            os.killpg(pid, number)
+    def kill(self) -> None:
+        for child in self._children:
+            child.request_kill()
+
+    async def wait_empty(self) -> None:
+        for child in self._children:
+            await child.wait()
 
     def state(self, pid: int) -> str | None:
         return process_state(pid)

@@ -43,6 +43,8 @@ class SupervisedNode(ABC):
         """The node's disk, and the names of the log directories in it."""
         self._run, self._on_exit, self._start_s = run, on_exit, start_s
         self._process: Child | None = None
+        self._status: int | None = None
+        """The exit status of the latest start."""
         self._watch: asyncio.Task[None] | None = None
         self._starts = 0
         self._launching = asyncio.Lock()
@@ -104,16 +106,23 @@ class SupervisedNode(ABC):
             self._starts += 1
             self._paused = False
             self._prepare()
-            self._process = await self.machine.spawn(self._spec)
+            self._process = await self._spawn()
             self._watch = asyncio.create_task(self._watch_exit(self._process), name=f"watch node {self.node}")
 
+    async def _spawn(self) -> Child:
+        return await self.machine.spawn(self._spec)
+
     async def _watch_exit(self, process: Child) -> None:
-        self._on_exit(self.node, await process.wait())
+        self._status = await self._wait_exit(process)
+        self._on_exit(self.node, self._status)
+
+    async def _wait_exit(self, process: Child) -> int:
+        return await process.wait()
 
     async def wait_ready(self, not_ready_reason: Callable[[int], Awaitable[str | None]]) -> None:
         """Polls until `not_ready_reason` returns None. Raises StartError on a timeout, or as soon as the process exits."""
         assert self._process is not None
-        deadline = Deadline(scaled(self._start_s), self._process.pid)
+        deadline = Deadline(scaled(self._start_s), self.root_pids[-1] if self.root_pids else None)
         reason: str | None = "no readiness check completed"
         await self._before_polling()
         while self.alive:
@@ -125,7 +134,7 @@ class SupervisedNode(ABC):
             if reason is None:
                 return
             await asyncio.sleep(POLL_S)
-        raise self.start_error(f"it exited with status {self._process.returncode}", deadline.elapsed_s)
+        raise self.start_error(f"it exited with status {self._status}", deadline.elapsed_s)
 
     async def _before_polling(self) -> None:  # noqa: B027 - optional
         """Delays readiness polling, which takes CPU time from starting nodes."""
@@ -157,10 +166,6 @@ class SupervisedNode(ABC):
         self._signal(signal.SIGSTOP)
         self._paused = True
         await self._wait_paused(True)
-        if (pid := self.pid) is not None:
-            with contextlib.suppress(TimeoutError):
-                async with within(scaled(PAUSE_S)):
-                    await self.machine.finish_pause(pid)
 
     async def resume(self) -> None:
         if self.alive:
@@ -190,19 +195,22 @@ class SupervisedNode(ABC):
     def _signal(self, number: signal.Signals) -> None:
         if (pid := self.pid) is None:
             raise not_running(self.node, f"receive {number.name}")
-        self._send(pid, number)
-
-    def _send(self, pid: int, number: signal.Signals) -> None:
         with contextlib.suppress(psutil.NoSuchProcess):  # it has just exited, and the watch task will report that
             psutil.Process(pid).send_signal(number)
 
     async def _exit_by(self, number: signal.Signals, timeout_s: float) -> int:
         self.request_exit(number)
-        assert self._watch is not None and self._process is not None
+        return await self._wait_requested_exit(number, timeout_s)
+
+    async def _wait_requested_exit(self, number: signal.Signals, timeout_s: float) -> int:
         try:
             async with within(timeout_s):
-                await asyncio.shield(self._watch)
+                await self._wait_down()
         except TimeoutError:
             message = f"node {self.node} did not exit within {timeout_s:g} s after {number.name}"
             raise EnvironmentFailure(message, where=str(self.log)) from None
-        return self._process.returncode or 0
+        return self._status or 0
+
+    async def _wait_down(self) -> None:
+        if self._watch is not None:
+            await asyncio.shield(self._watch)

@@ -6,5 +6,6 @@ supervisor   the process between owner and child; kills the child's group when t
 forked       starts this package's Python programs as forks of fork_server, which has already imported them
 directories  temporary directories that are removed when the owner dies
 tree         the ancestors and descendants of a process
+signalling   stops and signals a set of processes that may fork meanwhile
 deadline     a start-up timeout that allows for CPU starvation
 """

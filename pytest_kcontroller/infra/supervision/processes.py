@@ -19,6 +19,7 @@ import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.forked import discard_server, fork, prestart
+from pytest_kcontroller.infra.supervision.supervisor import STAY
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -80,6 +81,7 @@ class Supervised:
         self.name, (self.pid, self._supervisor), self._reap = name, pids, reap
         self._owner_pipe: int | None = owner_pipe
         self._exit: asyncio.Task[int] | None = None
+        self._child_exit: asyncio.Future[int] = asyncio.get_running_loop().create_future()
 
     @classmethod
     async def start(
@@ -93,12 +95,16 @@ class Supervised:
         env: Mapping[str, str] | None = None,
         cleanup: Sequence[Path] = (),
         forkable: bool = False,
+        stay: bool = False,
     ) -> Self:
         """Starts `command`, appending its output to `log`, or its stdout to `output`. `env` extends this environment.
 
         `cleanup` lists directories to remove if the owner dies. `forkable` marks a `python -m MODULE ...` of this
         package, which the fork server may start (forked.py). Raises EnvironmentFailure if no process can be created. A
         command that cannot be executed exits with status 127 and logs the reason.
+
+        The child's descendants are killed when it exits. With `stay` (not with `forkable`) they keep running, and
+        `wait`, `returncode` and `kill` refer to the last of them.
         """
         cleanup = [_temporary_root(directory) for directory in cleanup]
         if forkable:
@@ -108,7 +114,8 @@ class Supervised:
         supervisor, write, reader = await start_guard(
             name,
             lambda read, status: [
-                *(sys.executable, "-I", "-S", SUPERVISOR, str(read), str(status), *cleanup, "--", *command)
+                *(sys.executable, "-I", "-S", SUPERVISOR, str(read), str(status), *([STAY] if stay else [])),
+                *(*cleanup, "--", *command),
             ],
             log=log,
             output=output,
@@ -187,15 +194,19 @@ class Supervised:
         assert self._exit is not None
         return await asyncio.shield(self._exit)
 
+    async def wait_child(self) -> int:
+        """Like `wait`, but does not wait for the child's descendants."""
+        return await asyncio.shield(self._child_exit)
+
     def signal(self, number: int) -> None:
         """Sends a signal to the child, unless it has exited."""
-        if self.returncode is None:
+        if not self._child_exit.done():
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self.pid, number)
 
     def state(self) -> str | None:
         """Returns the child's state, as `state_of` does."""
-        return None if self.returncode is not None else state_of(self.pid)
+        return None if self._child_exit.done() else state_of(self.pid)
 
     async def stop(self, grace_s: float) -> int:
         """Sends SIGTERM, then SIGKILL to the child's group if it has not exited within `grace_s`. Returns its status."""
@@ -208,12 +219,16 @@ class Supervised:
             return await self.kill()
 
     async def kill(self) -> int:
-        """Sends SIGKILL to the child's process group and returns the child's status."""
-        self._resume()
+        """Sends SIGKILL to the child and its descendants, and returns the child's status."""
+        self.request_kill()
+        return await self.wait()
+
+    def request_kill(self) -> None:
+        """Like `kill`, but does not wait."""
+        self._resume_supervisor()
         if self._owner_pipe is not None and self.returncode is None:
             with contextlib.suppress(BrokenPipeError):  # the supervisor and the child have just exited
                 os.write(self._owner_pipe, b"k")
-        return await self.wait()
 
     def _resume(self) -> None:
         """Resumes the child and its supervisor, which could not report the exit while paused.
@@ -221,17 +236,22 @@ class Supervised:
         A SIGSTOP sent by command line may have paused both, because the supervisor's command line contains the child's.
         """
         self.signal(signal.SIGCONT)
+        self._resume_supervisor()
+
+    def _resume_supervisor(self) -> None:
         if self.returncode is None:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(self._supervisor, signal.SIGCONT)
 
     async def _wait_exit(self, reader: asyncio.StreamReader) -> int:
-        line = await reader.readline()
+        status = int(await reader.readline() or -signal.SIGKILL)
+        self._child_exit.set_result(status)
+        status = int(await reader.readline() or status)
         await self._reap()
         if self._owner_pipe is not None:
             os.close(self._owner_pipe)
             self._owner_pipe = None
-        return int(line) if line else -signal.SIGKILL
+        return status
 
 
 def temporary_prefix() -> str:

@@ -1,7 +1,7 @@
 """Kills a child process when its owner dies. Runs as `python -I -S supervisor.py` and imports only the standard
 library.
 
-    supervisor.py OWNER_FD STATUS_FD CLEANUP... -- [COMMAND ...]
+    supervisor.py OWNER_FD STATUS_FD [--stay] CLEANUP... -- [COMMAND ...]
 
 OWNER_FD is the read end of a pipe whose write end only the owner holds, so end of file means that the owner has died,
 even by SIGKILL. The child's process group then gets SIGKILL (paused processes too) and the CLEANUP directories are
@@ -12,7 +12,8 @@ Without a COMMAND, the owner writes zero-terminated directory names to OWNER_FD,
 STATUS_FD is not used then.
 
 The child's descendants die with it. Those that left its group (a daemon calls setsid) are adopted by this process when
-their parents exit (PR_SET_CHILD_SUBREAPER), and killed then.
+their parents exit (PR_SET_CHILD_SUBREAPER), and killed then. With --stay they outlive the child: this process
+runs until the last one has exited or the owner has them killed, and reports the last one's status on a third line.
 
 The child leads its own process group, so Ctrl-C in a terminal reaches only the owner, which decides what to stop.
 PR_SET_PDEATHSIG kills the child if the supervisor is killed (the signal is tied to the forking thread, and this process
@@ -35,19 +36,22 @@ if TYPE_CHECKING:
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
 REMOVE_TRIES = 100
 REMOVE_PAUSE_S = 0.05
+KILL_TRIES = 1000
 REAP_PAUSE_S = 0.005
+STAY = "--stay"
 
 
 def main() -> int:
     owner, status = int(sys.argv[1]), int(sys.argv[2])
     split = sys.argv.index("--")
-    cleanup, command = sys.argv[3:split], sys.argv[split + 1 :]
+    stay = sys.argv[3] == STAY
+    cleanup, command = sys.argv[3 + stay : split], sys.argv[split + 1 :]
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
     if not command:
         remove(read_directories(owner))
     else:
-        supervise(owner, status, cleanup, lambda: execute(command))
+        supervise(owner, status, cleanup, lambda: execute(command), stay=stay)
     return 0
 
 
@@ -59,7 +63,9 @@ def read_directories(owner: int) -> list[str]:
     return [os.fsdecode(name) for name in names.split(b"\0")[:-1]]
 
 
-def supervise(owner: int, status: int, cleanup: list[str], run_child: Callable[[], None]) -> None:
+def supervise(
+    owner: int, status: int, cleanup: list[str], run_child: Callable[[], None], *, stay: bool = False
+) -> None:
     """Forks and supervises the child. `run_child` runs in the child and must not return, though it may raise."""
     wake_read, wake_write = os.pipe()
     os.set_blocking(wake_write, False)
@@ -77,6 +83,11 @@ def supervise(owner: int, status: int, cleanup: list[str], run_child: Callable[[
     os.close(set_read)
     report(status, child, os.getpid())
     code = watch(owner, wake_read, child)
+    if stay and code is not None:
+        code = watch_rest(owner, wake_read, code) if report(status, code) else None
+    elif code is not None:
+        kill_group(child)
+    kill_descendants()
     if code is None or not report(status, code):
         remove(cleanup)
 
@@ -113,22 +124,33 @@ def execute(command: list[str]) -> None:
 
 
 def watch(owner: int, wake: int, child: int) -> int | None:
-    """Waits for the child to exit and kills the rest of its group. Returns its status, or None if the owner died."""
+    """Waits for the child to exit. Returns its status, or None if the owner died."""
     while True:
         readable = ready(owner, wake)
         if wake in readable:
             os.read(wake, 512)
-            if (code := reap(child)) is not None:
-                kill_group(child)
-                kill_adopted()
+            if (code := reap().get(child)) is not None:
                 return code
         if owner in readable:
             request = os.read(owner, 1)
             kill_group(child)
-            if not request:
-                os.waitpid(child, 0)
-                kill_adopted()
-                return None
+            kill(child)  # it may have moved to another group
+            _, raw = os.waitpid(child, 0)
+            kill_descendants()
+            return os.waitstatus_to_exitcode(raw) if request else None
+
+
+def watch_rest(owner: int, wake: int, code: int) -> int | None:
+    """Waits until no descendant is left or the owner requests a kill.
+
+    Returns the status of the last one, `code` if there was none, or None if the owner died.
+    """
+    while has_children():
+        if owner in ready(owner, wake):
+            return -signal.SIGKILL if os.read(owner, 1) else None
+        os.read(wake, 512)
+        *_, code = code, *reap().values()
+    return code
 
 
 def ready(*descriptors: int, limit_s: float | None = None) -> list[int]:
@@ -142,40 +164,57 @@ def ready(*descriptors: int, limit_s: float | None = None) -> list[int]:
     return [descriptor for descriptor, _ in poller.poll(None if limit_s is None else limit_s * 1000)]
 
 
-def reap(child: int) -> int | None:
-    """Reaps all exited children, including adopted ones. Returns the status of `child` if it was among them."""
-    code = None
+def reap() -> dict[int, int]:
+    """Reaps all exited children, including adopted ones. Returns their statuses by pid."""
+    codes: dict[int, int] = {}
     while True:
         try:
             pid, raw = os.waitpid(-1, os.WNOHANG)
         except ChildProcessError:
-            return code
+            return codes
         if not pid:
-            return code
-        if pid == child:
-            code = os.waitstatus_to_exitcode(raw)
+            return codes
+        codes[pid] = os.waitstatus_to_exitcode(raw)
 
 
-def kill_adopted() -> None:
-    """Kills adopted processes until none is left. Each death may pass more children to this process."""
-    for _ in range(REMOVE_TRIES):
-        reap(0)
-        if not (remaining := children()):
+def has_children() -> bool:
+    """Whether this process has adopted a child that is not yet reaped. Outside Linux nothing is adopted."""
+    if sys.platform != "linux":
+        return False
+    try:
+        os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
+def kill_descendants() -> None:
+    """Kills and reaps descendants until none is left, also those that are forked meanwhile."""
+    for _ in range(KILL_TRIES):
+        reap()
+        if not has_children():
             return
-        for pid in remaining:
-            try:
-                os.kill(pid, signal.SIGKILL)
-            except ProcessLookupError:
-                continue
+        for pid in descendants(os.getpid()):
+            kill(pid)
         ready(limit_s=REAP_PAUSE_S)
 
 
-def children() -> list[int]:
-    """Returns this process's children, from field 4 of /proc/PID/stat. Outside Linux nothing is adopted."""
-    if sys.platform != "linux":
+def descendants(*roots: int) -> list[int]:
+    """Returns the descendants of `roots`, including zombies. A parent comes before its children. Needs Linux."""
+    if not roots or sys.platform != "linux":
         return []
-    with os.scandir("/proc") as entries:
-        return [int(entry.name) for entry in entries if entry.name.isdigit() and parent_of(entry.name) == os.getpid()]
+    children: dict[int, list[int]] = {}
+    for name in filter(str.isdigit, os.listdir("/proc")):  # noqa: PTH208 - avoids importing pathlib
+        children.setdefault(parent_of(name), []).append(int(name))
+    # A process whose parent exited during the scan has been adopted since its entry was read.
+    listed = {pid for siblings in children.values() for pid in siblings}.difference(children.get(0, ()))
+    for parent in [parent for parent in children if parent and parent not in listed]:
+        for pid in children.pop(parent):
+            children.setdefault(parent_of(str(pid)), []).append(pid)
+    found = [child for root in roots for child in children.pop(root, ())]
+    for pid in found:  # the list grows
+        found.extend(children.pop(pid, ()))
+    return found
 
 
 def parent_of(pid: str) -> int:
@@ -187,11 +226,15 @@ def parent_of(pid: str) -> int:
         return 0
 
 
-def kill_group(child: int) -> None:
+def kill(pid: int) -> None:
     try:
-        os.killpg(child, signal.SIGKILL)
-    except ProcessLookupError:
+        os.kill(pid, signal.SIGKILL)
+    except (ProcessLookupError, PermissionError):
         return
+
+
+def kill_group(child: int) -> None:
+    kill(-child)
 
 
 def remove(directories: list[str]) -> None:

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-import os
-from collections import defaultdict
+from pytest_kcontroller.infra.supervision.supervisor import descendants, parent_of
 
-from pytest_kcontroller.infra.supervision.supervisor import parent_of
+__all__ = ["descendants", "lineage"]
 
 
 def lineage(pid: int) -> list[int]:
@@ -13,16 +12,4 @@ def lineage(pid: int) -> list[int]:
     found = [pid]
     while (parent := parent_of(str(found[-1]))) and parent not in found:
         found.append(parent)
-    return found
-
-
-def descendants(*roots: int) -> list[int]:
-    """Returns the descendants of `roots`, including zombies. A parent comes before its children."""
-    children = defaultdict[int, list[int]](list)
-    for pid in sorted(int(name) for name in os.listdir("/proc") if name.isdigit()) if roots else ():  # noqa: PTH208
-        parent = parent_of(str(pid))
-        children[parent].append(pid)
-    found = [child for root in roots for child in children.pop(root, ())]
-    for pid in found:  # the list grows
-        found.extend(children.pop(pid, ()))
     return found

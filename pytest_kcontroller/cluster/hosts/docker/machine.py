@@ -3,14 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import errno
 import signal
-from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
-
-import psutil
 
 from pytest_kcontroller.cluster.hosts.base import NO_ZOOKEEPER, Machine, ProcessSpec
 from pytest_kcontroller.cluster.hosts.docker.contents import REQUIREMENTS_VARIABLE
@@ -21,6 +17,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.docker.containers import ContainerSpec
 from pytest_kcontroller.infra.docker.supervised_container import SupervisedContainer
 from pytest_kcontroller.infra.supervision.processes import state_of
+from pytest_kcontroller.infra.supervision.signalling import send
 from pytest_kcontroller.infra.supervision.tree import descendants
 
 POLL_S = 0.02
@@ -63,7 +60,7 @@ class ContainerMachine(Machine):
         return () if (pid := self.pid) is None else (pid,)
 
     def pids(self) -> list[int]:
-        return super().pids() if self._has_init else [*self.root_pids, *super().pids()]
+        return [*self.root_pids, *super().pids()]
 
     async def spawn(self, spec: ProcessSpec) -> Child:
         await self.close()  # frees the address
@@ -102,24 +99,12 @@ class ContainerMachine(Machine):
             f"add the plugin's dependencies to the node image with --kc-node-requirements or ${REQUIREMENTS_VARIABLE}"
         )
 
-    def signal_tree(self, pid: int, number: signal.Signals) -> None:
-        _send(number, process_tree(pid))
+    def kill(self) -> None:
+        send(signal.SIGKILL, self.root_pids)  # the kernel kills the rest of its pid namespace
 
     def state(self, pid: int) -> str | None:
-        children = process_tree(pid)[1:2] if self._has_init else []
-        return (state_of(children[0].pid) if children else None) or process_state(pid)
-
-    async def finish_pause(self, pid: int) -> None:
-        """Stops processes that were forked during SIGSTOP and missed it. Rescans until all were already stopped."""
-        stopped = set[int]()
-        while self._has_init:
-            processes = process_tree(pid)
-            if stopped.issuperset(process.pid for process in processes):
-                return
-            running = [process for process in processes if state_of(process.pid) == "S"]
-            _send(signal.SIGSTOP, running)
-            stopped = {process.pid for process in processes if process not in running}
-            await asyncio.sleep(POLL_S)
+        children = descendants(pid) if self._has_init else []
+        return (state_of(children[0]) if children else None) or process_state(pid)
 
     @property
     def _filler(self) -> Path:
@@ -152,17 +137,3 @@ class ContainerMachine(Machine):
     async def close(self) -> None:
         if self._container is not None:
             await self._container.stop()
-
-
-def _send(number: signal.Signals, processes: Iterable[psutil.Process]) -> None:
-    for process in processes:
-        with contextlib.suppress(psutil.NoSuchProcess):
-            process.send_signal(number)
-
-
-def process_tree(pid: int) -> list[psutil.Process]:
-    found: list[psutil.Process] = []
-    for each in (pid, *descendants(pid)):
-        with contextlib.suppress(psutil.NoSuchProcess):
-            found.append(psutil.Process(each))
-    return found
