@@ -288,6 +288,37 @@ class Containers(Protocol):
         ...
 
 
+class MainProcesses(Protocol):
+    """Signals only the process that a node's command started. Its other processes keep running and stay part of it.
+
+    Every method raises UsageError if the node has no main process: it is not running, or its command daemonizes.
+    """
+
+    def main_pid(self, node: int) -> int:
+        """Returns the pid of the main process."""
+        ...
+
+    def holds_sessions(self, node: int) -> bool:
+        """Returns whether the main process, and no other process of the node, is connected to ZooKeeper."""
+        ...
+
+    async def pause(self, node: int) -> None:
+        """Sends SIGSTOP. `Cluster.resume` reverts it."""
+        ...
+
+    async def kill(self, node: int) -> int:
+        """Sends SIGKILL and returns the exit status."""
+        ...
+
+    async def terminate(self, node: int) -> None:
+        """Sends the stop signal without waiting for the exit."""
+        ...
+
+    async def stop_node(self, node: int) -> int:
+        """Sends the stop signal and returns the exit status."""
+        ...
+
+
 class ZooKeeperBytes(Protocol):
     """The links to ZooKeeper are TCP streams, so every kind of toxic applies to them."""
 
@@ -321,6 +352,10 @@ CONTAINERS: Capability[Containers] = Capability("containers", "disconnecting a n
 SESSION_CLOSE: Capability[SessionClose] = Capability(
     "client-side session close", "telling a node to close its ZooKeeper session", SessionClose
 )
+MAIN_PROCESSES: Capability[MainProcesses] = Capability(
+    "main processes", "signalling only the main process of a user's program", MainProcesses
+)
+"""Depends on the program and not on the backend, so it is not in OPTIONAL."""
 OPTIONAL: tuple[Capability[object], ...] = (
     HOLDS,
     CRASH_POINTS,

@@ -12,6 +12,7 @@ from kcontroller_chaos.catalogue.placement import AT_S_HELP, DAY_S, FAULT_KEYS
 from kcontroller_chaos.catalogue.workloads import RESERVED_KINDS
 from kcontroller_chaos.znode_invariants import KINDS
 from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
+from pytest_kcontroller.cluster.program.definition import KILL_MODES
 from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
 from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
@@ -157,6 +158,13 @@ SYSTEM = Section(
             False,
         ),
         Key("stop_s", "number", "time from stop_signal to SIGKILL", STOP_S, "s", minimum=0.1, maximum=DAY_S),
+        Key(
+            "kill_mode",
+            "string",
+            "`all` processes of a node get stop_signal; with `mixed` only the main one does, and its exit kills the rest",
+            "all",
+            choices=KILL_MODES,
+        ),
         Key("ports", "names", "names of further ports of each node, for `{port:NAME}`", []),
         Key(
             "templates",

@@ -11,7 +11,9 @@ from kcontroller_chaos.campaign.tables import InvalidEntryError
 from kcontroller_chaos.campaign.targets import PROGRAM_TARGETS, is_program_target
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._processes import SignalFault
 from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
+from pytest_kcontroller.cluster.process_choice import MAIN, NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT
 from pytest_kcontroller.cluster.program import BUILTIN_ONLY_KEYS, PEERS_HINT, Program
 
 Capabilities = tuple[Capability[object], ...]
@@ -50,6 +52,8 @@ def check_program_support(
     for index, spec in enumerate(faults):
         table = document["faults"][index]
         _check_fault(("faults", index, "mode" if "mode" in table else "kind"), type(spec.fault), catalogue, has)
+        if program.image and isinstance(spec.fault, SignalFault) and spec.fault.processes == MAIN:
+            raise InvalidEntryError("faults", index, "processes", NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT)
         _check_target(("faults", index, "target"), spec.target, table, f"use one of {', '.join(PROGRAM_TARGETS)}")
         for key, trigger in (("when", spec.when), ("until", spec.until)):
             if trigger is not None and trigger.partition(":")[0] not in PROGRAM_TRIGGERS:

@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
+from pytest_kcontroller.cluster.capabilities import CONTAINERS, MAIN_PROCESSES, PEERS, PROGRAM_CAPABILITIES, Capability
 from pytest_kcontroller.cluster.program.accounts import Account, account_of, can_switch_user, current_user
 from pytest_kcontroller.cluster.program.command import missing_script_hint, shell_syntax_hint
 from pytest_kcontroller.cluster.program.placeholders import Placeholders
@@ -19,6 +19,7 @@ BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "k
 PEERS_HINT = "use {peers} in its command or env"
 """The hint for a fault that needs links between the program's nodes."""
 SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2")
+KILL_MODES = ("all", "mixed")
 READY_S, STOP_S = 30.0, 10.0
 
 
@@ -46,6 +47,8 @@ class Program:
     templates: tuple[Template, ...] = ()
     user: str = ""
     """The user that the nodes run as, if the harness is root."""
+    kill_mode: str = "all"
+    """`all` processes receive `stop_signal`, or only the main one, whose exit then kills the rest (`mixed`)."""
 
     @property
     def signal(self) -> signal.Signals:
@@ -62,6 +65,7 @@ class Program:
             "ready": str(self.ready),
             "stop_signal": self.stop_signal,
             "respawn": self.respawn,
+            **({"kill_mode": self.kill_mode} if self.kill_mode != "all" else {}),
             **({"ports": list(self.ports)} if self.ports else {}),
             **({"templates": [template.path for template in self.templates]} if self.templates else {}),
             **({"user": self.user if self.switches_user else current_user()} if self.user else {}),
@@ -84,9 +88,9 @@ class Program:
     @property
     def capabilities(self) -> tuple[Capability[object], ...]:
         """The capabilities of a cluster that runs this program. Links between nodes need a peer placeholder."""
-        contained = (CONTAINERS,) if self.image else ()
+        hosted = CONTAINERS if self.image else MAIN_PROCESSES
         linked = (PEERS,) if self.uses("peers") or self.uses("peer:N") or self.advertises else ()
-        return (*PROGRAM_CAPABILITIES, *contained, *linked)
+        return (*PROGRAM_CAPABILITIES, hosted, *linked)
 
     @property
     def shell_syntax_hint(self) -> str:

@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
-from pytest_kcontroller.cluster.program.definition import READY_S, SIGNALS, STOP_S, Program
+from pytest_kcontroller.cluster.program.definition import KILL_MODES, READY_S, SIGNALS, STOP_S, Program
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
 from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders
 from pytest_kcontroller.cluster.program.ready import parse_ready
@@ -33,6 +33,7 @@ def parse_program(
     templates: Sequence[str | Path] = (),
     user: str = "",
     root: Path | None = None,
+    kill_mode: str = "all",
 ) -> Program:
     """Builds a Program for `nodes`, a count or the ids. `command` is a shell-style string or a list of words.
 
@@ -51,6 +52,8 @@ def parse_program(
     readiness = parse_ready(ready, names)
     if stop_signal not in SIGNALS:
         raise InvalidProgramError("stop_signal", f"{stop_signal!r} is not a supported stop signal", ", ".join(SIGNALS))
+    if kill_mode not in KILL_MODES:
+        raise InvalidProgramError("kill_mode", f"{kill_mode!r} is not a kill mode", f"use {' or '.join(KILL_MODES)}")
     if not (base := ((root or Path()) if image else Path(directory)).absolute()).is_dir():
         hint = "a relative path starts at the current directory"
         raise InvalidProgramError("directory", f"there is no directory {base}", hint)
@@ -67,6 +70,7 @@ def parse_program(
         ports=names,
         templates=read_templates(templates, base, known),
         user=user,
+        kill_mode=kill_mode,
     )
     if not image:
         _check_local(program)

@@ -19,6 +19,7 @@ from pytest_kcontroller.cluster.nodes.program import peer_relay
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
 from pytest_kcontroller.cluster.nodes.program.placeholders import placeholder_values
+from pytest_kcontroller.cluster.nodes.program.processes import NodeMainProcesses
 from pytest_kcontroller.cluster.nodes.program.readiness import Readiness
 from pytest_kcontroller.cluster.nodes.program.relays import Relays
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
@@ -65,6 +66,9 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self._first_exit: int | None = None
         self._started = False
         """True once all nodes have been ready. An earlier exit is a start error, and the node is not respawned."""
+
+    def providers(self) -> Sequence[object]:
+        return (NodeMainProcesses(self.nodes, self._program.stop_s),)
 
     async def prepare(self) -> None:
         loop = asyncio.get_running_loop()

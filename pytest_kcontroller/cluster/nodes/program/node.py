@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import signal
+import contextlib
 import sys
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -11,10 +11,10 @@ from pathlib import Path
 from pytest_kcontroller.cluster.hosts.base import Machine, ProcessSpec
 from pytest_kcontroller.cluster.network.child import Child
 from pytest_kcontroller.cluster.nodes.program.directory import prepare_directory
-from pytest_kcontroller.cluster.nodes.program.output import Output, Search, written_last
-from pytest_kcontroller.cluster.nodes.supervised import SupervisedNode
+from pytest_kcontroller.cluster.nodes.program.output import SETTLE_S, Output, Search, written_last
+from pytest_kcontroller.cluster.nodes.program.processes import MultiProcessNode
 from pytest_kcontroller.cluster.program import Program, substitute
-from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.errors import EnvironmentFailure, StartError
 from pytest_kcontroller.infra.supervision.processes import Supervised
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
@@ -23,8 +23,8 @@ DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
 AS_USER = Path(__file__).with_name("as_user.py")
 
 
-class ProgramNode(SupervisedNode):
-    """A node that runs a user's program. Pause, resume and kill include its descendants; the stop signal does not."""
+class ProgramNode(MultiProcessNode):
+    """A node that runs a user's program."""
 
     def __init__(
         self,
@@ -41,6 +41,9 @@ class ProgramNode(SupervisedNode):
         self.values = values
         """The placeholder values for the next start."""
         self.stop_signal = self.shutdown_signal = program.signal
+        self.stops_main_only = program.kill_mode == "mixed"
+        self._unsettled: list[str] = []
+        """The starts whose processes may still print."""
         self._searches: dict[str, list[Search]] = {}
 
     @property
@@ -74,6 +77,7 @@ class ProgramNode(SupervisedNode):
     def _prepare(self) -> None:
         prepare_directory(self.machine.work, self._program, self._all_values)
         self._searches.clear()
+        self._unsettled.append(self._name)
         self._output.begin(self.node, self._name, self.stdout, self.log)
 
     @property
@@ -109,13 +113,16 @@ class ProgramNode(SupervisedNode):
         limit += f" times the timeout scale {scale:g}" if (scale := scaled(1.0)) != 1 else ""
         return f"; not ready within {limit}: increase ready_s, or set {VARIABLE}=3 on a slow machine"
 
-    async def _watch_exit(self, process: Child) -> None:
-        status, name = await process.wait(), self._name
-        await self._output.settle(name)
-        self._on_exit(self.node, status)
+    @property
+    def _zookeeper(self) -> str:
+        return str(self.values.get("zk", ""))
 
-    def _send(self, pid: int, number: signal.Signals) -> None:
-        if number == self.stop_signal:
-            super()._send(pid, number)
+    async def _wait_exit(self, process: Child) -> int:
+        status = await super()._wait_exit(process)
+        if self.machine.pids():
+            with contextlib.suppress(EnvironmentFailure):  # reported when the output is drained
+                await self._output.catch_up(scaled(SETTLE_S))
         else:
-            self.machine.signal_tree(pid, number)
+            while self._unsettled:
+                await self._output.settle(self._unsettled.pop(0))
+        return status
