@@ -22,6 +22,8 @@ REGISTRY = ROOT / "chaos/kcontroller_chaos/backends/__init__.py"
 OTHER_MEANINGS = {
     ("pytest_kcontroller/cli/environment/leftovers.py", "process"): "a kind of leftover",
     ("chaos/kcontroller_chaos/injection.py", "process"): "a node resource that a fault claims",
+    ("chaos/kcontroller_chaos/workloads/command/steps.py", "process"): "a field of an operation",
+    ("chaos/kcontroller_chaos/workloads/command/workload.py", "process"): "a placeholder",
     ("pytest_kcontroller/cli/environment/probes.py", "kafka"): "the doctor check for releases",
     ("pytest_kcontroller/cli/environment/doctor.py", "kafka"): "the doctor check for releases",
     ("pytest_kcontroller/fixtures/definitions/brokers.py", "kafka"): "a value of --kc-require",
