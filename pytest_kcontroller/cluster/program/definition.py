@@ -49,6 +49,8 @@ class Program:
     """The user that the nodes run as, if the harness is root."""
     kill_mode: str = "all"
     """`all` processes receive `stop_signal`, or only the main one, whose exit then kills the rest (`mixed`)."""
+    template_directory: str = ""
+    """Where the templates of an `image` were read, because `directory` is in the container."""
 
     @property
     def signal(self) -> signal.Signals:
@@ -68,6 +70,7 @@ class Program:
             **({"kill_mode": self.kill_mode} if self.kill_mode != "all" else {}),
             **({"ports": list(self.ports)} if self.ports else {}),
             **({"templates": [template.path for template in self.templates]} if self.templates else {}),
+            **({"template_directory": self.template_directory} if self.template_directory else {}),
             **({"user": self.user if self.switches_user else current_user()} if self.user else {}),
         }
 

@@ -54,7 +54,8 @@ def parse_program(
         raise InvalidProgramError("stop_signal", f"{stop_signal!r} is not a supported stop signal", ", ".join(SIGNALS))
     if kill_mode not in KILL_MODES:
         raise InvalidProgramError("kill_mode", f"{kill_mode!r} is not a kill mode", f"use {' or '.join(KILL_MODES)}")
-    if not (base := ((root or Path()) if image else Path(directory)).absolute()).is_dir():
+    base = ((root or Path()) if image else Path(directory)).absolute()
+    if not image and not base.is_dir():
         hint = "a relative path starts at the current directory"
         raise InvalidProgramError("directory", f"there is no directory {base}", hint)
     program = Program(
@@ -71,6 +72,7 @@ def parse_program(
         templates=read_templates(templates, base, known),
         user=user,
         kill_mode=kill_mode,
+        template_directory=str(base) if image and templates else "",
     )
     if not image:
         _check_local(program)
