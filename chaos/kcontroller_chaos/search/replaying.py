@@ -205,7 +205,9 @@ def _recorded_thresholds(defaults: dict[str, Any], recorded: object, file: Path)
 def _program_directory(metadata: Mapping[str, Any], file: Path, warnings: list[str]) -> str:
     """Returns where the `[system]` program ran, if that directory exists. The current one may hold other files."""
     system = metadata.get("system")
-    directory = system.get("directory") if isinstance(system, Mapping) and not system.get("image") else None
+    if not isinstance(system, Mapping):
+        return ""
+    directory = system.get("template_directory" if system.get("image") else "directory")
     if not isinstance(directory, str):
         return ""
     if Path(directory).is_dir():

@@ -107,12 +107,13 @@ class Shrink:
         campaign = self.spec.load_campaign()
         actions = schedule_of(replace(self.spec, schedule=self.schedule), campaign).actions
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self.invariant}."
+        program = campaign.program
         template = replace(
             self.spec,
             file=file,
             schedule=None,
             thresholds=None,
-            program_directory="" if campaign.program is None else str(campaign.program.description["directory"]),
+            program_directory="" if program is None else program.template_directory or str(program.cwd),
             # Keep only the options that the campaign itself does not contain.
             assignment=None if self.spec.assignment == campaign.cluster.assignment else self.spec.assignment,
             selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},
