@@ -147,6 +147,30 @@ def test_start_error_shows_a_docker_run_command(kc_system: KSystems, image: str)
         assert "--network" not in str(failed.value), "the network no longer exists"
 
 
+AS_USER = """
+import http.server, json, os, socket, sys
+from kazoo.client import KazooClient
+
+os.chdir(sys.argv[1])
+os.mkdir("data")
+zk, port = open("my.conf").read().split()
+KazooClient(zk).start()
+print(json.dumps({"uid": os.getuid()}))
+own = socket.gethostbyname(socket.gethostname())
+http.server.HTTPServer((own, int(port)), http.server.SimpleHTTPRequestHandler).serve_forever()
+"""
+
+
+def test_user_of_the_image_reads_its_template_and_serves_its_url(
+    kc_system: KSystems, image: str, tmp_path: Path
+) -> None:
+    (template := tmp_path / "my.conf").write_text("{zk} {port}")
+    template.chmod(0o600)
+    command, ready = ["-c", AS_USER, "{dir}"], "http://127.0.0.1:{port}/data/"
+    system = kc_system(command, image=image, nodes=1, templates=[template], user="nobody", ready=ready)
+    system.wait_for_message(0, uid=os.geteuid() or 65534)
+
+
 def test_environment_values_do_not_appear_in_any_command_line(image: str, tmp_path: Path) -> None:
     secret, log = secrets.token_hex(), tmp_path / "log"
     program = ("-c", "import os; print(os.environ['TOKEN'])")

@@ -18,7 +18,6 @@ import http.server, json, sys
 from kazoo.client import KazooClient
 
 config, requests = json.load(open(sys.argv[1])), []
-KazooClient(config["zk"]).start()
 
 class Health(http.server.BaseHTTPRequestHandler):
     def do_GET(self):
@@ -27,7 +26,9 @@ class Health(http.server.BaseHTTPRequestHandler):
         self.send_response(204 if len(requests) > 1 else 503)
         self.end_headers()
 
-http.server.HTTPServer(("127.0.0.1", config["api"]["port"]), Health).serve_forever()
+server = http.server.HTTPServer(("127.0.0.1", config["api"]["port"]), Health)
+KazooClient(config["zk"]).start()
+server.serve_forever()
 """
 TEMPLATE = '{"zk": "{zk}", "dir": "{dir}", "api": {"port": {port:api}}}'
 COMMAND = [sys.executable, "-c", SERVICE, "{dir}/my.json"]
