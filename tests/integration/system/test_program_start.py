@@ -12,6 +12,7 @@ import pytest
 from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.nodes.program.readiness import check_url
 from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.infra.timing import scaled
 
 SERVICE = """
 import http.server, json, sys
@@ -63,7 +64,7 @@ def test_service_starts_from_a_template_even_after_a_disk_wipe(kc_system: KSyste
 @pytest.mark.parametrize("ready", ["port:api", "command:sh -c 'test -e {dir}/probed || ! touch {dir}/probed'"])
 def test_readiness_by_named_port_or_command(kc_system: KSystems, directory: Path, ready: str) -> None:
     system = kc_system(COMMAND, nodes=1, directory=directory, templates=["my.json"], ports=["api"], ready=ready)
-    assert "status 503" in str(asyncio.run(check_url(f"http://{system.address(0, port='api')}/")))
+    assert "status 503" in str(asyncio.run(check_url(f"http://{system.address(0, port='api')}/", scaled(10))))
     assert (Path(system.wait_for_message(0, requests=1)["dir"]) / "probed").exists() is ready.startswith("command")
 
 
@@ -103,6 +104,6 @@ def test_url_is_ready_only_with_a_2xx_status(response: bytes, reason: str | None
     async def run() -> None:
         async with await asyncio.start_server(serve, "127.0.0.1") as server:
             url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}/a b?c=d"
-            assert await check_url(url) == (reason and f"GET {url} {reason}")
+            assert await check_url(url, scaled(10)) == (reason and f"GET {url} {reason}")
 
     asyncio.run(run())

@@ -23,7 +23,7 @@ from pytest_kcontroller.zookeeper.session import NoNodeError
 
 CONNECT_S = 1.0
 PROBE_S = 10.0
-"""The timeout of one readiness command or HTTP request, before KC_TIMEOUT_SCALE."""
+"""The unscaled timeout of one command or HTTP request. It is at most half of `ready_s`, so that an error reports a hang."""
 PERIOD_S = 0.25
 """The pause after a failed command or HTTP request, which takes CPU time from the starting node."""
 BODY_S = 0.1
@@ -69,29 +69,30 @@ class Readiness:
     async def _probe(self, process: ProgramNode) -> str | None:
         """Runs one command or request per node at a time, and waits PERIOD_S after a failed one."""
         node, ready, now = process.node, self._program.ready, asyncio.get_running_loop().time
+        timeout_s = scaled(min(PROBE_S, self._program.ready_s / 2))
         async with self._probing[node]:
             await asyncio.sleep(self._next_probe.pop(node, 0) - now())
             if ready.kind == "http":
                 host = self._own_host(process) if self._program.image else None
-                reason = await check_url(process.substitute(str(ready)), host)
+                reason = await check_url(process.substitute(str(ready)), timeout_s, host)
             else:
                 log = self._cluster.directory / "logs" / f"ready-{node}.log"
-                reason = await _check_command(process, ready.argument, log)
+                reason = await _check_command(process, ready.argument, log, timeout_s)
             if reason is not None:
                 self._next_probe[node] = now() + PERIOD_S
             return reason
 
 
-async def _check_command(process: ProgramNode, command: str, log: Path) -> str | None:
+async def _check_command(process: ProgramNode, command: str, log: Path, timeout_s: float) -> str | None:
     log.unlink(missing_ok=True)
     child = await process.run_beside(split_command(command), log)
     try:
-        async with within(scaled(PROBE_S)):
+        async with within(timeout_s):
             if (status := await child.wait()) == 0:
                 return None
         result = f"exited with status {status}"
     except TimeoutError:
-        result = f"did not exit within {scaled(PROBE_S):g} s"
+        result = f"did not exit within {timeout_s:g} s"
     finally:
         await child.kill()
     return f"`{process.substitute(command)}` {result}{_quoted(_tail(log))}"
@@ -108,12 +109,12 @@ def _quoted(output: bytes) -> str:
     return f": {text!r}" if text else ""
 
 
-async def check_url(url: str, host: str | None = None) -> str | None:
+async def check_url(url: str, timeout_s: float, host: str | None = None) -> str | None:
     """Returns None if a GET has a 2xx status. It uses no proxy and follows no redirect. `host` replaces the URL's."""
     parts = urlsplit(url)
     target = quote((parts.path or "/") + (f"?{parts.query}" if parts.query else ""), safe="%/:?=&@+,;$!*'()")
     try:
-        async with within(scaled(PROBE_S)), _connection(host or parts.hostname, parts.port) as (reader, writer):
+        async with within(timeout_s), _connection(host or parts.hostname, parts.port) as (reader, writer):
             writer.write(f"GET {target} HTTP/1.1\r\nHost: {parts.netloc}\r\nConnection: close\r\n\r\n".encode())
             line, rest = await reader.readline(), b""
             with contextlib.suppress(OSError, TimeoutError):  # a server logs an error if its response is not read
@@ -121,7 +122,7 @@ async def check_url(url: str, host: str | None = None) -> str | None:
                     while len(rest) < 1 << 16 and (part := await reader.read(1 << 16)):
                         rest += part
     except TimeoutError:
-        return f"GET {url} got no response within {scaled(PROBE_S):g} s"
+        return f"GET {url} got no response within {timeout_s:g} s"
     except ConnectionRefusedError:
         return f"GET {url} failed: nothing is listening"
     except (OSError, ValueError) as error:  # ValueError: the first line is too long
