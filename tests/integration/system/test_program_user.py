@@ -20,6 +20,7 @@ from pytest_kcontroller.cluster.program import InvalidProgramError, Program, acc
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
+from pytest_kcontroller.runtime.timeouts import within
 from tests.tools.required import skip_or_fail
 
 SCRIPT = 'echo "$(id -u) $(id -G) $HOME $USER $LOGNAME" >>/dev/stdout; echo ready; exec sleep 600'
@@ -60,9 +61,10 @@ def test_program_runs_as_the_user_and_dies_with_its_supervisor(tmp_path: Path, n
         async with running(program, tmp_path) as node:
             assert node.stdout.read_text().splitlines()[0] == f"{nobody.pw_uid} {groups} {nobody.pw_dir} nobody nobody"
             assert "runuser -u nobody -- /bin/sh -c" in str(node.start_error("it exited", 1))
-            assert (pid := node.pid) is not None
+            pid = node.pid
+            assert pid is not None
             os.kill(psutil.Process(pid).ppid(), signal.SIGKILL)
-            async with asyncio.timeout(scaled(10)):
+            async with within(scaled(10)):
                 while state_of(pid) is not None:  # noqa: ASYNC110 - it is not this process's child
                     await asyncio.sleep(0.02)
 
