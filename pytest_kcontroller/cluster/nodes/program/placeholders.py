@@ -25,7 +25,6 @@ def placeholder_values(context: NodeContext, program: Program, node: int, nodes:
         "id": node,
         "rack": settings.rack_of(node) or "",
         **{f"peer:{peer}": address(peer, "") for peer in nodes},
-        "dir": host.work / f"node-{node}",
         "python": host.python,
         "session_timeout_ms": settings.session_timeout_ms,
     }
