@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, Protocol, Self
 
 from kcontroller_chaos.feed import Event, Feed
-from kcontroller_chaos.history.transactions import ZkTxn
+from kcontroller_chaos.history.transactions import WIPE, ZkTxn
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 from pytest_kcontroller.errors import EnvironmentFailure
@@ -69,6 +69,8 @@ class Injection:
     """The target as written in the campaign or test."""
     kept: list[Any] = field(default_factory=list)
     """State that `inject` passes to `observe` and `heal`, such as open connections. The fault object itself is immutable."""
+    client: int = NO_NODE
+    """With the target `server-of:`, the node whose ZooKeeper server the fault affects."""
     others: tuple[int, ...] = field(init=False)
     """The other nodes at the start of the injection. Nodes that join later are not affected."""
 
@@ -76,8 +78,20 @@ class Injection:
         self.others = tuple(node for node in self.cluster.nodes if node != self.node)
 
     @classmethod
-    def on_zookeeper(cls, cluster: Cluster, feed: Feed, clock: Clock, *, fault: str, duration_s: float | None) -> Self:
-        """Starts an injection on ZooKeeper's servers. `node` is NO_NODE, and `others` has all nodes."""
+    def on_zookeeper(
+        cls,
+        cluster: Cluster,
+        feed: Feed,
+        clock: Clock,
+        *,
+        fault: str,
+        duration_s: float | None,
+        of: Injection | None = None,
+    ) -> Self:
+        """Starts an injection on ZooKeeper's servers. `node` is NO_NODE, and `others` has all nodes.
+
+        `of` has the node and session whose server is the target, if the target is `server-of:`.
+        """
         feed.poll()
         return cls(
             cluster=cluster,
@@ -85,14 +99,24 @@ class Injection:
             clock=clock,
             fault=fault,
             node=NO_NODE,
-            session=0,
+            session=0 if of is None else of.session,
             since=feed.position,
             duration_s=duration_s,
+            client=NO_NODE if of is None else of.node,
         )
 
     def closed(self, *, by_client: bool) -> Event | None:
         """Returns the session's closeSession transaction, if any: by a client if `by_client`, otherwise by expiry."""
         return self.feed.find(lambda event: self.is_close(event, by_client=by_client), since=self.since)
+
+    def wiped(self) -> Event | None:
+        """Returns the wipe of ZooKeeper that ended the session, if any. The session will then never close or expire."""
+        created = False
+        for event in self.feed.events:
+            if created and is_wipe(event):
+                return event
+            created = created or (event["kind"] == ZkTxn.kind and event["session"] == hex(self.session))
+        return None
 
     @property
     def outlives_session(self) -> bool:
@@ -156,6 +180,11 @@ class Injection:
         """Waits until a client closes the session (`by_client`) or it expires, and returns that as evidence."""
         event = await self.feed.wait(lambda e: self.is_close(e, by_client=by_client), since=self.since)
         return {"zxid": event["zxid"], "session": event["session"], "cxid": event["cxid"], "t_us": event["t_us"]}
+
+
+def is_wipe(event: Event) -> bool:
+    """Returns whether the event is ZooKeeper's loss of all data (the fault `zookeeper_wipe`)."""
+    return bool(event["kind"] == ZkTxn.kind and event["type"] == WIPE)
 
 
 def asked_event(

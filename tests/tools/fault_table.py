@@ -48,6 +48,8 @@ BOUNCED_MS = 12000
 
 It is scaled like any timeout. `bounce` gets its own cluster, because other faults wait for a session to expire.
 """
+PROGRAMS_ONLY = "only with `[system]`"
+"""These clusters have brokers. tests/integration/system/test_zookeeper_events.py runs such a fault."""
 SLOT_S = 4
 """The time slot of each armed fault, in which a topic is created to trigger it."""
 
@@ -83,13 +85,14 @@ kind = "{kind}"
 
 
 def supported(backend: Backend) -> list[str]:
-    return [name for name, fault in FAULTS.items() if not set(fault.needs) & set(backend.lacks)]
+    return [name for name, fault in FAULTS.items() if name not in unsupported(backend)]
 
 
 def unsupported(backend: Backend) -> dict[str, str]:
-    """Maps each unsupported KIND[:MODE] to the capabilities that the backend lacks."""
+    """Maps each unsupported KIND[:MODE] to the capabilities that the backend lacks, or to PROGRAMS_ONLY."""
     lacks = {name: [need.name for need in fault.needs if need in backend.lacks] for name, fault in FAULTS.items()}
-    return {name: ", ".join(needs) for name, needs in lacks.items() if needs}
+    for_programs = {name: PROGRAMS_ONLY for name, fault in FAULTS.items() if fault.needs_program}
+    return for_programs | {name: ", ".join(needs) for name, needs in lacks.items() if needs}
 
 
 def cluster_for(name: str, backend: Backend) -> tuple[int, int]:
@@ -183,6 +186,8 @@ def table() -> str:
 def _cell(seconds: float | None, missing: str | None) -> str:
     if seconds is not None:
         return f"{seconds:.2f} s"
+    if missing == PROGRAMS_ONLY:
+        return PROGRAMS_ONLY
     return f"no {missing}" if missing is not None else "**not observed**"
 
 

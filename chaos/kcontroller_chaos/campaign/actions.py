@@ -8,9 +8,10 @@ from dataclasses import dataclass
 from typing import Any
 
 from kcontroller_chaos.admin import AdminAction
+from kcontroller_chaos.campaign.targets import check_znode_trigger
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import action_of
-from kcontroller_chaos.catalogue.placement import EVENTS, POINTS, STEPS, TRIGGERS
+from kcontroller_chaos.catalogue.placement import EVENTS, POINTS, STEPS, TRIGGERS, is_znode_trigger
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
@@ -114,5 +115,7 @@ class Action:
 
 
 def _is_trigger(text: str, points: tuple[str, ...]) -> bool:
+    if is_znode_trigger(text):
+        return check_znode_trigger(text) is None
     name, _, rest = text.partition(":")
     return text in EVENTS or name in STEPS or (name in points and (int_or_none(rest) or 0) > 0)

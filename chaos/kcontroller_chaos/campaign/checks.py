@@ -14,7 +14,7 @@ from kcontroller_chaos.campaign import keys
 from kcontroller_chaos.campaign.layout import SAME_COUNT
 from kcontroller_chaos.campaign.specs import ClusterSpec, FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError, Row
-from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, is_group
+from kcontroller_chaos.campaign.targets import check_rack, check_target_syntax, check_znode_trigger, is_group
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, limits_in
 from kcontroller_chaos.catalogue.loading import MUTANTS
@@ -23,10 +23,13 @@ from kcontroller_chaos.catalogue.placement import (
     POINTS,
     STEPS,
     TRIGGERS,
+    check_node_kind,
     check_placement,
     check_server_count,
     check_target_kind,
     is_crash_point,
+    is_znode_trigger,
+    node_target,
 )
 from kcontroller_chaos.injection import KeyProblem, Placement, format_ids
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
@@ -167,7 +170,7 @@ def check_fault(
             raise invalid(*problem)
     if mismatch := check_target_kind(spec.fault, spec.target) or check_target_syntax(spec.target, programs=programs):
         raise invalid("target", *mismatch)
-    name, _, node = spec.target.partition(":")
+    name, _, node = node_target(spec.target).partition(":")
     if name == "node" and int(node) not in at.ids:
         raise invalid("target", f"there is no node {node}", f"use {format_ids(at.ids)}")
     if mismatch := check_rack(spec.target, at.racks):
@@ -182,6 +185,8 @@ def check_fault(
 
 
 def _trigger_problem(spec: FaultSpec, key: str, trigger: str, kinds: Mapping[str, str]) -> KeyProblem | None:
+    if is_znode_trigger(trigger):
+        return None if (problem := check_znode_trigger(trigger)) is None else (key, *problem)
     event, _, argument = trigger.partition(":")
     if event in POINTS and key == "when" and (int_or_none(argument) or 0) > 0:
         if spec.after_ms:
@@ -261,12 +266,14 @@ def _log_uniform_mean(low: float, high: float) -> float:
     return (high - low) / math.log(high / low) if high > low * 1.001 else low
 
 
-def check_ensemble_size(
-    servers: int, faults: Sequence[FaultSpec], generator: GeneratorSpec | None, catalogue: Catalogue
+def check_faults_fit(
+    servers: int, faults: Sequence[FaultSpec], generator: GeneratorSpec | None, catalogue: Catalogue, *, programs: bool
 ) -> None:
-    """Checks that ZooKeeper has enough servers for every scheduled and generated fault."""
+    """Checks that every scheduled and generated fault has enough ZooKeeper servers and the right kind of nodes."""
     used = [("faults", index, "kind", type(spec.fault)) for index, spec in enumerate(faults)]
     used += [("generator", 0, "faults", catalogue.named(name)) for name in (generator.faults if generator else ())]
     for section, index, key, fault in used:
+        if (problem := check_node_kind(fault, programs=programs)) is not None:
+            raise InvalidEntryError(section, index, key, *problem)
         if (problem := check_server_count(fault, servers)) is not None:
             raise InvalidEntryError(section, index, key, problem[0], "set `zookeeper = 3` in [cluster]")

@@ -10,6 +10,7 @@ from kcontroller_chaos.campaign.specs import FaultSpec, GeneratorSpec
 from kcontroller_chaos.campaign.tables import InvalidEntryError
 from kcontroller_chaos.campaign.targets import PROGRAM_TARGETS, is_program_target
 from kcontroller_chaos.catalogue import Catalogue
+from kcontroller_chaos.catalogue.placement import is_znode_trigger
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import SignalFault
 from pytest_kcontroller.cluster.capabilities import CONTAINERS, PEERS, PROGRAM_CAPABILITIES, Capability
@@ -24,7 +25,7 @@ PROGRAM_TRIGGERS = ("observed", "healed")
 def kinds_for(document: Mapping[str, Any], catalogue: Catalogue) -> list[str]:
     """Returns the fault kinds that this file could use. With `[system]`, it assumes that the program knows its peers."""
     if not isinstance(system := document.get("system"), Mapping):
-        return list(catalogue.kinds)
+        return [name for name, kind in catalogue.kinds.items() if not kind.classes[0].needs_program]
     has = (*PROGRAM_CAPABILITIES, PEERS, *((CONTAINERS,) if "image" in system else ()))
     return [name for name, kind in catalogue.kinds.items() if kind.fits(lambda needed: needed in has)]
 
@@ -56,8 +57,8 @@ def check_program_support(
             raise InvalidEntryError("faults", index, "processes", NOT_IN_CONTAINERS, NOT_IN_CONTAINERS_HINT)
         _check_target(("faults", index, "target"), spec.target, table, f"use one of {', '.join(PROGRAM_TARGETS)}")
         for key, trigger in (("when", spec.when), ("until", spec.until)):
-            if trigger is not None and trigger.partition(":")[0] not in PROGRAM_TRIGGERS:
-                hint = "use " + " or ".join(f"{name}:FAULT" for name in PROGRAM_TRIGGERS)
+            if trigger and not is_znode_trigger(trigger) and trigger.partition(":")[0] not in PROGRAM_TRIGGERS:
+                hint = "use observed:FAULT or healed:FAULT, or a trigger on a znode, such as znode.created:PATH"
                 raise InvalidEntryError("faults", index, key, f"the trigger {trigger!r} needs built-in nodes", hint)
     if generator is None:
         return

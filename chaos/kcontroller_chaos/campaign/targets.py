@@ -1,10 +1,11 @@
-"""Validates the syntax of fault targets. runner/targets.py resolves them to nodes."""
+"""Validates the syntax of fault targets and znode triggers. runner/targets.py resolves targets to nodes."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 
-from kcontroller_chaos.catalogue.placement import TARGETS, ZOOKEEPER
+from kcontroller_chaos.catalogue.placement import SERVER_OF, TARGETS, ZOOKEEPER, node_target
+from kcontroller_chaos.znode_invariants.znodes import path_error
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 
@@ -14,6 +15,7 @@ PROGRAM_TARGETS = ("owner-of:/a/znode", "random", "node:N")
 
 def is_program_target(target: str) -> bool:
     """Returns whether the target works with a user's program."""
+    target = node_target(target)
     return target in ("random", ZOOKEEPER) or target.partition(":")[0] in ("owner-of", "node", "rack")
 
 
@@ -35,6 +37,11 @@ def check_rack(target: str, racks: Mapping[int, str]) -> tuple[str, str] | None:
 
 def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | None:
     """Returns a message and a hint for a malformed target, or None. With `programs`, the hint lists only PROGRAM_TARGETS."""
+    if target.startswith(SERVER_OF):
+        inner = node_target(target)
+        if is_group(inner) or inner in ("", "any", ZOOKEEPER) or inner.startswith(SERVER_OF):
+            return f"{target!r} does not name one node", f"write {SERVER_OF}node:N or {SERVER_OF}owner-of:/a/znode"
+        target = inner
     name, colon, argument = target.partition(":")
     if name == "owner-of" and colon:
         why = owner_path_problem(argument)
@@ -45,6 +52,16 @@ def check_target_syntax(target: str, *, programs: bool) -> tuple[str, str] | Non
     if plain or (name == "rack" and argument) or int_or_none(numbered) is not None:
         return None
     return f"unknown target {target!r}", nearest(target, PROGRAM_TARGETS if programs else TARGETS, before=":")
+
+
+def check_znode_trigger(trigger: str) -> tuple[str, str] | None:
+    """Returns a message and a hint if the path of a `znode.` trigger is invalid, or None."""
+    name, _, path = trigger.partition(":")
+    if not path:
+        return f"the trigger {trigger!r} has no path", f"write {name}:/a/znode"
+    if {".", ".."} & set(path.split("/")):
+        return f"{path!r} is not a valid znode path: a name cannot be . or ..", f"write {name}:/a/znode"
+    return path_error(path)
 
 
 def owner_path_problem(path: str) -> str | None:

@@ -6,6 +6,7 @@ from typing import Any
 
 from kcontroller_chaos.catalogue.key import REQUIRED, Key
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._zookeeper import FOLLOWER, RoleFault
 from kcontroller_chaos.injection import KeyProblem, Placement
 from pytest_kcontroller.model.history import LeaderElected
 from pytest_kcontroller.model.text import safe_repr
@@ -15,6 +16,8 @@ from pytest_kcontroller.runtime.loading import load_with_timeout
 DAY_S = 86_400
 ZOOKEEPER = "zookeeper"
 """The target of faults on ZooKeeper's servers."""
+SERVER_OF = "server-of:"
+"""Followed by a node target: the ZooKeeper server that holds the session of that node."""
 _NODES = (
     "controller",
     "new-controller",
@@ -26,13 +29,20 @@ _NODES = (
     "owner-of:PATH",
     "rack:NAME",
 )
-TARGETS = (*_NODES, ZOOKEEPER)
+TARGETS = (*_NODES, ZOOKEEPER, f"{SERVER_OF}TARGET")
 POINTS = ("write", "written", "request", "rare-write", "rare-written")
 """Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
 STEPS = ("observed", "healed", "answered")
 """Triggers that wait for another fault to reach a step, such as being observed or healed."""
-TRIGGERS = (*(f"{step}:FAULT" for step in STEPS), *EVENTS, *(f"{point}:N" for point in POINTS))
+ZNODE_EVENTS = ("znode.created", "znode.deleted", "znode.changed")
+"""Triggers that wait for a transaction on a znode."""
+TRIGGERS = (
+    *(f"{step}:FAULT" for step in STEPS),
+    *(f"{event}:PATH" for event in ZNODE_EVENTS),
+    *EVENTS,
+    *(f"{point}:N" for point in POINTS),
+)
 AT_S_HELP = "start time, counted from when the cluster is ready; the seed adds a little jitter"
 
 FAULT_KEYS = (
@@ -41,7 +51,8 @@ FAULT_KEYS = (
     Key(
         "target",
         "string",
-        f"the node to affect: {', '.join(_NODES)}; faults on ZooKeeper's servers always have the target {ZOOKEEPER}",
+        f"the node to affect: {', '.join(_NODES)}; faults on ZooKeeper's servers have the target {ZOOKEEPER}, "
+        f"or {SERVER_OF}TARGET for the server that holds a node's session",
         "controller",
     ),
     Key("mode", "string", "the variant, for kinds that have modes; default: the kind's first mode"),
@@ -67,12 +78,27 @@ def is_crash_point(trigger: str | None) -> bool:
     return trigger is not None and trigger.partition(":")[0] in POINTS
 
 
+def is_znode_trigger(trigger: str) -> bool:
+    return trigger.partition(":")[0] in ZNODE_EVENTS
+
+
+def node_target(target: str) -> str:
+    """Returns the part of a target that names nodes: `node:1` for `server-of:node:1`, and any other target unchanged."""
+    return target.removeprefix(SERVER_OF)
+
+
 def default_target(fault: Fault | type[Fault]) -> str:
     return ZOOKEEPER if fault.on_zookeeper else "controller"
 
 
 def check_target_kind(fault: Fault, target: str) -> tuple[str, str] | None:
     """Returns a message and a hint if a node fault targets ZooKeeper, or a ZooKeeper fault targets a node."""
+    if target.startswith(SERVER_OF):
+        if not isinstance(fault, RoleFault):
+            return f"{fault.kind} cannot target one ZooKeeper server", "use zookeeper_pause or zookeeper_restart"
+        if fault.server != FOLLOWER:
+            return f"both `server` and the target {target!r} choose the server", "remove one of them"
+        return None
     if fault.on_zookeeper and target != ZOOKEEPER:
         return f"{fault.kind} affects ZooKeeper's servers, not {target!r}", f"remove the target, or use `{ZOOKEEPER}`"
     if target == ZOOKEEPER and not fault.on_zookeeper:
@@ -85,6 +111,13 @@ def check_server_count(fault: Fault | type[Fault], servers: int) -> tuple[str, s
     if servers >= fault.min_zookeeper_servers:
         return None
     return f"{fault.kind} needs an ensemble, but ZooKeeper has one server", "set zookeeper = 3 for the cluster"
+
+
+def check_node_kind(fault: Fault | type[Fault], *, programs: bool) -> tuple[str, str] | None:
+    """Returns a message and a hint if the fault needs a user's program, but the nodes are brokers."""
+    if programs or not fault.needs_program:
+        return None
+    return f"{fault.kind} works only with your own service as the nodes", "use [system] or the kc_system fixture"
 
 
 def check_placement(fault: Fault, at: Placement) -> KeyProblem | None:

@@ -91,6 +91,8 @@ class Fault(ABC):
     """The minimum number of nodes. A fault on links between nodes needs two, for example."""
     keeps_session: ClassVar[bool] = False
     """Whether the evidence needs a session that survives or is closed by its client. A long `still_ms` would expire it."""
+    needs_program: ClassVar[bool] = False
+    """Whether the fault works only with a user's program as the nodes, because the invariants of brokers do not allow it."""
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         """Returns why the fault could never be observed in this placement, or None. Not called for optional faults."""

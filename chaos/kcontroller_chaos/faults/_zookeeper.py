@@ -11,8 +11,9 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault, parameter
-from kcontroller_chaos.injection import EVERYTHING, Evidence, Injection
+from kcontroller_chaos.injection import EVERYTHING, NO_NODE, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS, ZooKeepers
+from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 
@@ -70,16 +71,44 @@ class ServerFault(Fault):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RoleFault(ServerFault):
-    """A fault on one server with a given role, or on all servers."""
+    """A fault on one server, chosen by its role or by the target `server-of:`, or on all servers."""
 
     server: str = parameter(FOLLOWER, "role of the server; ignored if standalone", choices=(FOLLOWER, LEADER, ALL))
 
     async def select_servers(self, on: Injection) -> Sequence[int]:
+        if on.client != NO_NODE:
+            return [await _server_of_session(on)]
         servers = await servers_with_role(on, self.server)
         return servers if self.server == ALL else servers[:1]
 
+    async def observe(self, on: Injection) -> Evidence:
+        """With `server-of:`, adds the node and the session that the server listed just before the fault."""
+        evidence = await ServerFault.observe(self, on)
+        return (
+            evidence if on.client == NO_NODE else {**evidence, "client": on.client, "client_session": hex(on.session)}
+        )
+
     def within_s(self, on: Injection) -> float:
         return 5.0
+
+
+async def _server_of_session(on: Injection) -> int:
+    """Waits until one server lists the session among its connections (`cons`). Raises EnvironmentFailure on timeout.
+
+    The node's relay must show the same open connection before and after the query, or the session may have moved.
+    """
+    deadline_us = on.clock.now_us() + round(scaled(ELECTION_S) * 1e6)
+    while on.clock.now_us() <= deadline_us:
+        before = _session(on)
+        server = await servers_of(on).zookeeper_server_of(on.session, PROBE_TIMEOUT_S)
+        if server is not None and before is not None and before.connected and before == _session(on):
+            return server
+        await on.clock.sleep_us(POLL_US)
+    raise EnvironmentFailure(f"the session {on.session:#x} of node {on.client} is connected to no ZooKeeper server")
+
+
+def _session(on: Injection) -> NodeSession | None:
+    return next((each for each in on.cluster.sessions(on.client) if each.session_id == on.session), None)
 
 
 def servers_of(on: Injection) -> ZooKeepers:

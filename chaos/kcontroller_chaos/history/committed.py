@@ -11,15 +11,19 @@ Source: ZAB in ZooKeeper's internals page; org.apache.zookeeper.server.quorum.Le
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
+from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.history.txnlog import CorruptLogError, TxnLogReader, log_files
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.infra.zookeeper.wipes import find_archive, wipe_time_ms
 from pytest_kcontroller.zookeeper.txn import Txn
 
 SERVERS = "server-*"
 """The per-server directories in a run's `zookeeper` directory. A standalone server has none."""
+WIPE_SHIFT = 48
+"""The bits of a zxid from this one up count the wipes. ZooKeeper would use them only after 65,536 elections."""
 
 
 @dataclass(slots=True)
@@ -58,16 +62,51 @@ class CommittedReader:
         return txns
 
 
-LogReader = TxnLogReader | CommittedReader
+class LogReader:
+    """Reads the logs of one or several servers across wipes, as one sequence with increasing zxids.
+
+    ZooKeeper's zxids restart after a wipe, so the N-th wipe adds N << WIPE_SHIFT to them. The wipe itself is a transaction.
+    """
+
+    def __init__(self, directories: Sequence[Path], since: LogPosition | None = None) -> None:
+        self._directories, self._since = directories, since
+        self._reader = _between_wipes(directories, since)
+        self._wipes, self._last_zxid = 0, 0
+
+    def poll(self) -> tuple[Txn, ...]:
+        """Returns the transactions committed since the last poll, in order. Raises CorruptLogError."""
+        txns: list[Txn] = []
+        while archives := self._next_archives():
+            txns += self._new(_between_wipes(archives, self._since).poll())
+            self._wipes, self._last_zxid, self._since = self._wipes + 1, 0, None
+            time_ms = wipe_time_ms(archives[0])
+            txns.append(Txn(zxid=self._wipes << WIPE_SHIFT, session=0, cxid=0, time_ms=time_ms, type=WIPE))
+            self._reader = _between_wipes(self._directories, None)
+        return (*txns, *self._new(self._reader.poll()))
+
+    def _next_archives(self) -> list[Path]:
+        """Returns each server's log from before the next wipe, or [] unless all servers have been wiped."""
+        found = [archive for each in self._directories if (archive := find_archive(each, self._wipes + 1))]
+        return found if len(found) == len(self._directories) else []
+
+    def _new(self, txns: Sequence[Txn]) -> list[Txn]:
+        new = [txn for txn in txns if txn.zxid > self._last_zxid]
+        self._last_zxid = new[-1].zxid if new else self._last_zxid
+        return [replace(txn, zxid=(self._wipes << WIPE_SHIFT) + txn.zxid) for txn in new] if self._wipes else new
 
 
 def reader_of(directories: Sequence[Path], since: LogPosition | None = None) -> LogReader:
     """Returns a reader for an ensemble's logs, or for a single server's log starting at `since`."""
+    return LogReader(directories, since)
+
+
+def _between_wipes(directories: Sequence[Path], since: LogPosition | None) -> TxnLogReader | CommittedReader:
     return TxnLogReader(directories[0], since) if len(directories) == 1 else CommittedReader(directories)
 
 
 def read_all(directory: Path) -> tuple[Txn, ...]:
     """Returns every transaction in a run's `zookeeper` directory. Raises CorruptLogError, also if there is no log file."""
-    if not log_files(directory):
+    directories = sorted(directory.glob(SERVERS)) or [directory]
+    if not log_files(directory) and find_archive(directories[0], 1) is None:
         raise CorruptLogError(directory, 0, "there is no log file")
-    return reader_of(sorted(directory.glob(SERVERS)) or [directory]).poll()
+    return reader_of(directories).poll()

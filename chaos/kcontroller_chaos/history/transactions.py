@@ -14,6 +14,8 @@ from pytest_kcontroller.zookeeper.txn import Op, Txn
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER, CONTROLLER_EPOCH, parse_state_path
 
 ZOOKEEPER = "zookeeper"
+WIPE = "wipe"
+"""The type of the transaction that stands for a `zookeeper_wipe`: every znode and every session ends with it."""
 MAX_OPS_SHOWN = 2
 """The number of operations of a multi that a description lists."""
 _RUNTIME_INCONSISTENCY = -2
@@ -40,7 +42,7 @@ class ZkTxn(HistoryEvent):
     cxid: Annotated[int, About("the client's request number; 0 if ZooKeeper initiated the transaction")]
     time_ms: Annotated[int, About("the wall-clock time on ZooKeeper's host", unit="milliseconds since 1970")]
     type: Annotated[
-        str, About("create, create2, set, delete, multi, create-session, close-session, error, or a number")
+        str, About("create, create2, set, delete, multi, create-session, close-session, error, wipe, or a number")
     ]
     error: Annotated[int | None, About("ZooKeeper's error code, if a single request was rejected")] = None
     ops: Annotated[list[dict[str, Any]] | None, About("the operations; see below")] = None
@@ -52,7 +54,7 @@ class ZkTxn(HistoryEvent):
 
     def weight(self) -> Rank:
         """Ranks the event: sessions, /controller and failed epoch checks, then partition states, then other writes."""
-        if self.type in ("create-session", "close-session"):
+        if self.type in ("create-session", "close-session", WIPE):
             return Rank.DECISIVE
         if self.type == "error":
             return Rank.ROUTINE
@@ -85,6 +87,8 @@ class ZkTxn(HistoryEvent):
 
     def _summary(self, focus: Focus) -> str:
         session, of_node = self.session, focus.of_node(str(self.session))
+        if self.type == WIPE:
+            return "loses all znodes and sessions"
         if self.type == "create-session":
             return f"opens session {session}{of_node}"
         if self.type == "close-session":

@@ -17,6 +17,7 @@ from pathlib import Path
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.zookeeper.server import LogPosition
+from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 MAGIC = b"ZKLG"
@@ -185,8 +186,14 @@ class TxnLogReader:
 
 
 def log_files(directory: Path) -> list[Path]:
-    """Returns the log files below `directory` (ZooKeeper uses version-2/), sorted by the zxid in their name."""
-    paths = (Path(folder, name) for folder, _, names in os.walk(directory) for name in names)
+    """Returns the log files below `directory` (ZooKeeper uses version-2/), sorted by the zxid in their name.
+
+    Omits the logs from before a wipe.
+    """
+    paths: list[Path] = []
+    for folder, folders, names in os.walk(directory):
+        folders[:] = [name for name in folders if not name.startswith(ARCHIVE_PREFIX)]
+        paths += [Path(folder, name) for name in names]
     return sorted((path for path in paths if _LOG_NAME.fullmatch(path.name)), key=_first_zxid)
 
 

@@ -14,6 +14,7 @@ from functools import partial
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
+from kcontroller_chaos.catalogue.placement import SERVER_OF
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Event, Feed, writer_is
 from kcontroller_chaos.injection import EVERYTHING, NO_NODE, PROCESS, SESSION, Injection
@@ -59,7 +60,7 @@ class Admission:
         """Returns [] to retry later. Raises only if no earlier fault can explain why the target is unavailable."""
         nodes: tuple[int, ...] = ()
         try:
-            nodes = () if fault.on_zookeeper else await self.resolve(action)
+            nodes = await self._nodes(action, fault)
             members = await self._members(action, fault, nodes)
             if waited and not fault.on_zookeeper:
                 await self._check_reconnected(members)
@@ -82,7 +83,7 @@ class Admission:
         if self.claims.is_taken((EVERYTHING, None)) and not any(each and each.connected for each in sessions):
             return  # a fault has made ZooKeeper unavailable
         for on in members:
-            if not self.claims.is_taken((SESSION, on.session)):
+            if not self.claims.is_taken((SESSION, on.session)) and on.wiped() is None:
                 self._check_connected(on, await target_session(self.cluster, on.target, on.node))
 
     async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
@@ -90,7 +91,7 @@ class Admission:
         timeout_s = scaled(CONFLICT_TIMEOUT_S) if action.when is None else 0.0
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         while True:
-            nodes = () if fault.on_zookeeper else await self.resolve(action)
+            nodes = await self._nodes(action, fault)
             wait_s = (deadline_us - self.clock.now_us()) / 1e6
             try:
                 members = await self._members(action, fault, nodes)
@@ -116,6 +117,10 @@ class Admission:
     def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
         return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
 
+    async def _nodes(self, action: Action, fault: Fault) -> tuple[int, ...]:
+        names_nodes = not fault.on_zookeeper or str(action.target).startswith(SERVER_OF)
+        return await self.resolve(action) if names_nodes else ()
+
     async def resolve(self, action: Action) -> tuple[int, ...]:
         """Waits until the action's target names at least one node, and returns the nodes."""
         timeout_s = scaled(OPTIONAL_TARGET_S if action.if_possible else TARGET_S)
@@ -131,8 +136,9 @@ class Admission:
     async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
         """Creates the Injections. A required fault needs all its nodes; an optional one needs at least one."""
         if fault.on_zookeeper:
-            duration_s = action.duration_s
-            return [Injection.on_zookeeper(self.cluster, self.feed, self.clock, fault=action.id, duration_s=duration_s)]
+            of = await self.injection(action, nodes[0]) if nodes else None
+            begin = partial(Injection.on_zookeeper, self.cluster, self.feed, self.clock)
+            return [begin(fault=action.id, duration_s=action.duration_s, of=of)]
         members, errors = list[Injection](), list[KControllerError]()
         for node in nodes:
             try:

@@ -9,12 +9,14 @@ rack:NAME              all running nodes in that rack
 any                    with a crash point: the first running node to reach it
 random                 a running node, chosen from the seed
 node:N                 that node
+server-of:TARGET       the node of TARGET; the fault then finds the ZooKeeper server that holds its session
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
+from kcontroller_chaos.catalogue.placement import node_target
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import TopicPartition
@@ -26,7 +28,7 @@ TARGET_S = 5.0
 
 async def resolve(cluster: Cluster, target: str, draw: Callable[[int], int]) -> tuple[int, ...]:
     """Returns the nodes that match `target` now, possibly none. Raises EnvironmentFailure for an unknown target."""
-    name, _, argument = target.partition(":")
+    name, _, argument = node_target(target).partition(":")
     running = cluster.running
     if name == "any":
         return running
@@ -60,7 +62,7 @@ async def owner_of(cluster: Cluster, path: str) -> int | None:
 
 async def target_session(cluster: Cluster, target: str, node: int) -> NodeSession | None:
     """Returns the session to target: the node's newest or, with `owner-of`, the owning one (a program may have several)."""
-    name, _, path = target.partition(":")
+    name, _, path = node_target(target).partition(":")
     newest = cluster.session(node)
     if name != "owner-of" or len(cluster.sessions(node)) < 2:
         return newest
@@ -70,7 +72,7 @@ async def target_session(cluster: Cluster, target: str, node: int) -> NodeSessio
 
 async def explain_missing_target(cluster: Cluster, target: str) -> str:
     """Returns a message suffix (": ...") that explains why no node matches `target`, or "" if the cause is unknown."""
-    name, _, path = target.partition(":")
+    name, _, path = node_target(target).partition(":")
     if name != "owner-of":
         return ""
     owner = await cluster.owner_of(path)

@@ -6,12 +6,15 @@ answered:ID    after a controller epoch change, ZooKeeper has processed the stat
                its log has the write, or a multi that failed the epoch check (-103)
 epoch.changed  /controller_epoch has been written
 leader.elected a node reports a new partition leader
+znode.*:PATH   a znode has been created, deleted or changed (znode_triggers.py)
 """
 
 from __future__ import annotations
 
+from kcontroller_chaos.catalogue.placement import ZNODE_EVENTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
+from kcontroller_chaos.runner.znode_triggers import wait_for_znode
 from pytest_kcontroller.model.history import (
     FaultApplied,
     FaultHealed,
@@ -42,7 +45,9 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
         return await _step(feed, fault, *STEPS[name]) is not None
     if name == "answered":
         return await _answered(feed, fault)
-    if name == "epoch.changed":
+    if name in ZNODE_EVENTS:
+        await wait_for_znode(trigger, feed, since=since)
+    elif name == "epoch.changed":
         await feed.wait(changes_epoch, since=since)
     elif name == LeaderElected.kind:
         await feed.wait(lambda e: e["kind"] == name, since=since)

@@ -31,6 +31,7 @@ class AdminSession:
     def __init__(self, connector: KazooConnector, servers: str, session: ZkSession) -> None:
         self._connector, self._servers, self.session = connector, servers, session
         self.ids: list[int] = [session.session_id]
+        self._opened = [session]
 
     @classmethod
     async def open(cls, servers: str, user: str | None = None) -> Self:
@@ -42,9 +43,18 @@ class AdminSession:
     async def renew(self) -> None:
         self.session = await open_session(self._connector, self._servers, _ignore)
         self.ids.append(self.session.session_id)
+        self._opened.append(self.session)
+
+    async def replace(self) -> None:
+        """Opens a new session and closes the others. A wiped ZooKeeper neither accepts nor expires their clients."""
+        earlier = list(self._opened)
+        await self.renew()
+        for session in earlier:
+            await session.close()
 
     async def close(self) -> None:
-        await self.session.close()
+        for session in self._opened:
+            await session.close()
 
 
 def _ignore(event: SessionEvent) -> None:

@@ -10,6 +10,7 @@ from pytest_kcontroller.cluster.capabilities import ZooKeepers
 from pytest_kcontroller.cluster.hosts.base import Host
 from pytest_kcontroller.infra.cleanup import stop_all
 from pytest_kcontroller.infra.timing import scaled
+from pytest_kcontroller.infra.zookeeper.four_letter_words import read_connections
 from pytest_kcontroller.infra.zookeeper.relay import Relay
 from pytest_kcontroller.infra.zookeeper.server import SUPERUSER
 
@@ -31,6 +32,8 @@ class ZooKeeperServers(ZooKeepers):
         self._paused: set[int] = set()
         """The servers that a fault has paused."""
         self.admin: AdminSession | None = None
+        self._admin_wipes = 0
+        """The number of wipes before the admin session was opened."""
 
     async def open_admin(self) -> None:
         zookeeper = self._host.zookeeper
@@ -64,6 +67,19 @@ class ZooKeeperServers(ZooKeepers):
     async def zookeeper_modes(self, limit_s: float) -> Mapping[int, str | None]:
         return await self._host.zookeeper.modes(limit_s)
 
+    async def zookeeper_server_of(self, session: int, limit_s: float) -> int | None:
+        servers = self._host.zookeeper.servers
+        responses = await asyncio.gather(*(server.four_letter_word("cons", limit_s) for server in servers.values()))
+        found = [number for number, cons in zip(servers, responses, strict=True) if session in read_connections(cons)]
+        return found[0] if len(found) == 1 else None
+
+    @property
+    def zookeeper_wipes(self) -> int:
+        return self._host.zookeeper.wipes
+
+    async def wipe_zookeeper(self) -> None:
+        await self._host.zookeeper.wipe()
+
     def zookeeper_state(self, server: int) -> str | None:
         return self._host.zookeeper.server(server).process_state()
 
@@ -83,3 +99,6 @@ class ZooKeeperServers(ZooKeepers):
         for server in servers:
             if server in self._relays:
                 self._relays[server].heal()
+        if self.admin is not None and self._admin_wipes != self.zookeeper_wipes:
+            await self.admin.replace()
+            self._admin_wipes = self.zookeeper_wipes

@@ -57,7 +57,7 @@ class ContainerZooKeeper(ZooKeeper):
         self._port = None if member is None or network is not None else ReservedPort()
         port = CLIENT_PORT if self._port is None else self._port.number
         host = "" if self._port is None else "127.0.0.1"
-        super().__init__(Address("127.0.0.1", port), log_data, log)
+        super().__init__(Address("127.0.0.1", port), log_data, log, data)
         self._directories = (data, log_data)
         self._spec = ContainerSpec(
             name="",

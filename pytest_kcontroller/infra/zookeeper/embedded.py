@@ -76,7 +76,8 @@ class EmbeddedZooKeeper(ZooKeeper):
         self.directory = directory.absolute()
         log_data = self.directory / "data" if txn_log is None else txn_log.absolute()
         self._port = ReservedPort()
-        super().__init__(Address("127.0.0.1", self._port.number), log_data / "version-2", log)
+        snapshots = self.directory / "data" / "version-2"
+        super().__init__(Address("127.0.0.1", self._port.number), log_data / "version-2", log, snapshots)
         self._cleanup = cleanup or self.directory
         self._process: Supervised | None = None
         self.directory.mkdir(parents=True, exist_ok=True)

@@ -29,6 +29,7 @@ from pytest_kcontroller.infra.zookeeper.server import (
 from pytest_kcontroller.infra.zookeeper.source import make_zookeeper
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
+from pytest_kcontroller.runtime.real import RunStart
 from pytest_kcontroller.runtime.timeouts import within
 
 SIGNAL_TIMEOUT_S = 2.0
@@ -44,6 +45,7 @@ class Ensemble:
         """Whether a server was killed or paused since the last complete `heal`."""
         self.ever_faulted = False
         """Whether a server was ever killed or paused."""
+        self.wipes = 0
 
     @classmethod
     async def start(
@@ -120,6 +122,19 @@ class Ensemble:
         """Sends SIGKILL and waits for the server to exit. Raises UsageError."""
         server, self.needs_heal, self.ever_faulted = self.server(number), True, True
         await server.kill()
+
+    async def wipe(self) -> None:
+        """Kills all servers and deletes their data. `heal` starts them empty, on the same ports.
+
+        Raises UsageError, and changes nothing, if another fault on the servers has not been healed.
+        """
+        if self.needs_heal:
+            raise UsageError("cannot wipe ZooKeeper during another fault on its servers", hint="wait for its healing")
+        for number in self.servers:
+            await self.kill(number)
+        self.wipes, time_ms = self.wipes + 1, RunStart.now().wall_ns // 1_000_000
+        for server in self.servers.values():
+            server.wipe(self.wipes, time_ms)
 
     async def restart(self, number: int) -> None:
         """Restarts a dead server on its data and waits until it serves clients. Raises UsageError or StartError."""

@@ -17,6 +17,7 @@ from pytest_kcontroller.infra.supervision.deadline import Deadline
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.access import PLAIN, Access
 from pytest_kcontroller.infra.zookeeper.four_letter_words import read_connections
+from pytest_kcontroller.infra.zookeeper.wipes import ARCHIVE_PREFIX, TIME_FILE, wipe_files
 from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.runtime.nursery import Nursery
 from pytest_kcontroller.runtime.timeouts import within
@@ -58,7 +59,8 @@ class ZooKeeper(ABC):
     `txn_log_directory` holds its transaction log files (`log.*`), also after it exits. `log` holds its output.
     """
 
-    def __init__(self, address: Address, txn_log_directory: Path, log: Path) -> None:
+    def __init__(self, address: Address, txn_log_directory: Path, log: Path, snapshots: Path | None = None) -> None:
+        self._snapshots = snapshots or txn_log_directory
         self.address, self.txn_log_directory, self.log = address, txn_log_directory, log
         self._should_run = asyncio.Event()
         """Set between `launch` and `stop` or `kill`, when an exit would be unexpected."""
@@ -77,6 +79,10 @@ class ZooKeeper(ABC):
         """Kills the server with SIGKILL. It can be launched again."""
         self._should_run.clear()
         await self._kill()
+
+    def wipe(self, number: int, time_ms: int) -> None:
+        """Deletes the data of a server that has exited; see wipes.py."""
+        wipe_files(self._snapshots, self.txn_log_directory, number=number, time_ms=time_ms)
 
     @abstractmethod
     async def signal(self, number: signal.Signals) -> None:
@@ -166,14 +172,14 @@ class ZooKeeper(ABC):
 
     def export_log(self, to: Path, since: LogPosition | None = None) -> None:
         """Copies the transaction log files into `to`, without zero padding and without the records before `since`."""
-        to.mkdir(parents=True, exist_ok=True)
-        for file in self._log_files():
-            if since is None or _first_zxid(file.name) >= _first_zxid(since.file):
-                data, skipped = (
-                    _without_padding(file),
-                    since.offset if since and file.name == since.file else LOG_HEADER,
-                )
-                (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
+        archives = self.txn_log_directory.glob(f"{ARCHIVE_PREFIX}*")
+        for archive in sorted(archives, key=lambda path: int(path.name.removeprefix(ARCHIVE_PREFIX))):
+            _copy_log(archive, to / archive.name, since)
+            shutil.copyfile(archive / TIME_FILE, to / archive.name / TIME_FILE)
+            for stale in list(to.glob("log.*")):  # exported before the wipe
+                stale.unlink()
+            since = None
+        _copy_log(self.txn_log_directory, to, since)
 
     def log_end(self, known: LogPosition | None = None) -> LogPosition | None:
         """Returns the position of the next transaction, or `known` (an earlier position) if there is no log file."""
@@ -187,6 +193,14 @@ class ZooKeeper(ABC):
         """Exports the transaction log and deletes the original. Call it after the server has exited."""
         self.export_log(to)
         shutil.rmtree(self.txn_log_directory, ignore_errors=True)
+
+
+def _copy_log(directory: Path, to: Path, since: LogPosition | None) -> None:
+    to.mkdir(parents=True, exist_ok=True)
+    for file in directory.glob("log.*"):
+        if since is None or _first_zxid(file.name) >= _first_zxid(since.file):
+            data, skipped = _without_padding(file), since.offset if since and file.name == since.file else LOG_HEADER
+            (to / file.name).write_bytes(data[:LOG_HEADER] + data[skipped:])
 
 
 def _without_padding(file: Path) -> bytes:

@@ -68,6 +68,7 @@ _KNOWN_KINDS: Final = (
     "memory_limit",
     "log_dir_failure",
     "disk_full",
+    "zookeeper_wipe",
 )
 
 _PLACEHOLDERS: Final = {

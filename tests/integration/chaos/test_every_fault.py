@@ -97,7 +97,9 @@ def test_noop_fault_is_reported_as_not_observed(
     assert f"not observed: fault-0 ({name_of(fault)})" in output.out
 
 
-@pytest.mark.parametrize("fault", [one for one in BUILTIN if one not in SUPPORTED], ids=name_of)
+@pytest.mark.parametrize(
+    "fault", [one for one in BUILTIN if one not in SUPPORTED and not one.needs_program], ids=name_of
+)
 def test_unsupported_fault_is_rejected_before_the_run(
     fault: type[Fault], tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

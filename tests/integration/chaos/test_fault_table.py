@@ -23,6 +23,7 @@ SIM_ONLY = ("lagging_follower", "late_ephemerals", *POWER_FAILURES)
 SIZED = ("disk_full",)
 BUILTIN_ONLY = ("clock_jump", "drop_reply", "hold", "hold_request", "session_expiry:client")
 STALLS = ("stall:controller-events", "stall:sender")
+PROGRAMS_ONLY = ("zookeeper_wipe",)
 UNSUPPORTED = {
     "sim": (*(f"{kind}:zookeeper" for kind in BYTES), *CONTAINER_ONLY, *SERVERS),
     "process": (*CONTAINER_ONLY, *SIZED, *SIM_ONLY),
@@ -54,7 +55,7 @@ def test_every_noop_fault_is_reported_as_not_observed(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("name", backends.NAMES)
 def test_unsupported_faults_per_backend(name: str) -> None:
-    assert sorted(fault_table.unsupported(backends.backend(name))) == sorted(UNSUPPORTED[name])
+    assert sorted(fault_table.unsupported(backends.backend(name))) == sorted((*UNSUPPORTED[name], *PROGRAMS_ONLY))
 
 
 def test_stored_times_cover_all_supported_faults() -> None:

@@ -10,6 +10,7 @@ import pytest
 
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.evaluation.verdict import evaluate_run
+from kcontroller_chaos.faults._zookeeper import ServerFault
 from pytest_kcontroller import Chaos, KCluster
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster.capabilities import ZOOKEEPERS
@@ -19,7 +20,11 @@ from pytest_kcontroller.infra.timing import scaled
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
-KINDS = [kind.classes[0] for kind in load_catalogue(installed=False).kinds.values() if kind.classes[0].on_zookeeper]
+KINDS = [
+    kind.classes[0]
+    for kind in load_catalogue(installed=False).kinds.values()
+    if issubclass(kind.classes[0], ServerFault)
+]
 
 
 def states(kcluster: KCluster) -> list[str | None]:
