@@ -135,6 +135,19 @@ class ZooKeepers(Protocol):
         """
         ...
 
+    async def zookeeper_server_of(self, session: int, limit_s: float) -> int | None:
+        """Returns the server that lists the session among its connections within `limit_s`, or None."""
+        ...
+
+    @property
+    def zookeeper_wipes(self) -> int:
+        """The number of wipes so far."""
+        ...
+
+    async def wipe_zookeeper(self) -> None:
+        """Kills all servers with SIGKILL and deletes their data. `recover_zookeeper` starts them empty."""
+        ...
+
     def zookeeper_state(self, server: int) -> str | None:
         """Returns "T" if the server's process is paused, None if it has exited, and otherwise "S"."""
         ...

@@ -172,7 +172,8 @@ def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, 
         rows = read_tables(document, catalogue, kinds_for(document, catalogue))
         campaign = _campaign(rows, catalogue, file=str(path), sha256=hashlib.sha256(data).hexdigest(), text=text)
         _check_partition_targets(campaign)
-        checks.check_ensemble_size(campaign.cluster.zookeeper, campaign.faults, campaign.generator, catalogue)
+        servers, programs = campaign.cluster.zookeeper, bool(rows["system"])
+        checks.check_faults_fit(servers, campaign.faults, campaign.generator, catalogue, programs=programs)
         if rows["system"]:
             campaign = _with_program(campaign, rows["system"][0], document, directory)
         check_commands(rows["workload"], campaign.program)

@@ -21,6 +21,7 @@ from kcontroller_chaos.evaluation.documents import (
 )
 from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.records.write_availability import write_availability
@@ -146,6 +147,9 @@ def _sessions_by_zookeeper(history: History, nodes: Mapping[str, int]) -> list[S
             )  # fmt: skip
         elif txn["type"] == "close-session" and session in spans:
             spans[session].update({"to_us": txn["t_us"], "ended": "closed" if txn.get("cxid") else "expired"})
+        elif txn["type"] == WIPE:
+            for span in spans.values():
+                span["to_us"] = txn["t_us"] if span["to_us"] is None else span["to_us"]
     return list(spans.values())
 
 

@@ -53,8 +53,8 @@ class SignalFault(Fault):
 
 
 def affects_session(on: Injection) -> bool:
-    """Whether the signalled processes hold the node's session. If not, ZooKeeper has no evidence of the fault."""
-    return _SESSION_ELSEWHERE not in on.kept
+    """Whether the signalled processes hold a session that ZooKeeper knows. If not, it has no evidence of the fault."""
+    return _SESSION_ELSEWHERE not in on.kept and on.wiped() is None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

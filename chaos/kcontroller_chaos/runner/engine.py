@@ -11,7 +11,7 @@ from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import TopicSpec
-from kcontroller_chaos.catalogue.placement import is_crash_point
+from kcontroller_chaos.catalogue.placement import is_crash_point, is_znode_trigger
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
@@ -24,6 +24,7 @@ from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.order import Order
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
+from kcontroller_chaos.runner.znode_triggers import explain_missed
 from kcontroller_chaos.workloads.process import OperationRecorder
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS, ZOOKEEPERS
@@ -256,7 +257,9 @@ class Engine:
         if (until := action.until) is None:
             return None
         since = self.feed.position
-        return lambda: self._wait_for(action, until, since, UNTIL_S)
+        # An ephemeral znode goes only after a session timeout, which may be long.
+        timeout_s = max(UNTIL_S, self.duration_s) if is_znode_trigger(until) else UNTIL_S
+        return lambda: self._wait_for(action, until, since, timeout_s)
 
     async def _wait_for(self, action: Action, trigger: str, since: int, timeout_s: float) -> str | None:
         """Waits for a trigger for `timeout_s` times KC_TIMEOUT_SCALE. If it does not fire, records and returns why."""
@@ -270,6 +273,7 @@ class Engine:
                 waited_s = round((self.clock.now_us() - began_us) / 1e6, 3)
             except TimeoutError:
                 why, waited_s = f"{trigger} did not happen in {timeout_s:g} s", scaled(timeout_s)
+                why += explain_missed(trigger, self.feed, since=since) if is_znode_trigger(trigger) else ""
         self.record(TriggerMissed(trigger=trigger, waited_s=waited_s))
         return why
 
