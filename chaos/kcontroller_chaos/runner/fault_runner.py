@@ -16,6 +16,7 @@ from typing import Any, TypeVar
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.injection import NO_NODE, Evidence, Injectable, Injection, asked_event, target_fields
 from kcontroller_chaos.runner.wrappers import AtPoint, Group, Noop
+from pytest_kcontroller.cluster.network.watch import LinkWatch
 from pytest_kcontroller.errors import KControllerError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import (
@@ -30,6 +31,7 @@ from pytest_kcontroller.model.history import (
     FaultSkipped,
     Record,
 )
+from pytest_kcontroller.model.history.faults import LinkNote
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.plugin_guard import (
@@ -66,6 +68,8 @@ class FaultRunner:
 
     `still_us` is None unless the node is paused at a crash point. `noop` omits the injection. With `if_possible`, a fault
     that cannot be injected or misses its event (`Fault.may_miss`) is skipped instead of failed.
+
+    If nodes connect around a link that the fault has changed, it is not observed, even if it had been observed before.
     """
 
     def __init__(
@@ -90,6 +94,8 @@ class FaultRunner:
         wrapped = wrapped if len(members) == 1 else Group(wrapped, members)
         self._fault: Injectable = Noop(wrapped) if noop else wrapped
         self._skip_reason: str | None = None
+        self._links = LinkWatch(self._withdraw_observation)
+        self._observed = False
 
     def announce(self) -> None:
         """Records `fault.asked`."""
@@ -100,9 +106,10 @@ class FaultRunner:
         """Injects the fault, and heals it once it has been observed and `until` has returned."""
         applied = False
         try:
-            applied = await self._inject()
-            if applied and await self._observe_and_wait(until):
-                await self._verify()
+            with self._links.covering():
+                applied = await self._inject()
+                if applied and await self._observe_and_wait(until):
+                    await self._verify()
         finally:
             await shielded(self._heal(applied), timeout_s=scaled(HEAL_TIMEOUT_S))
 
@@ -131,8 +138,16 @@ class FaultRunner:
         except _StepFailedError as error:
             self._fail(FaultNotObserved, error.why, skip=(error.timed_out or error.reported) and self._may_miss)
             return False
+        if self._links.bypass is not None:
+            self._record(FaultNotObserved, why=self._links.bypass)
+            return False
         self._record(FaultObserved, evidence=evidence)
+        self._observed = True
         return True
+
+    def _withdraw_observation(self) -> None:
+        if self._observed:
+            self._record(FaultNotObserved, why=self._links.bypass)
 
     async def _verify(self) -> None:
         try:
@@ -162,6 +177,14 @@ class FaultRunner:
 
     async def _heal(self, applied: bool) -> None:
         try:
+            await self._links.close()
+            for note in self._links.notes if self._observed else ():
+                self._write(LinkNote(fault=self._on.fault, why=note))
+        finally:
+            await self._revert(applied)
+
+    async def _revert(self, applied: bool) -> None:
+        try:
             await _run_step("heal", scaled(self._heal_s), lambda: self._fault.heal(self._on))
         except _StepFailedError as error:
             self._record(FaultNotHealed, why=error.why)
@@ -178,7 +201,9 @@ class FaultRunner:
                 self._record(FaultHealed)
 
     def _fail(self, step: Callable[..., FaultEvent], why: str, *, skip: bool) -> None:
-        if skip and self._if_possible:
+        if self._links.bypass is not None:  # the cause of the failure, and never a reason to skip
+            self._record(step, why=self._links.bypass)
+        elif skip and self._if_possible:
             self._skip_reason = why
         else:
             self._record(step, why=why)

@@ -1,4 +1,4 @@
-"""Inspects processes and their TCP connections through the operating system."""
+"""Lists the TCP connections of a process through the operating system."""
 
 from __future__ import annotations
 
@@ -6,15 +6,6 @@ import psutil
 
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.cluster import Address
-
-
-def process_tree(pid: int) -> list[psutil.Process]:
-    """Returns the process followed by its descendants, or an empty list if it has exited."""
-    try:
-        root = psutil.Process(pid)
-        return [root, *root.children(recursive=True)]
-    except psutil.NoSuchProcess:
-        return []
 
 
 def established(pid: int) -> list[tuple[Address, Address]]:

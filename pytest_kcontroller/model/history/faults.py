@@ -112,6 +112,16 @@ class FaultNotHealed(FaultEvent):
 
 
 @event
+class LinkNote(EngineEvent):
+    """A fault on the links of a user's program may not have affected the nodes' traffic. This is not a failure."""
+
+    kind = "link.note"
+    text = "fault {fault}: {why}"
+    fault: Fault
+    why: Why
+
+
+@event
 class FaultSkipped(FaultEvent):
     """An `if_possible` fault, such as a generated one, had no target and was withdrawn. This is not a failure."""
 

@@ -1,0 +1,145 @@
+"""Takes a snapshot of the kernel's connections, and attributes their ends to nodes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import NamedTuple, TypeVar
+
+from pytest_kcontroller.cluster.network.sockets import (
+    ESTABLISHED,
+    LISTEN,
+    SYN_SENT,
+    End,
+    Socket,
+    ip_sockets,
+    socket_inodes,
+    unix_peers,
+)
+
+K = TypeVar("K")
+
+LOOPBACK = ("127.0.0.1", "::1")
+ANY_IPV4, ANY_IPV6 = "0.0.0.0", "::"
+UNIX: End = ("unix", 0)
+
+
+class Connection(NamedTuple):
+    """A connection as one of its ends sees it. `node` and `peer` are the nodes at the two ends, if known.
+
+    A connection that is not `open` remains in the kernel's table for up to a minute. If it is not `held` either, no
+    process has its socket any more.
+    """
+
+    protocol: str
+    local: End
+    remote: End
+    node: int | None
+    peer: int | None
+    open: bool
+    held: bool
+    outgoing: bool
+    """Whether the remote end is a port on which `peer` listens."""
+
+    @property
+    def key(self) -> tuple[str, End, End]:
+        """Identifies the connection, whichever end reports it."""
+        return self.protocol, min(self.local, self.remote), max(self.local, self.remote)
+
+
+@dataclass(frozen=True, slots=True)
+class Traffic:
+    connections: Sequence[Connection]
+    """Both ends of each connection, even if the kernel has kept only one."""
+    hidden: frozenset[tuple[int, int]] = frozenset()
+    """The node and pid of each process whose sockets this user may not list."""
+
+
+def local_traffic(pids: Mapping[int, Sequence[int]]) -> Traffic:
+    """Returns the connections on this machine. `pids` has all processes of each node."""
+    held: list[tuple[int, int]] = []
+    hidden = set[tuple[int, int]]()
+    # Tables first: a socket that is in a table is then also in its process, unless it has been closed.
+    tcp, udp, unix = ip_sockets("tcp"), ip_sockets("udp"), unix_peers()
+    for node, processes in pids.items():
+        for pid in processes:
+            try:
+                held += [(inode, node) for inode in socket_inodes(pid)]
+            except PermissionError:
+                hidden.add((node, pid))
+    owners = _unique(held)  # a socket in several nodes was inherited from the harness
+    bound = [(each.local[0], owners.get(each.inode)) for each in tcp if each.state == LISTEN]
+    # A socket gets a loopback address other than the default only by binding to it.
+    hosts = _unique((host, node) for host, node in bound if host.startswith("127.") and host not in LOOPBACK)
+    connections = attribute("tcp", tcp, owners, hosts) + attribute("udp", udp, owners, {})
+    connections += [
+        Connection("unix", UNIX, UNIX, owners[inode], owners[peer], open=True, held=True, outgoing=False)
+        for inode, peer in unix.items()
+        if inode in owners and peer in owners
+    ]
+    return Traffic(connections, frozenset(hidden))
+
+
+def container_traffic(pids: Mapping[int, Sequence[int]], hosts: Mapping[str, int]) -> Traffic:
+    """Returns the connections in the nodes' containers. `hosts` maps each container's IP address to its node."""
+    connections: list[Connection] = []
+    for protocol in ("tcp", "udp"):
+        sockets = [each for processes in pids.values() for pid in processes[:1] for each in ip_sockets(protocol, pid)]
+        connections += attribute(protocol, sockets, {}, hosts)
+    return Traffic(connections)
+
+
+def attribute(
+    protocol: str, sockets: Sequence[Socket], owners: Mapping[int, int], hosts: Mapping[str, int]
+) -> list[Connection]:
+    """Returns the connections of `sockets`. `owners` maps inodes to nodes, and `hosts` the addresses that one node uses."""
+    listeners = _Listeners([each for each in sockets if not each.remote[1]], owners)
+    ends = {(each.local, each.remote): each for each in sockets if each.remote[1]}
+
+    def node_at(local: End, remote: End) -> int | None:
+        if (socket := ends.get((local, remote))) is not None and socket.inode in owners:
+            return owners[socket.inode]
+        if socket is not None and socket.inode and owners:
+            return None  # a process outside the nodes holds it
+        node = listeners.node(local, remote)
+        return hosts.get(local[0]) if node is None else node
+
+    found: list[Connection] = []
+    for (local, remote), socket in ends.items():
+        other = ends.get((remote, local))
+        node, peer = node_at(local, remote), node_at(remote, local)
+        other_held = other is not None and other.inode != 0
+        is_open = socket.state in (ESTABLISHED, SYN_SENT) or (socket.inode != 0 and other_held)
+        outgoing = listeners.node(remote, local) is not None
+        found.append(Connection(protocol, local, remote, node, peer, is_open, socket.inode != 0, outgoing))
+        if other is None:
+            outgoing = listeners.node(local, remote) is not None
+            found.append(Connection(protocol, remote, local, peer, node, is_open, held=False, outgoing=outgoing))
+    return found
+
+
+class _Listeners:
+    """Finds the node that listens on an address, by the kernel's rules: a specific address wins over a wildcard."""
+
+    def __init__(self, sockets: Sequence[Socket], owners: Mapping[int, int]) -> None:
+        self._ports = {each.local[1] for each in sockets if each.inode in owners}
+        self._bound = {each.local for each in sockets}
+        self._nodes = _unique((each.local, owners.get(each.inode)) for each in sockets)
+
+    def node(self, server: End, client: End) -> int | None:
+        host, port = server
+        if port not in self._ports:
+            return None
+        on_this_machine = host == client[0] or host.startswith("127.") or host in LOOPBACK
+        wildcards = () if not on_this_machine else (ANY_IPV6,) if ":" in host else (ANY_IPV4, ANY_IPV6)
+        bound = next(((each, port) for each in (host, *wildcards) if (each, port) in self._bound), None)
+        return None if bound is None else self._nodes.get(bound)
+
+
+def _unique(pairs: Iterable[tuple[K, int | None]]) -> dict[K, int]:
+    """Maps each key that belongs to exactly one node to that node. None stands for a process outside the nodes."""
+    nodes = defaultdict[K, set[int | None]](set)
+    for key, node in pairs:
+        nodes[key].add(node)
+    return {key: node for key, found in nodes.items() if len(found) == 1 for node in found if node is not None}
