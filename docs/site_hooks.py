@@ -14,9 +14,9 @@ import griffe
 
 FIXTURES = "pytest_kcontroller.fixtures."
 HARNESS_ONLY = {
-    "Chaos": "reset_rng fault_keeping_down close",
+    "Chaos": "reset_rng fault_keeping_down check_observed close",
     "ClusterHandle": "leaks begin_test heal_faults check_zookeeper close",
-    "InjectedFault": "inject keeps_nodes_down",
+    "InjectedFault": "inject check_observed keeps_nodes_down",
     "KCluster": "begin_test",
     "KStub": "where",
     "KStubBrokers": "session_ids close",

@@ -7,7 +7,7 @@
     └── EnvironmentFailure      6  a port, server, node or fault did not work
         ├── StartError          6  a process did not become ready; includes the tail of its log
         ├── WaitTimeoutError    6  a condition was not met in time; also a TimeoutError
-        └── BypassError         6  a program connected to ZooKeeper without going through zk_proxy
+        └── BypassError         6  a program connected around zk_proxy, or around the proxy of a link
     InvariantError                 an invariant is violated; an AssertionError
 
     NeverExercisedWarning          the test passed, but a requested invariant or fault had nothing to act on
@@ -127,7 +127,7 @@ class WaitTimeoutError(EnvironmentFailure, TimeoutError):
 
 
 class BypassError(EnvironmentFailure):
-    """A client connected to ZooKeeper without going through the proxies."""
+    """A client or a node connected without going through the proxies."""
 
 
 class InvariantError(AssertionError):

@@ -65,6 +65,8 @@ def fault_records(history: History) -> list[FaultRecord]:
             setattr(record, f"{step}_us", event["t_us"])
         if step == "applied":
             record.begun_us = event["t_us"]
+        if step == "not-observed":
+            record.observed_us = record.evidence = None  # a bypass withdraws an earlier observation
         if step == SKIPPED:
             record.applied_us = None  # at most it was armed
         if step == SKIPPED or step.startswith("not-"):

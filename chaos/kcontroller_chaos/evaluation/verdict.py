@@ -49,6 +49,7 @@ from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import (
     ClockStepped,
     HostOverload,
+    LinkNote,
     RunEnded,
     RunFailed,
     RunStarted,
@@ -176,6 +177,7 @@ def evaluate_history(
         notes=[
             *respawn_notes(respawned),
             *_clock_notes(history),
+            *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),
         ],
         unexpected=Outcome.UNKNOWN,

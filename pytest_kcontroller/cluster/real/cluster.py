@@ -230,8 +230,7 @@ class RealCluster(BaseCluster):
     # --- links and sessions
 
     async def impair(self, source: str, target: str, plane: str, toxic: Toxic) -> None:
-        if plane == CONTROL_PLANE:
-            self._kind.check_link(source, target)
+        self._kind.check_link(source, target)
         await self.links.impair(source, target, plane, toxic)
         await self._kind.link_changed(source, target, plane)
 
@@ -247,6 +246,7 @@ class RealCluster(BaseCluster):
         return LinkState(toxics=await self.links.in_force(source, target, plane))
 
     async def reset(self, source: str, target: str, plane: str) -> None:
+        self._kind.check_link(source, target)
         await self.links.reset(source, target, plane)
 
     def route(self, source: str, target: str, plane: str = CONTROL_PLANE) -> tuple[Transport, Address]:

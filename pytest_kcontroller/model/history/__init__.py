@@ -74,6 +74,7 @@ from pytest_kcontroller.model.history.faults import (
     FaultNotObserved,
     FaultObserved,
     FaultSkipped,
+    LinkNote,
 )
 from pytest_kcontroller.model.history.node import (
     AnswerLost,
@@ -129,6 +130,7 @@ __all__ = [
     "HostOverload",
     "LeaderAnswered",
     "LeaderElected",
+    "LinkNote",
     "MutantCounts",
     "NodeMetadata",
     "NodeReady",

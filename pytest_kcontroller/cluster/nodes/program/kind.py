@@ -13,9 +13,9 @@ from collections.abc import Mapping, Sequence
 from pytest_kcontroller.cluster.base import NodeTraits
 from pytest_kcontroller.cluster.capabilities import PEERS
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE
-from pytest_kcontroller.cluster.network.connections import established, process_tree
 from pytest_kcontroller.cluster.nodes.base import NodeContext, NodeKind
 from pytest_kcontroller.cluster.nodes.program import peer_relay
+from pytest_kcontroller.cluster.nodes.program.bypass import PROBE_HOST, BypassDetector
 from pytest_kcontroller.cluster.nodes.program.node import ProgramNode
 from pytest_kcontroller.cluster.nodes.program.output import Output
 from pytest_kcontroller.cluster.nodes.program.placeholders import placeholder_values
@@ -25,8 +25,8 @@ from pytest_kcontroller.cluster.nodes.program.relays import Relays
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, StartError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.cluster import Address
-from pytest_kcontroller.runtime.ports import Stream
-from pytest_kcontroller.runtime.real import SocketTransport
+from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
+from pytest_kcontroller.runtime.real import SocketStream, SocketTransport
 
 RESPAWN_S = 0.5
 """The delay before a respawn, so that a program that always crashes does not use all the CPU."""
@@ -38,7 +38,11 @@ class ProbeTransport(SocketTransport):
     """Opens connections that the peer relay serves itself instead of forwarding them to the program."""
 
     async def connect(self, address: Address) -> Stream:
-        stream = await super().connect(address)
+        source = (PROBE_HOST, 0) if address.host.startswith("127.") else None
+        try:
+            stream = SocketStream(*await asyncio.open_connection(address.host, address.port, local_addr=source))
+        except OSError as error:
+            raise ConnectionClosedError(f"no connection to {address}: {error}") from None
         stream.write(peer_relay.PROBE_MARKER)
         return stream
 
@@ -60,6 +64,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
         self.traits = NodeTraits(ready_s=program.ready_s, stop_s=program.stop_s, stop_statuses=())
         self._output: Output | None = None
         self._relays = Relays(context, program, self.nodes)
+        self._bypass = BypassDetector(context, program, self.nodes)
         self._respawns: dict[int, asyncio.Task[None]] = {}
         self._launch_locks: dict[int, asyncio.Lock] = defaultdict(asyncio.Lock)
         self._readiness = Readiness(context, program)
@@ -111,20 +116,8 @@ class ProgramNodes(NodeKind[ProgramNode]):
         if plane == CONTROL_PLANE:
             await self._relays.link_changed(int(source), int(target))
 
-    def _listen_address(self, node: int) -> Address:
-        return Address.parse(self._host.links.listen(node))
-
     def check_link(self, source: str, target: str) -> None:
-        direct, pid = self._listen_address(int(target)), self.nodes[int(source)].pid
-        remotes: list[Address] = []
-        for process in process_tree(pid) if pid is not None else ():
-            with contextlib.suppress(EnvironmentFailure):  # it has just exited, or access is denied
-                remotes += [remote for _, remote in established(process.pid)]
-        if direct in remotes:
-            raise EnvironmentFailure(
-                f"node {source} is connected directly to node {target} at {direct}, bypassing the proxy between them",
-                hint="connect to the address that {peers} provides",
-            )
+        self._bypass.check_link(source, target)
 
     @property
     def session_timeout_ms(self) -> int:
@@ -187,6 +180,7 @@ class ProgramNodes(NodeKind[ProgramNode]):
                 await self.launch(node)
 
     async def stop_nodes(self) -> None:
+        self._bypass.stop()
         for task in self._respawns.values():
             task.cancel()
         await super().stop_nodes()
