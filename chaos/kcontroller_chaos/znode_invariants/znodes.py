@@ -13,6 +13,7 @@ from functools import lru_cache
 
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.cluster.owners import SEQUENCE
 from pytest_kcontroller.model.history import NodeReady, RunEnded, ZkTree
 
@@ -131,7 +132,7 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
         if txn["type"] == "close-session":
             for path in [path for path, znode in existing.items() if znode.ephemeral and znode.session == session]:
                 end(existing.pop(path), txn, CLOSED if txn.get("cxid") else EXPIRED)
-        elif txn["type"] == "wipe":
+        elif txn["type"] == WIPE:
             for path in list(existing):
                 end(existing.pop(path), txn, WIPED)
         for op in accepted(txn):
