@@ -103,6 +103,7 @@ class Findings(TypedDict):
 
     faults: list[FaultEntry]
     invariants: list[InvariantEntry]
+    failovers: NotRequired[list[Failover]]
 
 
 class Verdicts(Findings):
@@ -126,7 +127,6 @@ class Verdicts(Findings):
     lapsed: list[str]
     did_not_come: list[str]
     records: NotRequired[RecordCounts]
-    failovers: NotRequired[list[Failover]]
     respawns: NotRequired[list[Respawn]]
 
 

@@ -50,7 +50,7 @@ def timeline(history: History, findings: Findings) -> Timeline:
         "ended_us": max((int(event["t_us"]) for event in history.of(RunEnded)), default=None),
         "last_us": max((int(event["t_us"]) for event in history.events), default=0),
         "controllers": [*_controllers_by_zookeeper(history), *_controllers_by_node(history)],
-        "owners": list(_owners(history, [Pattern(path) for path in owned_paths(findings["invariants"])], nodes)),
+        "owners": list(_owners(history, _leader_znodes(findings), nodes)),
         "leaders": _leaders(history),
         "sessions": [*_sessions_by_zookeeper(history, nodes), *_sessions_by_client(history)],
         "faults": [_fault_span(fault) for fault in findings["faults"]],
@@ -89,6 +89,13 @@ def _controllers_by_node(history: History) -> Iterator[ControllerSpan]:
             view="node", node=node_of(event), epoch=event["epoch"], session=event.get("session"),
             from_us=event["t_us"], to_us=_end_us(history, event, resignations),
         )  # fmt: skip
+
+
+def _leader_znodes(findings: Findings) -> list[Pattern]:
+    """Returns the paths of the `one_owner` invariants, and those of the failovers that they do not cover."""
+    patterns = [Pattern(path) for path in owned_paths(findings["invariants"])]
+    paths = dict.fromkeys(failover["path"] for failover in findings.get("failovers", ()))
+    return patterns + [Pattern(path) for path in paths if not any(one.matches(path) for one in patterns)]
 
 
 def _owners(history: History, patterns: list[Pattern], nodes: Mapping[str, int]) -> Iterator[OwnerSpan]:

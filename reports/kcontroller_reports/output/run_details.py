@@ -97,7 +97,7 @@ def _run_plot(anchor: str, run: Run, kinds: FaultStyles) -> RunPlot:
     plot, missing = timeline_svg(timeline, kinds, View(timeline.from_us, timeline.to_us), label=label), ""
     if len(plot) > _MAX_SVG_BYTES:
         plot, missing = "", "there are too many changes to plot; the tables show the first ones"
-    label = f"produce latency and errors of {run.campaign}, seed {run.seed}"
+    label = f"write latency and errors of {run.campaign}, seed {run.seed}"
     clients = clients_svg(timeline, kinds, label=label) if plot and timeline.clients else ""
     return RunPlot(anchor, run, timeline, plot, missing, reproduce(run), clients)
 

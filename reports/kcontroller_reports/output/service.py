@@ -11,7 +11,7 @@ from kcontroller_reports.formatting import seconds, shorten
 from kcontroller_reports.output.overview import Overview
 
 _SHOWN_ROWS, _NAME_LENGTH = 50, 60
-_Row = TypeVar("_Row", Failovers, Writes, Respawns)
+_Row = TypeVar("_Row", bound=Failovers | Writes | Respawns)
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,9 +39,9 @@ def service_tables(summary: Summary, overview: Overview) -> list[ServiceTable]:
         cells: Callable[[_Row], tuple[str, ...]],
     ) -> ServiceTable:
         rows = [
-            (*[labels[one.setup]] * named, shorten(one.campaign, _NAME_LENGTH), *cells(one))
-            for one in entries
-            if one.setup in labels
+            (*[labels[entry.setup]] * named, shorten(entry.campaign, _NAME_LENGTH), *cells(entry))
+            for entry in entries
+            if entry.setup in labels
         ]
         if len(rows) > _SHOWN_ROWS:
             note += f" {len(rows) - _SHOWN_ROWS} more rows are in summary.json."
@@ -76,7 +76,7 @@ def service_tables(summary: Summary, overview: Overview) -> list[ServiceTable]:
             lambda row: (str(row.node), str(row.status), f"{row.n:,}", f"{row.unexplained:,}"),
         ),
     )
-    return [one for one in tables if one.rows]
+    return [each for each in tables if each.rows]
 
 
 def _failover_cells(row: Failovers) -> tuple[str, ...]:

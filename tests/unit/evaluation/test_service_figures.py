@@ -34,6 +34,7 @@ def test_a_failover_lasts_from_the_fault_until_the_next_owner():
     assert describe.summary_line(summary(verdicts)).endswith(", failover in 2.5 s")
     lines = describe.detail_lines(summary(verdicts), verbose=True)
     assert "kill-2 (kill): /leader passed from node 0 to node 1 after 2.500 s" in lines
+    assert [span["node"] for span in timeline(service.history(), verdicts)["owners"]] == [0, 1]
     exceeded = limit(service.verdicts(max_failover_ms=2499), "max_failover_ms")
     assert exceeded["seen"] == "the failover of /leader after kill-2 (kill) took 2500 ms; the limit is 2499 ms"
 

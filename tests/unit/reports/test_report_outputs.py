@@ -460,7 +460,7 @@ def test_plots_client_latency_and_errors(tmp_path: Path, latency_ms: float | Non
     (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(1) | {"clients": [span]}))
     content = summary((replace(RUN, directory=str(tmp_path)),))
     page = page_html(content, build_overview(content))
-    plot = re.search(r'<svg role="img" aria-label="produce latency and errors of smoke, seed 1".*?</svg>', page, re.S)
+    plot = re.search(r'<svg role="img" aria-label="write latency and errors of smoke, seed 1".*?</svg>', page, re.S)
     assert plot is not None and ">77</text>" in plot.group()
     assert "<h4>Client writes</h4>" in page
     (tmp_path / "timeline.json").write_text(json.dumps(timeline_json(1) | {"clients": [span | {"max_ms": math.nan}]}))
