@@ -77,6 +77,7 @@ nav:
       - Run campaigns in CI: guides/campaigns.md
       - Test your own service: guides/service.md
       - Split brain and fencing: leaders.md
+      - "Example: Patroni and PostgreSQL": patroni.md
       - Compare plugins and settings: comparing.md
       - Produce and consume during faults: workloads.md
       - Measure unclean election: unclean-election.md
