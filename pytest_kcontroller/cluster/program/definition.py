@@ -10,7 +10,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.capabilities import CONTAINERS, MAIN_PROCESSES, PEERS, PROGRAM_CAPABILITIES, Capability
 from pytest_kcontroller.cluster.program.accounts import Account, account_of, can_switch_user, current_user
 from pytest_kcontroller.cluster.program.command import missing_script_hint, shell_syntax_hint
-from pytest_kcontroller.cluster.program.placeholders import Placeholders
+from pytest_kcontroller.cluster.program.placeholders import NAMED_PORT, Placeholders
 from pytest_kcontroller.cluster.program.ready import Ready
 from pytest_kcontroller.cluster.program.templates import Template
 
@@ -104,6 +104,12 @@ class Program:
     def missing_script_hint(self) -> str:
         """A hint if the command names a script that is not in the working directory, and otherwise ""."""
         return "" if self.image else missing_script_hint(self.command, self.cwd)
+
+    @property
+    def undeclared_port_hint(self) -> str:
+        """A hint if the program seems to use a named port although it has no `ports`, and otherwise ""."""
+        found = None if self.ports else NAMED_PORT.search(" ".join((*self.command, *self.env.values())))
+        return f"{found[0]} was passed as it is: if it is a placeholder, list its name in `ports`" if found else ""
 
     @property
     def listens(self) -> bool:

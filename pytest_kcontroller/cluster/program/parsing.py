@@ -10,7 +10,7 @@ from pathlib import Path
 from pytest_kcontroller.cluster.program.command import check_runnable, parse_environment, split_command
 from pytest_kcontroller.cluster.program.definition import KILL_MODES, READY_S, SIGNALS, STOP_S, Program
 from pytest_kcontroller.cluster.program.errors import InvalidProgramError, check_no_nul
-from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders
+from pytest_kcontroller.cluster.program.placeholders import PLACEHOLDERS, PORT_NAME, Placeholders, escape_named_ports
 from pytest_kcontroller.cluster.program.ready import parse_ready
 from pytest_kcontroller.cluster.program.templates import read_templates
 
@@ -41,6 +41,11 @@ def parse_program(
     an `image` are not checked. With an `image`, `templates` are relative to `root`, by default the current directory.
     """
     variables, names = parse_environment(env or {}), _port_names(ports)
+    if not names:
+        variables = {name: escape_named_ports(value) for name, value in variables.items()}
+        command = (
+            escape_named_ports(command) if isinstance(command, str) else [escape_named_ports(str(w)) for w in command]
+        )
     known = Placeholders(PLACEHOLDERS, names, range(nodes) if isinstance(nodes, int) else nodes)
     for key, text in (("command", command), *(("env", value) for value in variables.values()), ("ready", ready)):
         known.check(key, text if isinstance(text, str) else " ".join(map(str, text)))

@@ -27,7 +27,9 @@ PLACEHOLDERS: Mapping[str, str] = {
 """The placeholders that are substituted in `command`, `env`, `ready` and `templates`."""
 
 PORT_NAME = r"[a-z][a-z0-9_]*"
-_NAME = rf"[a-z_]+|peer:\d+|python[\d.]+|(?<!\$\{{)(?:port|advertise|peers|nodes):{PORT_NAME}"
+_NAMED = rf"(?<!\$\{{)(?:port|advertise|peers|nodes):{PORT_NAME}"
+NAMED_PORT = re.compile(rf"\{{{_NAMED}\}}")
+_NAME = rf"[a-z_]+|peer:\d+|python[\d.]+|{_NAMED}"
 """Matches the names of placeholders. Others, as in `${x1}`, `${port:default}` or `{a:b}`, are left to the program."""
 PLACEHOLDER = re.compile(rf"\{{\{{({_NAME})\}}\}}|\{{({_NAME})\}}")
 """Group 1 is the name in escaped braces, and group 2 the name of a placeholder."""
@@ -37,6 +39,11 @@ _WITH_PORT = re.compile(rf"(?<![${{])\{{([a-z_]+):({PORT_NAME})\}}")
 def substitute(text: str, values: Mapping[str, object]) -> str:
     """Replaces the placeholders with `values`. `{{id}}` gives a literal `{id}`."""
     return PLACEHOLDER.sub(lambda found: f"{{{found[1]}}}" if found[1] else str(values.get(found[2], found[0])), text)
+
+
+def escape_named_ports(text: str) -> str:
+    """Makes `{port:d}` and the like literal. Without `ports` they belong to the program, as in a format string."""
+    return NAMED_PORT.sub(r"{\g<0>}", text)
 
 
 def general(name: str) -> str:

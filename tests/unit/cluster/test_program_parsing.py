@@ -74,7 +74,7 @@ def test_invalid_template_is_rejected(tmp_path: Path, data: bytes, message: str)
         ({"templates": "a"}, 'write ["a"]'),
         ({"ports": ["pg", "pg"]}, "'pg' is listed twice"),
         ({"ports": ["5432"]}, "'5432' is not a valid port name"),
-        ({"env": {"A": "{port:pg}"}}, 'declare it: ports = ["pg"]'),
+        ({"ready": "http://127.0.0.1:{port:pg}/"}, 'declare it: ports = ["pg"]'),
         ({"env": {"A": "{prot:pg}"}, "ports": ["pg"]}, "did you mean `port:pg`?"),
         ({"env": {"A": "{port:pg"}, "ports": ["pg"]}, "{port:pg has no closing brace"),
         ({"env": {"A": "{advertise}"}, "image": "it"}, "need nodes that are local processes"),
@@ -115,3 +115,11 @@ def test_templates_of_an_image_are_not_relative_to_the_containers_directory(tmp_
     (tmp_path / "a").write_text("{zk}")
     program = parse_program("", image="it", directory="/srv", templates=["a"], root=tmp_path)
     assert program.description["template_directory"] == str(tmp_path)
+
+
+@pytest.mark.parametrize("text", ["{port:d}", "{{peers:d}}", "listen({advertise:address})"])
+def test_without_ports_a_named_port_belongs_to_the_program(text):
+    program = parse_program(["echo", "{zk}", text], env={"A": text})
+    assert substitute(program.command[2], {}) == substitute(program.env["A"], {}) == text
+    assert not program.advertises
+    assert "list its name in `ports`" in program.undeclared_port_hint

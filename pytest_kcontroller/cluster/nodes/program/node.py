@@ -103,7 +103,9 @@ class ProgramNode(MultiProcessNode):
             seconds=seconds,
             log=log,
             command=self.machine.shell_command(by_hand),
-            hint=self._program.shell_syntax_hint or self._program.missing_script_hint,
+            hint=self._program.shell_syntax_hint
+            or self._program.missing_script_hint
+            or self._program.undeclared_port_hint,
             more_log=self.log if log == self.stdout else self.stdout,
         )
 
