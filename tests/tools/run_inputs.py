@@ -6,6 +6,8 @@ import json
 import shutil
 from pathlib import Path
 
+from kcontroller_chaos.history.upgrade import SCHEMA
+
 STORED = Path(__file__).parents[1] / "data/stored_runs"
 
 FORMAT_1 = (
@@ -18,8 +20,8 @@ FORMAT_1 = (
 
 
 def stored_run(folder: Path, *, held: bool = True) -> Path:
-    """Copies the stored run of schema 3, which violates an invariant, and gives it the folder's name as its id."""
-    shutil.copytree(STORED / "schema-3", folder)
+    """Copies the stored run of the current schema, which violates an invariant, and gives it the folder's name as its id."""
+    shutil.copytree(STORED / f"schema-{SCHEMA}", folder)
     changes = {
         "run.json": {"run": folder.name},
         "verdicts.json": {"overall": "held", "unexpected": "held"} if held else {},
