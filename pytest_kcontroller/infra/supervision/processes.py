@@ -111,11 +111,11 @@ class Supervised:
             child = await cls._fork(name, command, log, cwd, env, cleanup)
             if child is not None:
                 return child
+        options: Sequence[str | Path] = [STAY, *cleanup] if stay else cleanup
         supervisor, write, reader = await start_guard(
             name,
             lambda read, status: [
-                *(sys.executable, "-I", "-S", SUPERVISOR, str(read), str(status), *([STAY] if stay else [])),
-                *(*cleanup, "--", *command),
+                *(sys.executable, "-I", "-S", SUPERVISOR, str(read), str(status), *options, "--", *command)
             ],
             log=log,
             output=output,
