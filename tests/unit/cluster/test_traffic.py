@@ -49,8 +49,9 @@ def test_a_closed_connection_has_a_client_only_if_its_address_names_one() -> Non
         (None, 0, False),
     }
     containers = {"172.18.0.20": 0, "172.18.0.21": 1}
-    sockets = [Socket(("172.18.0.21", 40000), ("172.18.0.20", 80), TIME_WAIT, 0)]
-    assert [(each.node, each.peer) for each in attribute("tcp", sockets, {}, containers)] == [(1, 0), (0, 1)]
+    sockets = [listener("0.0.0.0"), Socket(("172.18.0.20", 80), ("172.18.0.21", 40000), TIME_WAIT, 0)]
+    found = attribute("tcp", sockets, {}, containers)
+    assert [(each.node, each.peer, each.outgoing) for each in found] == [(0, 1, False), (1, 0, True)]
 
 
 def test_a_socket_whose_peer_has_closed_is_not_open() -> None:

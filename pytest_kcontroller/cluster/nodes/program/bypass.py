@@ -144,7 +144,7 @@ class BypassDetector:
             watched.hidden |= self._hidden
             for each in traffic.connections:
                 if each.outgoing and each.peer is not None and (key := each.key) not in watched.closed_before:
-                    if each.held or each.node is not None:
+                    if each.held or each.node is not None or self._host.containers:
                         watched.identified.add(key)
                     else:
                         watched.anonymous[key] = each.peer, each.remote[1]

@@ -40,7 +40,7 @@ class Connection(NamedTuple):
     open: bool
     held: bool
     outgoing: bool
-    """Whether the remote end is a port on which `peer` listens."""
+    """Whether a socket listens on the remote port, which makes the local end the client."""
 
     @property
     def key(self) -> tuple[str, End, End]:
@@ -111,10 +111,10 @@ def attribute(
         node, peer = node_at(local, remote), node_at(remote, local)
         other_held = other is not None and other.inode != 0
         is_open = socket.state in (ESTABLISHED, SYN_SENT) or (socket.inode != 0 and other_held)
-        outgoing = listeners.node(remote, local) is not None
+        outgoing = listeners.has_port(remote[1])
         found.append(Connection(protocol, local, remote, node, peer, is_open, socket.inode != 0, outgoing))
         if other is None:
-            outgoing = listeners.node(local, remote) is not None
+            outgoing = listeners.has_port(local[1])
             found.append(Connection(protocol, remote, local, peer, node, is_open, held=False, outgoing=outgoing))
     return found
 
@@ -123,9 +123,12 @@ class _Listeners:
     """Finds the node that listens on an address, by the kernel's rules: a specific address wins over a wildcard."""
 
     def __init__(self, sockets: Sequence[Socket], owners: Mapping[int, int]) -> None:
-        self._ports = {each.local[1] for each in sockets if each.inode in owners}
+        self._ports = {each.local[1] for each in sockets}
         self._bound = {each.local for each in sockets}
         self._nodes = _unique((each.local, owners.get(each.inode)) for each in sockets)
+
+    def has_port(self, port: int) -> bool:
+        return port in self._ports
 
     def node(self, server: End, client: End) -> int | None:
         host, port = server
