@@ -113,8 +113,9 @@ def test_a_client_that_is_stuck_after_a_wipe_is_a_violation(tmp_path: Path, monk
     (file := tmp_path / "wipes.toml").write_text(WIPES)
     assert main(["campaign", "run", str(file), "--out", str(tmp_path / "runs")]) == 1
     (run,) = (path.parent for path in (tmp_path / "runs").glob("*/*/run.json"))
-    verdicts = json.loads((run / "verdicts.json").read_text())["invariants"]
-    violated = sorted(one["name"] for one in verdicts if one["verdict"] == "violated")
+    verdicts = json.loads((run / "verdicts.json").read_text())
+    assert [one["outcome"] for one in verdicts["failovers"]] == ["regained", "unfinished"]
+    violated = sorted(one["name"] for one in verdicts["invariants"] if one["verdict"] == "violated")
     assert violated == ["nodes-stay-up", f"owned-after-healing({LEADER})"]
     history = read_history(run / "history")
     assert len(history.of("fault.observed")) == 3

@@ -118,7 +118,8 @@ def test_plugin_examples_are_valid_campaign_fragments(
 
 
 def campaign_of(entry: dict[str, Any], directory: Path) -> Campaign:
-    (directory / "campaign.toml").write_text(f"{HEAD}{entry['example']}")
+    head = HEAD.partition("[[topics]]")[0] if "[system]" in entry["example"] else HEAD
+    (directory / "campaign.toml").write_text(f"{head}{entry['example']}")
     return load_campaign(directory / "campaign.toml")
 
 
