@@ -88,9 +88,14 @@ def failovers(history: History, *patterns: Pattern) -> list[Failover]:
     for by_zxid in by_lock.values():
         owners = list(by_zxid.values())
         for owner, successor in zip(owners, [*owners[1:], None], strict=True):
-            hits = [fault for fault in faults if fault.targets(nodes.get(owner.session)) and _during(fault, owner)]
+            hits = [fault for fault in faults if _affects(fault, nodes.get(owner.session)) and _during(fault, owner)]
             result += _outcomes(history, hits, owner, successor, nodes) if hits else ()
     return sorted(result, key=lambda one: (one["start_us"], one["path"]))
+
+
+def _affects(fault: AppliedFault, node: int | None) -> bool:
+    """A wipe of ZooKeeper targets no node, but takes the znode from every owner."""
+    return fault.targets(node) or (node is not None and fault.request["fault_kind"] == "zookeeper_wipe")
 
 
 def _during(fault: AppliedFault, owner: Ownership) -> bool:
