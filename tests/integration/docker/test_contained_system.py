@@ -22,7 +22,7 @@ from kcontroller_chaos.znode_invariants import exists_after_healing, owned_after
 from pytest_kcontroller import KSystems
 from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.cluster.hosts.docker.image import base, image_name, last_used, mark_used, node_image
-from pytest_kcontroller.errors import StartError
+from pytest_kcontroller.errors import BypassError, StartError
 from pytest_kcontroller.infra.docker import container_supervisor
 from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
 from pytest_kcontroller.infra.supervision.processes import session_id
@@ -306,3 +306,8 @@ def test_link_faults_between_containers_are_observed(kc_system: KSystems, image:
     system.restart(0)
     system.wait_for_message(0, hears=1, since=before)
     system.check()
+
+    joined = system.add_node()  # it also connects to the listen address of node 1
+    system.wait_for_message(joined, hears=1)
+    with pytest.raises(BypassError, match=f"node {joined} is connected directly to node 1 at "):
+        system.net.cut(1, joined)
