@@ -91,6 +91,7 @@ nav:
       - Kafka releases: kafka-releases.md
       - Containers: containers.md
       - Your service as nodes: your-service.md
+      - A node's processes: service-processes.md
       - Links between your nodes: service-links.md
       - Plugins: extending.md
       - Plugin contracts: contracts.md
