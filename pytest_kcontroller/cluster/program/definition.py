@@ -16,7 +16,7 @@ from pytest_kcontroller.cluster.program.templates import Template
 
 BUILTIN_ONLY_KEYS = ("log_dirs", "assignment", "selectors", "plugin_limit_s", "kafka_compat", "mutant", "config")
 """Cluster settings that do not apply to a user's program."""
-PEERS_HINT = "use {peers} in its command or env"
+PEERS_HINT = "use {peers} in its command or env, or publish {advertise}"
 """The hint for a fault that needs links between the program's nodes."""
 SIGNALS = ("SIGTERM", "SIGINT", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2")
 KILL_MODES = ("all", "mixed")

@@ -136,7 +136,7 @@ def test_loads_a_program(tmp_path: Path) -> None:
         (
             SYSTEM + FAULT.replace("pause", "partition"),
             "partition:control needs a feature that this program lacks: links between nodes (a proxy between each pair of "
-            "nodes)\n  -> use {peers} in its command or env; or use `mode = ",
+            "nodes)\n  -> use {peers} in its command or env, or publish {advertise}; or use `mode = ",
         ),
         (
             SYSTEM.replace("{zk}", "{peer:3}"),
