@@ -151,13 +151,16 @@ def evaluate_history(
     idle += [] if unstarted else unexercised_notes(limits, [entry["name"] for entry in limits])
     shortfall = "" if plan is None else invariant_shortfall(entries, requested, plan)
     applied = [fault for fault in faults if fault.applied_us is not None]
+    unread = _explained_read_failure(history, errors, entries)
     parts = {
-        "injected": _injected_part(faults, plan, errors),
+        "injected": _injected_part(faults, plan, [] if unread else errors),
         "operations": _operations_part(admin, plan),
         "observed": _observed_part(faults, applied, history),
         "invariants": _invariants_part(entries, len(history.txns), "; ".join((shortfall, *idle)) if shortfall else ""),
         "healed": _fault_part(faults, applied, lambda fault: fault.healed_us, ("not-healed",)),
     }
+    if unread and parts["operations"]["verdict"] == Outcome.HELD:  # so an `[[expected]]` violation does not pass either
+        parts["operations"].update({"verdict": Outcome.UNKNOWN, "detail": f"no final read: {unread}"})
     states = fault_states(history, faults, elected, program=bool(run.get("system")))
     verdicts = Verdicts(
         schema=SCHEMA,
@@ -192,6 +195,16 @@ def evaluate_history(
     verdicts["overall"] = overall_verdict(verdicts)
     mark_known(verdicts, run, shortfall)
     return verdicts
+
+
+def _explained_read_failure(history: History, errors: Sequence[str], entries: Sequence[InvariantEntry]) -> str:
+    """Returns the error of a failed final read if an invariant is violated: the system failed, not the environment.
+
+    Any other failure of a workload aborts the run before `run.ended`.
+    """
+    only_final_read = bool(history.of(RunEnded)) and len(errors) == 1 and errors[0].startswith("the workload ")
+    violated = any(entry["verdict"] == Outcome.VIOLATED for entry in entries)
+    return errors[0].partition("\n")[0] if only_final_read and violated else ""
 
 
 def _requested_invariants(run: Mapping[str, Any]) -> list[list[str]]:

@@ -52,7 +52,8 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
             lost = figures.get(f"{noun}_lost")
             yield f"{acknowledged:,} {noun} acknowledged, {'loss unknown' if lost is None else f'{lost:,} lost'}"
     if (unavailable_s := figures.get("client_unavailable_s")) is not None:
-        yield f"unavailable for {unavailable_s:.1f} s"
+        ongoing = any(one["outcome"] == "unfinished" for one in failovers)  # the figure stops with the workload
+        yield f"unavailable for {'at least ' if ongoing else ''}{unavailable_s:.1f} s"
 
 
 def detail_lines(run: RunSummary, *, verbose: bool = False, only_run: bool = False) -> list[str]:
@@ -114,7 +115,9 @@ def _part_lines(run: RunSummary) -> Iterator[str]:
     error = run.error.partition("\n")[0]
     unknown_invariant = any(entry["verdict"] == Outcome.UNKNOWN for entry in run.invariants)
     for name, part in run.parts.items():
-        if part["verdict"] == Outcome.ENVIRONMENT and not (error and part["detail"].endswith(f": {error}")):
+        if error and part["detail"].endswith(f": {error}"):
+            continue
+        if part["verdict"] == Outcome.ENVIRONMENT:
             yield f"not {name}: {part['detail']}"
         elif part["verdict"] == Outcome.UNKNOWN and not (name == "invariants" and unknown_invariant):
             yield f"unknown: {part['detail']}"

@@ -11,7 +11,7 @@ import pytest
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import Schedule, build_schedule
 from kcontroller_chaos.evaluation.coverage import Plan
-from kcontroller_chaos.evaluation.outcome import worst_exit_code
+from kcontroller_chaos.evaluation.outcome import overall_verdict, worst_exit_code
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history, evaluate_run
 from kcontroller_chaos.history import txnlog
@@ -151,6 +151,19 @@ def test_invariants_are_not_checked_if_system_did_not_start():
     assert details == ["the cluster failed: node 0 did not start: no port"]
     started = engine("run.started") | {"t_us": -1}
     assert evaluate_history(History((started, *GOOD, stale, failed)))["overall"] == "violated"
+
+
+@pytest.mark.parametrize(
+    ("why", "last", "overall"),
+    [("no leader", "run.ended", "violated"), ("", "run.ended", "environment"), ("no leader", "", "environment")],
+)
+def test_failed_final_read_does_not_hide_a_liveness_violation(why: str, last: str, overall: str) -> None:
+    """Without `run.ended`, the workload aborted the run, so the system had no time to recover."""
+    events = [engine("run.started"), engine("node.ready", node=0, why=why), *([engine(last)] if last else [])]
+    events.append(engine("run.failed", error="the workload command-0 failed: `final_command` did not succeed"))
+    value = evaluate_history(History(tuple(event | {"seq": n, "t_us": n} for n, event in enumerate(events))))
+    assert value["overall"] == overall
+    assert overall_verdict(value, ignore=["nodes-stay-up"]) != "held"
 
 
 def test_unapplied_fault_is_reported_once():
