@@ -18,8 +18,8 @@ from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvarian
 from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
 
 MAX_GAP_S = 5.0
-_LISTED = 20
-"""The number of lost values in a witness."""
+_LISTED = 3
+"""The number of lost writes in a message and in a witness."""
 _START, _END = attrgetter("start_us"), attrgetter("end_us")
 
 
@@ -56,10 +56,10 @@ class NoLostWrites(ZnodeInvariant):
             for node, writes in by_node.items()
         ]
         seen = f"{len(lost):,} of {analysis.compared:,} acknowledged writes {'is' if len(lost) == 1 else 'are'} lost: "
-        seen += f"{', '.join(parts)}, {describe_faults(history, first.start_us, lost[-1].end_us)}; "
+        seen += f"{', '.join(parts)}, {describe_faults(history, first.end_us, lost[-1].end_us)}; "
         seen += f"the final read{'' if read.node is None else f' of node {read.node}'} lacks "
-        seen += ", ".join([format_json(write.value) for write in lost if analysis.missing[write] is read][:3])
-        seen += ", ..." if len(lost) > 3 else ""
+        seen += ", ".join([format_json(write.value) for write in lost if analysis.missing[write] is read][:_LISTED])
+        seen += ", ..." if len(lost) > _LISTED else ""
         witness: dict[str, Any] = {"t_us": first.end_us, "lost": len(lost), "acknowledged": analysis.compared}
         witness |= {"nodes": [node for node in by_node if node is not None]}
         witness |= {"writes": [_witness(write) for write in lost[:_LISTED]]}
@@ -94,7 +94,7 @@ class OneWriter(ZnodeInvariant):
             if {other.node, later.node} == {*nodes} and later.end_us - episode[-1].end_us <= self.max_gap_s * US_PER_S:
                 episode.append(later)
         seen = f"nodes {' and '.join(map(str, sorted(nodes, key=lambda node: node or 0)))} both accepted writes "
-        seen += f"{_span(episode)}, {describe_faults(history, write.start_us, episode[-1].end_us)}; "
+        seen += f"{_span(episode)}, {describe_faults(history, write.end_us, episode[-1].end_us)}; "
         seen += f"node {write.node} acknowledged {format_json(write.value)} at {seconds(write.end_us)}, "
         seen += f"between writes that node {before.node} acknowledged at {seconds(before.end_us)} "
         seen += f"and {seconds(after.end_us)}"

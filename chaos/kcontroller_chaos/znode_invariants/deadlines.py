@@ -257,9 +257,8 @@ class StepsDownWithin(ZnodeInvariant):
         late = [one for one in during if one.outcome == OK and time_outside(frozen, from_us, one.start_us) > limit_us]
         if late:
             count = "a write" if len(late) == 1 else f"{len(late):,} writes"
-            overdue.append(
-                (late[-1].start_us, f"acknowledged {count} past the limit, last {format_json(late[-1].value)}")
-            )
+            how = f"acknowledged {count} past the limit; {format_json(late[-1].value)} was sent"
+            overdue.append((late[-1].start_us, how))
         held = [
             one for one in claimed if one.from_us <= to_us and (one.to_us is None or one.to_us >= term.owned.from_us)
         ]

@@ -56,6 +56,8 @@ class Disruption:
     applied_us: int
     to_us: int
     healed: bool
+    ends_process: bool = False
+    """Whether `to_us` is when the restarted node was ready, which can be long after the restart."""
 
     @property
     def certain(self) -> tuple[int, int]:
@@ -78,6 +80,8 @@ class Disruption:
         return self.cuts_off(node) or (node in self.nodes and self.kind in _STOPS)
 
     def __str__(self) -> str:
+        if self.ends_process:
+            return f"{self.name}, applied at {seconds(self.applied_us)}"
         until = f" to {seconds(self.to_us)}" if self.to_us > self.applied_us else ""
         return f"{self.name}, {seconds(self.applied_us)}{until}"
 
@@ -107,17 +111,21 @@ def _faults(history: History) -> Iterator[Disruption]:
         nodes = tuple(asked.get("nodes") or (() if applied["node"] is None else (applied["node"],)))
         kind = ":".join(filter(None, (applied["fault_kind"], applied["mode"])))
         target = f" on node{'s' if len(nodes) > 1 else ''} {', '.join(map(str, nodes))}" if nodes else ""
+        parameters: Mapping[str, Any] = asked.get("parameters") or {}
+        if parameters.get("processes") == "main":
+            target += ", main process only"
         yield Disruption(
             name=f"fault {fault} ({kind}{target})",
             fault=fault,
             kind=applied["fault_kind"],
             mode=applied["mode"],
             nodes=nodes,
-            parameters=asked.get("parameters") or {},
+            parameters=parameters,
             asked_us=int(asked["t_us"]),
             applied_us=applied_us,
             to_us=int(healed[0]["t_us"]) if healed else last_us,
             healed=bool(healed),
+            ends_process=bool(asked.get("ends_process")),
         )
 
 

@@ -44,6 +44,15 @@ def test_reports_who_acknowledged_lost_writes_and_when() -> None:
     assert [one.value for one in write_analysis(run).lost] == ["0@4", "0@5"]
 
 
+def test_writes_acknowledged_after_a_fault_are_not_during_it() -> None:
+    stale = [write(7, 0, took_s=1.1), write(8.5, 0), write(8.7, 0), write(8.9, 0)]
+    run = history([write(6.5, 1), *stale, write(9, 1), read(["1@6.5", "1@9"])], *fault(3, 8, 0))
+    lost = NO_LOSS.evaluate(run)
+    for result in (lost, ONE_WRITER.evaluate(run)):
+        assert "from 8.100 s to 8.910 s, after fault f " in result["seen"]
+    assert (lost["witness"]["lost"], len(lost["witness"]["writes"])) == (4, 3)
+
+
 SEVEN = write(1, 0, value=7)
 LOSSES = {
     "unacknowledged": ([SEVEN, write(2, 0, "info"), write(3, 0, "fail"), read([7])], "held", ""),
