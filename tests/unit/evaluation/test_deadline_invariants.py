@@ -91,6 +91,11 @@ FAILOVERS = {
     "claim read late": ([*CUT, CLAIM, *moves(6, 6.5), printed(1, 9, 2.4, leads=LEADER)], "held", ""),
     "never claimed": ([*CUT, CLAIM, *moves(6, 6.5)], "violated", "had not claimed it"),
     "test kills": ([by_test(2, "kill", 0), *moves(6, 6.5)], "held", ""),
+    "main process killed": (
+        [*fault("kill", 2, 15, processes="main"), *moves(6, 12)],
+        "violated",
+        "(kill on node 0, main process only), applied at 2.000 s; ",
+    ),
     "test kills, late": ([by_test(2, "kill", 0), *moves(6, 8)], "violated", "the test's kill(0)"),
 }
 
@@ -147,7 +152,7 @@ STEPS = {
     "paused": ([*PAUSED, *follows(12)], ACCEPTS[:2], "held", ""),
     "late after a pause": ([*PAUSED, *follows(14)], [], "violated", "still claimed to lead at 14.000 s"),
     "write just after a pause": (PAUSED, [*ACCEPTS, write(12, 0, "fail")], "held", ""),
-    "main process paused": (MAIN_PAUSED, ACCEPTS, "violated", 'a write past the limit, last "0@11" at 11.000 s'),
+    "main process paused": (MAIN_PAUSED, ACCEPTS, "violated", 'a write past the limit; "0@11" was sent at 11.000 s'),
     "claim of a paused main process": ([*MAIN_PAUSED, *follows(16)], [], "held", ""),
     "slow acknowledgement": (CUT, [write(1.5, 0), write(4, 0, took_s=5), write(10, 0, "fail")], "held", ""),
     "no write is sent": (CUT, [write(1.5, 0)], IDLE, "was sent no write"),
