@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import hashlib
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -28,6 +28,7 @@ from kcontroller_chaos.campaign.specs import (
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
+from kcontroller_chaos.campaign.variations import Choices, Variations, format_choices, option_error
 from kcontroller_chaos.campaign.workloads import check_commands, workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
@@ -42,9 +43,12 @@ from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from kcontroller_chaos.znode_invariants.client_writes import NoLostWrites
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
+from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
 from pytest_kcontroller.model.topology import TopologyError, topology_of
+
+_VARIED_FIELDS = ("duration_s", "cluster", "program", "topics", "workload", "faults", "generator", "client_workloads")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -72,6 +76,25 @@ class Campaign:
     """The faults and invariants that the file was validated against."""
     client_workloads: tuple[WorkloadSpec, ...] = ()
     """The `[[workload]]` entries that run clients. `workload` has the admin actions."""
+    variations: Variations = field(default_factory=Variations, repr=False, compare=False)
+    choices: Choices = field(default_factory=dict)
+    """The options of `[vary]` that this campaign includes. `text` and `sha256` are always those of the whole file."""
+    alternatives: tuple[Campaign, ...] = field(default=(), repr=False, compare=False)
+    """The campaign with each single option of `[vary]`."""
+    build: Callable[[Mapping[str, Any]], Campaign] | None = field(default=None, repr=False, compare=False)
+    """With `[vary]`: validates another document as this file."""
+
+    def for_seed(self, seed: int) -> Campaign:
+        """Returns the campaign with the seed's options of `[vary]`. Raises UsageError if they do not fit together."""
+        if self.build is None or (choices := self.variations.choices(seed)) == self.choices:
+            return self
+        try:
+            varied = self.build(self.variations.document(choices))
+        except InvalidEntryError as error:
+            what = f"seed {seed} combines {format_choices(choices)}: `{error.place}`: {error.what}"
+            hint = "put keys that depend on each other into one group"
+            raise UsageError(what, where=f"{self.file}: `{keys.VARY}`", hint=hint) from None
+        return replace(self, choices=choices, **{name: getattr(varied, name) for name in _VARIED_FIELDS})
 
     @property
     def invariants(self) -> tuple[Invariant, ...]:
@@ -124,12 +147,11 @@ class Campaign:
         generated = () if self.generator is None else self.generator.faults
         return (*(type(spec.fault) for spec in self.faults), *(self.catalogue.named(name) for name in generated))
 
-    @property
+    @cached_property
     def fault_names(self) -> frozenset[str]:
-        """KIND and KIND:MODE of all scheduled and generated faults."""
-        return frozenset(
-            name for cls in self.fault_classes for name in {cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")}
-        )
+        """KIND and KIND:MODE of all scheduled and generated faults, of any seed."""
+        own = (name for cls in self.fault_classes for name in {cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")})
+        return frozenset(own).union(*(other.fault_names for other in self.alternatives))
 
     @property
     def crash_points(self) -> bool:
@@ -137,15 +159,16 @@ class Campaign:
         generated = self.generator is not None and self.generator.crash_points > 0
         return generated or any(is_crash_point(fault.when) for fault in self.faults)
 
-    @property
+    @cached_property
     def needs(self) -> tuple[Capability[object], ...]:
-        """The optional backend capabilities that the campaign requires."""
+        """The optional backend capabilities that the campaign requires, for any seed."""
         needed: list[Capability[object]] = [CRASH_POINTS] if self.crash_points else []
         needed += [ZOOKEEPERS] if self.cluster.zookeeper > 1 else []
         generated = () if self.generator is None else self.generator.admin
         for used in (*self.fault_classes, *(type(spec.does) for spec in self.workload), *map(ACTIONS.get, generated)):
             needed += () if used is None else used.needs
         needed += [capability for spec in self.client_workloads for capability in spec.does.needs]
+        needed += [capability for other in self.alternatives for capability in other.needs]
         return tuple(dict.fromkeys(needed))
 
 
@@ -167,19 +190,40 @@ def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, 
     """Like `load_campaign`, but takes the result of `read_campaign`. `path` is only a label and is not read."""
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
-    catalogue = catalogue or load_catalogue()
+    sha256 = hashlib.sha256(data).hexdigest()
+    build = partial(_build, catalogue or load_catalogue(), directory, file=str(path), sha256=sha256, text=text)
     try:
-        rows = read_tables(document, catalogue, kinds_for(document, catalogue))
-        campaign = _campaign(rows, catalogue, file=str(path), sha256=hashlib.sha256(data).hexdigest(), text=text)
-        _check_partition_targets(campaign)
-        servers, programs = campaign.cluster.zookeeper, bool(rows["system"])
-        checks.check_faults_fit(servers, campaign.faults, campaign.generator, catalogue, programs=programs)
-        if rows["system"]:
-            campaign = _with_program(campaign, rows["system"][0], document, directory)
-        check_commands(rows["workload"], campaign.program)
-        return campaign
+        variations = Variations.of(document)
+        campaign = replace(build(variations.base), variations=variations)
+        if not variations.groups:
+            return campaign
+        return replace(campaign, alternatives=tuple(_alternatives(variations, build)), build=build)
     except InvalidEntryError as error:
         raise error.located(text, path) from error.__cause__
+
+
+def _alternatives(variations: Variations, build: Callable[[Mapping[str, Any]], Campaign]) -> Iterator[Campaign]:
+    for group, options in variations.groups.items():
+        for name, option in options.items():
+            try:
+                if option.keys() - {keys.WEIGHT.name}:
+                    yield build(variations.document({group: name}))
+            except InvalidEntryError as error:
+                raise option_error(group, name, f"`{error.place}`: {error.what}", error.hint) from error.__cause__
+
+
+def _build(
+    catalogue: Catalogue, directory: str, document: Mapping[str, Any], *, file: str, sha256: str, text: str
+) -> Campaign:
+    rows = read_tables(document, catalogue, kinds_for(document, catalogue))
+    campaign = _campaign(rows, catalogue, file=file, sha256=sha256, text=text)
+    _check_partition_targets(campaign)
+    servers, programs = campaign.cluster.zookeeper, bool(rows["system"])
+    checks.check_faults_fit(servers, campaign.faults, campaign.generator, catalogue, programs=programs)
+    if rows["system"]:
+        campaign = _with_program(campaign, rows["system"][0], document, directory)
+    check_commands(rows["workload"], campaign.program)
+    return campaign
 
 
 def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str, sha256: str, text: str) -> Campaign:

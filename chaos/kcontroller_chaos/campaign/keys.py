@@ -318,6 +318,14 @@ def expected_section(catalogue: Catalogue) -> Section:
     )
 
 
+VARY = "vary"
+VARIED_SECTIONS = ("campaign", "cluster", "topics", "workload", "faults", "generator")
+"""The sections that an option of `[vary]` can change."""
+WEIGHT = Key(
+    "weight", "integer", "how often seeds choose this option, relative to the others of its group", 1, minimum=1
+)
+
+
 def sections(catalogue: Catalogue) -> tuple[Section, ...]:
     """Returns all sections of a campaign file, in the order of the docs."""
     generator, expected = generator_section(catalogue), expected_section(catalogue)

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from kcontroller_chaos.admin import ACTIONS
-from kcontroller_chaos.campaign.keys import Section, sections
+from kcontroller_chaos.campaign.keys import VARIED_SECTIONS, VARY, WEIGHT, Section, sections
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import keys_of
 from kcontroller_chaos.catalogue.invariants import keys_of as invariants_of
@@ -28,8 +28,19 @@ def json_schema(catalogue: Catalogue) -> dict[str, Any]:
         "type": "object",
         "additionalProperties": False,
         "required": [section.name for section in known if section.required],
-        "properties": {section.name: _section_schema(section) for section in known},
+        "properties": {section.name: _section_schema(section) for section in known} | {VARY: _vary_schema()},
     }
+
+
+def _vary_schema() -> dict[str, Any]:
+    changes = {name: {"type": ["object", "array"]} for name in VARIED_SECTIONS}
+    option = {
+        "type": "object",
+        "additionalProperties": False,
+        "properties": {WEIGHT.name: _key_schema(WEIGHT)} | changes,
+    }
+    group = {"type": "object", "minProperties": 1, "additionalProperties": option}
+    return {"type": "object", "additionalProperties": group}
 
 
 def _section_schema(section: Section) -> dict[str, Any]:

@@ -74,6 +74,7 @@ class Schedule:
                 actions.append(Action.of_entry(value, campaign.catalogue))
             except UsageError as error:
                 raise UsageError(f"invalid action: {error.what}", where=where, hint=error.hint) from None
+        campaign = campaign.for_seed(seed)
         return cls(
             seed,
             tuple(actions),
@@ -87,7 +88,7 @@ class Schedule:
 
 def build_schedule(campaign: Campaign, seed: int) -> Schedule:
     """Returns the schedule of this campaign for one seed."""
-    rng = NamedRng(seed)
+    campaign, rng = campaign.for_seed(seed), NamedRng(seed)
     actions = _workload(campaign.workload, rng)
     actions += [_fault(spec, f"schedule/fault-{n}", rng) for n, spec in enumerate(campaign.faults)]
     if campaign.generator is not None:

@@ -36,11 +36,14 @@ class InvalidEntryError(Exception):
         super().__init__(what)
         self.section, self.index, self.key, self.what, self.hint, self.inner = section, index, key, what, hint, inner
 
+    @property
+    def place(self) -> str:
+        return f"{self.section}.{self.key}" if self.key else self.section
+
     def located(self, text: str, path: Path) -> UsageError:
         """Returns the error with its line in `text`, the contents of the file `path`."""
         line = Lines.of(text).find(self.section, self.index, self.key, self.inner)
-        place = f"{self.section}.{self.key}" if self.key else self.section
-        return UsageError(self.what, where=f"{path}:{line}: `{place}`", hint=self.hint)
+        return UsageError(self.what, where=f"{path}:{line}: `{self.place}`", hint=self.hint)
 
 
 def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequence[str]) -> dict[str, list[Row]]:
@@ -49,7 +52,9 @@ def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequen
     for name in document:
         if name not in sections:
             missing = "" if "campaign" in document else ", and [campaign] is missing: is this a campaign file?"
-            raise InvalidEntryError(name, 0, "", f"unknown section `{name}`{missing}", nearest(name, sections))
+            raise InvalidEntryError(
+                name, 0, "", f"unknown section `{name}`{missing}", nearest(name, (*sections, keys.VARY))
+            )
     readers: dict[str, Callable[[Section, int, Row], Row]] = {
         "faults": partial(_fault_row, catalogue, kinds),
         "topics": _topic_row,

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import re
-import tomllib
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import date
@@ -23,10 +22,10 @@ def campaign_text(campaign: Campaign, actions: Sequence[Action], seed: int, abou
     """Returns the campaign's TOML with its client workloads, only these actions, and `about` as a first-line comment.
 
     Thresholds are lowered to what the actions can reach. The seed adds jitter again, so the times may differ from
-    these.
+    these. The campaign's options of `[vary]` are merged in, so they apply to every seed.
     """
     actions = _without_jitter(actions, campaign)
-    original = tomllib.loads(campaign.text)
+    original = campaign.variations.document(campaign.choices)
     clients = [table for table in original.get("workload", ()) if table["kind"] in campaign.catalogue.workloads]
     document = {name: value for name, value in original.items() if name not in ACTION_SECTIONS}
     faults = [_fault(action, campaign.duration_s) for action in actions if action.what != ADMIN]

@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from kcontroller_chaos.campaign.file import Campaign
+from kcontroller_chaos.campaign.keys import VARY
 from kcontroller_chaos.campaign.toml_writer import document_lines
 from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import UsageError
@@ -70,7 +71,12 @@ def _system_variant(spec: RunSpec, campaign: Campaign, settings: Mapping[str, An
 
 def _with_config(campaign: Campaign, config: Mapping[str, Any]) -> str:
     document = tomllib.loads(campaign.text)
-    document["cluster"] = {**document.get("cluster", {}), "config": {**campaign.cluster.config, **config}}
+    cluster = document.setdefault("cluster", {})
+    cluster["config"] = {**cluster.get("config", {}), **config}
+    for options in document.get(VARY, {}).values():  # the variant's values apply to every seed
+        for option in options.values():
+            for name in config:
+                option.get("cluster", {}).get("config", {}).pop(name, None)
     return _text(document)
 
 

@@ -37,6 +37,7 @@ def add_arguments(verbs: argparse._SubParsersAction[argparse.ArgumentParser]) ->
 
 def run(args: argparse.Namespace) -> int:
     from kcontroller_chaos.campaign.schedule import JITTER_US, build_schedule
+    from kcontroller_chaos.campaign.variations import format_choices
     from kcontroller_chaos.catalogue.key import format_literal
     from kcontroller_chaos.search import RunSpec, describe
 
@@ -46,7 +47,9 @@ def run(args: argparse.Namespace) -> int:
     schedule = build_schedule(campaign, spec.seed)
     remarks = [*filter(None, [schedule.no_room]), *campaign.remarks]
     if args.json:
+        head: dict[str, object]
         head = {"campaign": campaign.name, "file": campaign.file, "seed": spec.seed, "duration_s": campaign.duration_s}
+        head |= {"choices": dict(campaign.choices)} if campaign.choices else {}
         workloads = [
             {"id": one.id, "kind": one.does.kind, "processes": one.processes, "parameters": one.parameters}
             for one in schedule.workloads
@@ -55,6 +58,8 @@ def run(args: argparse.Namespace) -> int:
         print_json({**head, "actions": actions, "remarks": remarks} | ({"workloads": workloads} if workloads else {}))
         return ExitCode.OK
     print(f"{campaign.name}, seed {spec.seed}: {campaign.duration_s:g} s on {campaign.cluster.nodes} nodes")
+    if campaign.choices:
+        print(f"  this seed's options: {format_choices(campaign.choices)}")
     for topic in campaign.topics:
         print(f"  initial topic {topic.name}: {topic.partitions} partitions, {topic.replication_factor} replicas each")
     for one in schedule.workloads:

@@ -1,0 +1,99 @@
+"""`[vary.GROUP.OPTION]`: parts of a campaign that differ by seed. A seed merges one option of each group into the file."""
+
+from __future__ import annotations
+
+import hashlib
+from bisect import bisect_right
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from itertools import accumulate
+from typing import Any
+
+from kcontroller_chaos.campaign.keys import VARIED_SECTIONS, VARY, WEIGHT
+from kcontroller_chaos.campaign.tables import InvalidEntryError
+from pytest_kcontroller.model.suggestions import nearest
+
+Document = Mapping[str, Any]
+Choices = Mapping[str, str]
+"""The name of the chosen option, by group."""
+_RUN_WIDE = ("layout", "kafka_compat")
+"""The keys of `[cluster]` that are resolved once for all seeds."""
+
+
+@dataclass(frozen=True, slots=True)
+class Variations:
+    """A parsed campaign file, split into its `[vary]` tables and the rest."""
+
+    base: Document = field(default_factory=dict)
+    groups: Mapping[str, Mapping[str, Document]] = field(default_factory=dict)
+
+    @classmethod
+    def of(cls, document: Document) -> Variations:
+        """Checks the shape of `[vary]`, but not the values that its options set. Raises InvalidEntryError."""
+        if not isinstance(groups := document.get(VARY, {}), dict):
+            raise InvalidEntryError(VARY, 0, "", f"`{VARY}` is not a table", f"write [{VARY}.GROUP.OPTION]")
+        for group, options in groups.items():
+            if not isinstance(options, dict) or not options:
+                raise InvalidEntryError(VARY, 0, group, "this group has no options", f"write [{VARY}.{group}.OPTION]")
+            for name, option in options.items():
+                if (problem := _option_problem(option)) is not None:
+                    raise option_error(group, name, *problem)
+        return cls({name: value for name, value in document.items() if name != VARY}, groups)
+
+    def choices(self, seed: int) -> dict[str, str]:
+        """Returns the seed's options. Stored runs replay by this function, so its results must never change."""
+        chosen = {}
+        for group, options in self.groups.items():
+            bounds = list(accumulate(option.get(WEIGHT.name, WEIGHT.default) for option in options.values()))
+            number = int.from_bytes(hashlib.sha256(f"{seed}/{VARY}/{group}".encode()).digest())
+            chosen[group] = list(options)[bisect_right(bounds, number % bounds[-1])]
+        return chosen
+
+    def document(self, choices: Choices) -> dict[str, Any]:
+        """Returns a campaign without `[vary]`, with these options merged in."""
+        document = dict(self.base)
+        for group, name in choices.items():
+            option = self.groups[group][name]
+            document = _merged(document, {key: value for key, value in option.items() if key != WEIGHT.name})
+        return document
+
+
+def option_error(group: str, option: str, what: str, hint: str) -> InvalidEntryError:
+    return InvalidEntryError(f"{VARY}.{group}", 0, option, what, hint)
+
+
+def format_choices(choices: Choices) -> str:
+    return ", ".join(f"{group}={option}" for group, option in choices.items())
+
+
+def _option_problem(option: object) -> tuple[str, str] | None:
+    if not isinstance(option, dict):
+        return "this option is not a table", "write the keys that it sets, as in { cluster.nodes = 3 }, or {} for none"
+    known = (WEIGHT.name, *VARIED_SECTIONS)
+    if unknown := [key for key in option if key not in known]:
+        return f"an option cannot set `{unknown[0]}`", nearest(unknown[0], known)
+    if isinstance(cluster := option.get("cluster"), dict) and (fixed := [key for key in _RUN_WIDE if key in cluster]):
+        return f"an option cannot set `cluster.{fixed[0]}`", "set it in [cluster], for all seeds"
+    if isinstance(head := option.get("campaign"), dict) and (fixed := [key for key in head if key != "duration_s"]):
+        return f"an option cannot set `campaign.{fixed[0]}`", "in [campaign], only `duration_s` can vary"
+    return WEIGHT.check(option.get(WEIGHT.name, WEIGHT.default))
+
+
+def _merged(base: Any, change: Any) -> Any:
+    """Merges tables, and extends lists of names or tables. Any other value, such as a list of numbers, is replaced."""
+    if isinstance(base, dict) and isinstance(change, dict):
+        return base | {key: _merged(base.get(key), value) for key, value in change.items()}
+    if not (isinstance(base, list) and isinstance(change, list) and all(isinstance(one, str | dict) for one in change)):
+        return change
+    merged = list(base)
+    for entry in change:
+        same = [index for index, other in enumerate(merged) if _name(entry) and _name(other) == _name(entry)]
+        if same:
+            merged[same[0]] = _merged(merged[same[0]], entry)
+        else:
+            merged.append(entry)
+    return merged
+
+
+def _name(entry: object) -> object:
+    return entry.get("name") if isinstance(entry, dict) else None
