@@ -110,6 +110,11 @@ def check(campaign: Campaign, options: Options, source: str = "") -> ClusterSett
         if not source:
             raise
         raise NotOnThisBackend(error.what, where=f"{source}: `zookeeper_image`") from None
+    return cluster_settings(campaign, options)
+
+
+def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
+    """Returns the settings of a campaign and options that `check` has accepted."""
     return ClusterSettings(
         nodes=campaign.cluster.nodes,
         ids=campaign.cluster.ids,
@@ -166,6 +171,7 @@ async def run_once(campaign: Campaign, seed: int, options: Options, schedule: Sc
 
     If cancelled, it heals and stops the cluster, and leaves a readable run with the verdict `unknown`.
     """
+    campaign = campaign.for_seed(seed)
     settings = replace(check(campaign, options), seed=seed)
     schedule = schedule or build_schedule(campaign, seed)
     backend, start = backends.backend(options.backend).load(), RunStart.now()
@@ -205,7 +211,8 @@ def run_facts(
     """Returns what run.json records at the start, as the arguments of `new_run_document`."""
     backend = backends.backend(options.backend).load()
     return dict(  # noqa: C408 - these are keyword arguments
-        campaign={"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256},
+        campaign={"name": campaign.name, "file": str(campaign.file), "sha256": campaign.sha256}
+        | ({"choices": dict(campaign.choices)} if campaign.choices else {}),
         seed=settings.seed,
         start=start,
         selectors=dict(settings.selectors),

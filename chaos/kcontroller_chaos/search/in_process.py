@@ -18,7 +18,7 @@ from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import new_run_document, utc_timestamp
-from kcontroller_chaos.runner.run import check, run_facts, run_once, run_schedule
+from kcontroller_chaos.runner.run import check, cluster_settings, run_facts, run_once, run_schedule
 from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
@@ -50,6 +50,7 @@ class InProcessExecutor:
                 if self._runner is None or self._runner.template != template:
                     self._runner = _Runner(template) if spec.keep else _InMemoryRunner(template)
                 with rare_collections() if backends.backend(spec.backend).simulated else nullcontext():
+                    self._runner.campaign = self._runner.campaign.for_seed(spec.seed)
                     summary = self._runner.run(spec, schedule_of(spec, self._runner.campaign))
             yield summary
 
@@ -80,9 +81,9 @@ class _InMemoryRunner(_Runner):
         from kcontroller_chaos.backends.sim import compat_mutants_of, mutant_of
 
         super().__init__(template)
-        self._settings = check(self.campaign, template)
+        settings = check(self.campaign, template)
         self._plugins = load_plugins(template.plugins)
-        self._mutant, self._compat_mutants = mutant_of(self._settings), compat_mutants_of(self._settings)
+        self._mutant, self._compat_mutants = mutant_of(settings), compat_mutants_of(settings)
 
     def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
         from kcontroller_chaos.backends.sim import Simulation, simulate_within
@@ -93,7 +94,7 @@ class _InMemoryRunner(_Runner):
         async def scenario(run: Run) -> None:
             await run_schedule(run, schedule, spec.noop_in(campaign), campaign.duration_s, campaign.awaited, log)
 
-        settings, no_directory = replace(self._settings, seed=spec.seed), Path("(no run directory)")
+        settings, no_directory = replace(cluster_settings(campaign, spec), seed=spec.seed), Path("(no run directory)")
         simulation = Simulation(
             settings,
             no_directory,

@@ -121,9 +121,11 @@ class RunSpec(Options):
         return backends.backend(self.backend).simulated
 
     def load_campaign(self) -> Campaign:
-        """Imports the plugins and parses the campaign. Raises UsageError if either fails."""
+        """Imports the plugins and parses the campaign, as this seed varies it. Raises UsageError if either fails."""
         data, catalogue = self.campaign.encode(errors="surrogateescape"), load_catalogue(self.plugins)
-        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory)
+        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory).for_seed(
+            self.seed
+        )
         if self.invariants is not None:
             selected = tuple(one for one in catalogue.invariants if one.name in self.invariants)
             campaign = replace(campaign, catalogue=replace(catalogue, invariants=selected))
@@ -139,6 +141,7 @@ def schedule_of(spec: RunSpec, campaign: Campaign) -> Schedule:
     """Returns the spec's stored schedule, or generates one from its seed."""
     if (stored := spec.schedule) is None:
         return build_schedule(campaign, spec.seed)
+    campaign = campaign.for_seed(spec.seed)
     actions = tuple(Action.of_entry(dict(entry), campaign.catalogue) for entry in stored.actions)
     return Schedule(
         stored.seed,
