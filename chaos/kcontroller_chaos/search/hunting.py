@@ -14,6 +14,7 @@ from kcontroller_chaos.evaluation.coverage import untested_reason
 from kcontroller_chaos.evaluation.documents import PluginCalls
 from kcontroller_chaos.evaluation.outcome import worst_exit_code
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
+from kcontroller_chaos.search.coverage import Coverage
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
 from kcontroller_chaos.search.stopwatch import stopwatch
@@ -51,6 +52,8 @@ class Hunt:
     """The number of runs in which the mutant's code ran."""
     plugin_calls: list[PluginCalls] = field(default_factory=list)
     """How often each chosen selector and strategy was called in all runs."""
+    coverage: Coverage = field(default_factory=Coverage)
+    """What the runs reached, and what they never reached."""
     _seeds: set[int] = field(default_factory=set, init=False, repr=False)
 
     @property
@@ -115,6 +118,8 @@ class Hunt:
         self.simulated_us += run.simulated_us
         self.mutant_calls.update(run.mutant_calls)
         self.mutant_reached += any(run.mutant_calls.values())
+        if run.coverage:
+            self.coverage.add(run.coverage)
         if run.details:
             self.plugin_calls = total_calls((*self.plugin_calls, *run.details["plugin_calls"]))
         if run.details and (reason := untested_reason(run.details)):

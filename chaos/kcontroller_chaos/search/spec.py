@@ -22,6 +22,7 @@ from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.documents import Part, Verdicts
 from kcontroller_chaos.evaluation.outcome import exit_code
 from kcontroller_chaos.runner.run import Options, check
+from kcontroller_chaos.search.coverage import RunCoverage
 from pytest_kcontroller.errors import ExitCode, UsageError
 from pytest_kcontroller.model.text_files import decode, parse_toml
 from pytest_kcontroller.runtime.rng import MAX_SEED
@@ -193,6 +194,8 @@ class RunSummary:
     """With `keep=False`: how often the mutant's code ran, for each function (seam) that it replaces."""
     run_json: Mapping[str, Any] | None = field(default=None, repr=False, compare=False)
     """For a run without a directory: the contents that its run.json would have."""
+    coverage: RunCoverage | None = field(default=None, repr=False, compare=False)
+    """With `keep=False`: what the run reached. `Hunt.coverage` adds these up."""
 
     @classmethod
     def from_json(cls, text: str) -> Self:
