@@ -17,6 +17,7 @@ loading         reading and watching brokers and topics
 fences          the controller epoch check for each kind of write
 batch           building the requests to brokers
 channels        one queue and one connection per broker
+probe           tracing events and transitions for the coverage of a hunt
 responses       recording broker responses in the history
 
 The package logs under its own name; node.process sends that to the node's log.

@@ -26,6 +26,7 @@ from pytest_kcontroller.controller.failover import fail_over
 from pytest_kcontroller.controller.failures import consequence, log_failure
 from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.metrics import Metrics
+from pytest_kcontroller.controller.probe import trace_event
 from pytest_kcontroller.controller.reassignment import complete_elected
 from pytest_kcontroller.controller.requests import handlers_of
 from pytest_kcontroller.controller.responses import record_response
@@ -164,6 +165,7 @@ class Controller:
         """Handles one event. An exception fails the event but not the loop; see failures.TABLE."""
         self._busy = True
         await self._runtime.holds.reach(CONTROLLER_EVENTS)
+        trace_event(event.name)
         start_us = self._runtime.clock.now_us()
         try:
             await event.handle(self)

@@ -19,10 +19,12 @@ from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.rundir import new_run_document, utc_timestamp
 from kcontroller_chaos.runner.run import check, cluster_settings, run_facts, run_once, run_schedule
+from kcontroller_chaos.search.coverage import run_coverage
 from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
+from pytest_kcontroller.controller.probe import tracing
 from pytest_kcontroller.infra.timing import scale_timeout
 from pytest_kcontroller.model.history import MutantCounts
 from pytest_kcontroller.plugin.manager import load_plugins
@@ -103,12 +105,14 @@ class _InMemoryRunner(_Runner):
             compat_mutants=self._compat_mutants,
             plugins=self._plugins,
         )
-        work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
+        with tracing(lambda: simulation.scheduler.now_us) as steps:
+            work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
         # Invariants must see the values that they would read from a file: lists for tuples, and string keys.
         events = json.loads(json.dumps(raw_events))
         metadata = json.loads(json.dumps(new_run_document(**run_facts(campaign, schedule, settings, spec, start))))
         plan = Plan.of([action.entry for action in schedule.actions], metadata)
-        details = evaluate_history(build_history(events, operations=log), plan, campaign.invariants, run=metadata)
+        history = build_history(events, operations=log)
+        details = evaluate_history(history, plan, campaign.invariants, run=metadata)
         seconds = elapsed_s()
         ending = {"ended": utc_timestamp(start.wall_ns + int(seconds * 1e9)), "verdict": details["overall"]}
         return RunSummary(
@@ -121,4 +125,5 @@ class _InMemoryRunner(_Runner):
             callbacks=work.callbacks if work else 0,
             mutant_calls=next((one["counts"] for one in reversed(events) if one["kind"] == MutantCounts.kind), {}),
             run_json=metadata | ending,
+            coverage=run_coverage(campaign, history, steps),
         )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import executors
+from pytest_kcontroller.cli.campaigns.hunt_coverage import coverage_document, coverage_lines
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
 from pytest_kcontroller.errors import KControllerError, NotOnThisBackend
@@ -117,6 +118,9 @@ def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
             screen.print("  -> if a generated fault can prevent a fault in the file, give that one if_possible = true")
     for reason, count in sorted(hunt.untested.values(), key=lambda pair: -pair[1])[:MAX_REASONS]:
         screen.print(f"nothing tested in {count} of {hunt.runs} runs: {printable_lines(reason)}")
+    if not hunt.counts["violated"]:
+        for line in coverage_lines(hunt.coverage):
+            screen.print(line)
     for line in plugin_lines(hunt.plugin_calls, ALL_RUNS):
         screen.print(line)
     if (mutant := load_plugins((*hunt.spec.plugins, MUTANTS)).mutant(hunt.spec.mutant)) is not None:
@@ -162,6 +166,7 @@ def _document(hunt: Hunt) -> dict[str, Any]:
         "runs": [run_document(run) for run in hunt.kept],
         "mutant": mutant if hunt.spec.mutant else None,
         "plugin_calls": hunt.plugin_calls,
+        "coverage": coverage_document(hunt.coverage),
         "next_seed": hunt.next_seed,
         "more": _continue_command(hunt),
     }

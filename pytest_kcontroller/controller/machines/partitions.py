@@ -11,6 +11,7 @@ from pytest_kcontroller.controller.decide.leader import Elections, LogEnds, firs
 from pytest_kcontroller.controller.log_ends import LogEndReader
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.states import Failures, States, StateZnodes
+from pytest_kcontroller.controller.probe import trace_transitions
 from pytest_kcontroller.controller.skipped import Skipped
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, FailureReason, PartitionState, PartitionTransition
 from pytest_kcontroller.model.cluster import Broker, TopicPartition, why_unavailable
@@ -79,6 +80,7 @@ class PartitionMachine:
     async def transition(self, tps: Iterable[TopicPartition], to: PartitionTransition) -> Failures:
         """Moves partitions to the target state. Returns those that failed, with the reason. Raises FencedError."""
         legal, failures = await self._split_legal(tps, to.target)
+        trace_transitions(legal, self._context.partition_states, to.target)
         if to.target is PartitionState.ONLINE:
             failures |= await self._online(legal, to)
         else:  # no write here: the replica transitions update ZooKeeper

@@ -11,6 +11,7 @@ from pytest_kcontroller.controller.decide.broker_order import in_order
 from pytest_kcontroller.controller.decide.isr import recipients_of_removal, without
 from pytest_kcontroller.controller.machines.rejections import StateChangeLog
 from pytest_kcontroller.controller.machines.states import StateZnodes
+from pytest_kcontroller.controller.probe import trace_transitions
 from pytest_kcontroller.controller.transitions import REPLICA_FROM, FailureReason, ReplicaState, ReplicaTransition
 from pytest_kcontroller.model.cluster import LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.turns import Chunks
@@ -66,6 +67,7 @@ class ReplicaMachine:
             legal = await self._legal(broker, tps, to.target)
             if len(legal) < len(tps):
                 failures |= dict.fromkeys(((tp, broker) for tp in _difference(tps, legal)), FailureReason.ILLEGAL)
+            trace_transitions(legal, self._context.replica_states(broker), to.target)
             failed = await self._apply(broker, legal, to.target, batch)
             failures |= {(tp, broker): why for tp, why in failed.items()}
         await self._requests.send(batch)

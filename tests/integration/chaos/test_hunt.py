@@ -205,7 +205,9 @@ def test_passing_runs_are_counted_but_not_kept(tmp_path: Path) -> None:
     done = hunt(tmp_path, CAMPAIGNS / "smoke.toml", "--max-runs", 5, "--mutant", "KAFKA-6082", "--jobs", 2)
     assert done.returncode == 0, done.stdout + done.stderr
     assert list(tmp_path.iterdir()) == []
-    count, survived, nothing, more = done.stdout.splitlines()
+    count, coverage, *never_reached, survived, nothing, more = done.stdout.splitlines()
+    assert re.fullmatch(r"coverage: \d+ combinations of .*; never reached:", coverage)
+    assert never_reached[0].split()[0] == "events"
     assert nothing == "no violation was found"
     schedules = int(count.split()[0])
     assert schedules == 5
