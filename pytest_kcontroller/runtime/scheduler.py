@@ -10,11 +10,11 @@ from __future__ import annotations
 
 import asyncio
 import ctypes
-import heapq
 import logging
 from collections import deque
 from collections.abc import Callable, Coroutine, Generator
 from contextvars import Context, copy_context
+from heapq import heapify, heappop, heappush
 from types import FrameType, TracebackType
 from typing import Any, NoReturn, Self, TypeVar
 
@@ -33,6 +33,7 @@ MAX_UNWIND_STEPS = 1000
 """How many awaits a killed task may attempt while it is unwound. A task that needs more is never freed."""
 
 _log = logging.getLogger(__name__)
+_new = object.__new__
 
 
 class StuckError(KControllerError):
@@ -52,34 +53,39 @@ class _Unwind(BaseException):
     """Thrown into killed tasks when the scheduler closes. Unlike CancelledError, no cleanup code waits it out."""
 
 
-class SimHandle(asyncio.Handle):
-    """An asyncio handle without the debug-mode check, which is too slow for one handle per simulation step."""
+class SimHandle:
+    """A callback of a simulated process. It stands in for asyncio.Handle, which is too slow for one per step."""
 
-    __slots__ = ()
-
-    def __init__(
-        self, callback: Callable[..., object], args: tuple[Any, ...], loop: SimLoop, context: Context | None
-    ) -> None:
-        self._context = copy_context() if context is None else context
-        self._loop, self._callback, self._args = loop, callback, args
-        self._cancelled, self._repr, self._source_traceback = False, None, None
-
-
-class SimTimer(SimHandle, asyncio.TimerHandle):
-    """A SimHandle that is due at `when`, in seconds."""
-
-    __slots__ = ()
+    __slots__ = ("args", "callback", "context", "loop")
 
     def __init__(
-        self,
-        when: float,
-        callback: Callable[..., object],
-        args: tuple[Any, ...],
-        loop: SimLoop,
-        context: Context | None,
+        self, callback: Callable[..., object], args: tuple[Any, ...], loop: SimLoop, context: Context | None = None
     ) -> None:
-        SimHandle.__init__(self, callback, args, loop, context)
-        self._when, self._scheduled = when, False
+        self.callback: Callable[..., object] | None = callback
+        """None once the handle is cancelled."""
+        self.args = args
+        self.loop = loop
+        self.context = copy_context() if context is None else context
+
+    def __repr__(self) -> str:
+        return f"<{type(self).__name__} {getattr(self.callback, '__qualname__', self.callback)}>"
+
+    def cancel(self) -> None:
+        self.callback = None
+        self.args = ()
+
+    def cancelled(self) -> bool:
+        return self.callback is None
+
+
+class SimTimer(SimHandle):
+    """Stands in for asyncio.TimerHandle."""
+
+    __slots__ = ("due_s",)
+    due_s: float
+
+    def when(self) -> float:
+        return self.due_s
 
 
 class SimLoop(asyncio.AbstractEventLoop):
@@ -88,11 +94,12 @@ class SimLoop(asyncio.AbstractEventLoop):
     def __init__(self, scheduler: Scheduler, name: str) -> None:
         self.scheduler, self.name = scheduler, name
         self.alive, self.paused = True, False
+        self._ready = scheduler._ready
         self.errors: list[dict[str, Any]] = []
         """Unhandled errors, as contexts of asyncio's call_exception_handler."""
         self.when_killed: list[Callable[[], None]] = []
         """Called in order when the process is killed, for example to close its connections."""
-        self._held: list[asyncio.Handle] = []
+        self._held: list[SimHandle] = []
         self._tasks: list[asyncio.Task[Any]] = []
         self._task_count, self._prune_at = 0, 64
         self._handler: Callable[[asyncio.AbstractEventLoop, dict[str, Any]], object] | None = None
@@ -108,26 +115,31 @@ class SimLoop(asyncio.AbstractEventLoop):
 
     def call_soon(  # type: ignore[override]  # typeshed types the arguments with a TypeVarTuple
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
-    ) -> asyncio.Handle:
-        handle = SimHandle(callback, args, self, context)
+    ) -> SimHandle:
+        handle = _new(SimHandle)  # the hottest path of all, so it avoids the call of `__init__`
+        handle.callback = callback
+        handle.args = args
+        handle.loop = self
+        handle.context = copy_context() if context is None else context
         if self.alive:
-            self.scheduler._ready.append((self, handle))
+            self._ready.append(handle)
         return handle
 
     def call_later(  # type: ignore[override]
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None
-    ) -> asyncio.TimerHandle:
-        scheduler = self.scheduler
-        handle = SimTimer(scheduler.now_us / 1e6 + delay, callback, args, self, context)
-        scheduler.schedule(self, scheduler.now_us + round(delay * 1e6), handle)
-        return handle
+    ) -> SimTimer:
+        scheduler, timer = self.scheduler, SimTimer(callback, args, self, context)
+        timer.due_s = scheduler.now_us / 1e6 + delay
+        scheduler.schedule(scheduler.now_us + round(delay * 1e6), timer)
+        return timer
 
     def call_at(  # type: ignore[override]
         self, when: float, callback: Callable[..., object], *args: Any, context: Context | None = None
-    ) -> asyncio.TimerHandle:
-        handle = SimTimer(when, callback, args, self, context)
-        self.scheduler.schedule(self, round(when * 1e6), handle)
-        return handle
+    ) -> SimTimer:
+        timer = SimTimer(callback, args, self, context)
+        timer.due_s = when
+        self.scheduler.schedule(round(when * 1e6), timer)
+        return timer
 
     def call_soon_threadsafe(  # type: ignore[override]
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
@@ -153,9 +165,6 @@ class SimLoop(asyncio.AbstractEventLoop):
         if not self.alive:
             self.scheduler._keep(task)
         return task
-
-    def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """A cancelled timer is skipped when it is due, so there is nothing to do."""
 
     def is_running(self) -> bool:
         return asyncio._get_running_loop() is self
@@ -225,9 +234,9 @@ class Scheduler:
         """The simulated processes by name, in order of creation. A restarted process replaces the killed one."""
         self.ran = 0
         """The number of callbacks run so far: a machine-independent measure of a run's work."""
-        self._ready: deque[tuple[SimLoop, asyncio.Handle]] = deque()
+        self._ready: deque[SimHandle] = deque()
         """Callbacks that are due now, in order of scheduling."""
-        self._timers: list[tuple[int, int, SimLoop, asyncio.Handle]] = []
+        self._timers: list[tuple[int, int, SimHandle]] = []
         """Timers, as a heap by (due time, order of scheduling)."""
         self._scheduled, self._prune_at = 0, PRUNE_FROM
         self._running = self._interrupted = False
@@ -303,7 +312,7 @@ class Scheduler:
         loop.paused = False
         held, loop._held = loop._held, []
         for handle in held:
-            self.schedule(loop, self.now_us, handle)
+            self.schedule(self.now_us, handle)
 
     def run(self, until_us: int | None = None) -> None:
         """Runs every callback due up to `until_us` and advances the clock to it; without a limit, runs until idle.
@@ -332,22 +341,22 @@ class Scheduler:
         """One line per unfinished task of the live processes."""
         return tuple(line for loop in self.processes.values() if loop.alive for line in loop.waiting())
 
-    def schedule(self, loop: SimLoop, due_us: int, handle: asyncio.Handle) -> None:
-        """Runs `handle` in `loop` at `due_us`. The same handle may be scheduled many times."""
-        if not loop.alive:
+    def schedule(self, due_us: int, handle: SimHandle) -> None:
+        """Runs `handle` in its loop at `due_us`. The same handle may be scheduled many times."""
+        if not handle.loop.alive:
             return
         if due_us <= self.now_us:
-            self._ready.append((loop, handle))
+            self._ready.append(handle)
         else:
             self._scheduled += 1
-            heapq.heappush(self._timers, (due_us, self._scheduled, loop, handle))
+            heappush(self._timers, (due_us, self._scheduled, handle))
             if len(self._timers) > self._prune_at:
                 self._prune()
 
     def _prune(self) -> None:
         """Drops cancelled timers. Every completed request leaves its timeout's timer in the heap."""
-        self._timers = [entry for entry in self._timers if entry[2].alive and not entry[3]._cancelled]
-        heapq.heapify(self._timers)
+        self._timers[:] = [entry for entry in self._timers if entry[2].callback is not None and entry[2].loop.alive]
+        heapify(self._timers)
         self._prune_at = max(PRUNE_FROM, 2 * len(self._timers))
 
     def _run(self, until_us: int | None, is_done: Callable[[], bool] | None) -> None:
@@ -361,12 +370,14 @@ class Scheduler:
             while is_done is None or not is_done():
                 if self._interrupted:
                     raise InterruptedRunError("the run was interrupted")
-                if not ready:
-                    if not self._move_clock(until_us):
-                        return
-                    ran_before = ran
-                loop, handle = ready.popleft()
-                if not loop.alive or handle._cancelled:
+                if ready:
+                    handle = ready.popleft()
+                elif (first := self._move_clock(until_us)) is None:
+                    return
+                else:
+                    handle, ran_before = first, ran
+                loop, callback = handle.loop, handle.callback
+                if callback is None or not loop.alive:
                     continue
                 if loop.paused:
                     loop._held.append(handle)
@@ -379,7 +390,10 @@ class Scheduler:
                     what = f"busy loop: {max_steps} steps without the clock advancing"
                     raise StuckError(what, self.now_us, self.waiting())
                 try:
-                    handle._context.run(handle._callback, *handle._args)  # type: ignore[attr-defined]
+                    if handle.args:
+                        handle.context.run(callback, *handle.args)
+                    else:
+                        handle.context.run(callback)
                 except (SystemExit, KeyboardInterrupt):
                     raise
                 except BaseException as failure:  # noqa: BLE001 - as asyncio's handles do
@@ -390,18 +404,17 @@ class Scheduler:
             self._running = self._interrupted = False
             self.ran += ran
 
-    def _move_clock(self, until_us: int | None) -> bool:
-        """Advances to the next due timers and makes them ready. Returns False if none is due by `until_us`."""
+    def _move_clock(self, until_us: int | None) -> SimHandle | None:
+        """Advances to the next timer that is due by `until_us`, and returns it. Others of that instant become ready."""
         timers = self._timers
-        while timers and (timers[0][3]._cancelled or not timers[0][2].alive):
-            heapq.heappop(timers)
-        if not timers or (until_us is not None and timers[0][0] > until_us):
-            return False
-        now_us = self.now_us = timers[0][0]
-        while timers and timers[0][0] == now_us:
-            _, _, loop, handle = heapq.heappop(timers)
-            self._ready.append((loop, handle))
-        return True
+        while timers and (until_us is None or timers[0][0] <= until_us):
+            due_us, _, first = heappop(timers)
+            if first.callback is not None and first.loop.alive:
+                self.now_us = due_us
+                while timers and timers[0][0] == due_us:
+                    self._ready.append(heappop(timers)[2])
+                return first
+        return None
 
 
 def _unwind(task: asyncio.Task[Any]) -> bool:

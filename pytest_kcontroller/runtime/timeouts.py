@@ -8,44 +8,63 @@ from __future__ import annotations
 
 import asyncio
 from types import TracebackType
-from typing import Self
+from typing import Any, Self
 
 
 class Timeout:
-    """Wraps asyncio.Timeout and has the same interface."""
+    """Like asyncio.Timeout, but counted from the start of the block, and cheaper: every request has one."""
 
-    def __init__(self, timeout: asyncio.Timeout) -> None:
-        self._timeout, self._cancelled = timeout, 0
+    __slots__ = ("_cancelled", "_expired", "_seconds", "_task", "_timer")
+
+    def __init__(self, seconds: float | None) -> None:
+        self._seconds, self._expired, self._cancelled = seconds, False, 0
+        self._task: asyncio.Task[Any] | None = None
+        """The task that is inside the block."""
+        self._timer: asyncio.Handle | None = None
 
     def reschedule(self, when: float | None) -> None:
-        """Moves the deadline to the event loop time `when`."""
-        self._timeout.reschedule(when)
+        """Moves the deadline to the event loop time `when`. Raises RuntimeError outside the block or after expiry."""
+        if self._task is None or self._expired:
+            raise RuntimeError("only an active timeout can be rescheduled")
+        if self._timer is not None:
+            self._timer.cancel()
+        loop = self._task.get_loop()
+        if when is None:
+            self._timer = None
+        elif when <= loop.time():
+            self._timer = loop.call_soon(self._expire, self._task)
+        else:
+            self._timer = loop.call_at(when, self._expire, self._task)
 
     def expired(self) -> bool:
-        return self._timeout.expired()
+        return self._expired
 
     async def __aenter__(self) -> Self:
-        self._cancelled = _cancelling()
-        await self._timeout.__aenter__()
+        task = self._task = asyncio.current_task()
+        if task is None:
+            raise RuntimeError("a timeout can only be used inside a task")
+        self._cancelled = task.cancelling()
+        if self._seconds is not None:
+            self.reschedule(task.get_loop().time() + self._seconds)
         return self
 
     async def __aexit__(
         self, kind: type[BaseException] | None, raised: BaseException | None, trace: TracebackType | None
     ) -> None:
-        await self._timeout.__aexit__(kind, raised, trace)
-        if kind is asyncio.CancelledError and self.expired() and _cancelling() <= self._cancelled:
+        task, self._task = self._task, None
+        if self._timer is not None:
+            self._timer.cancel()
+        if self._expired and task is not None and task.uncancel() <= self._cancelled and kind is asyncio.CancelledError:
             raise TimeoutError from raised
+
+    def _expire(self, task: asyncio.Task[Any]) -> None:
+        self._expired, self._timer = True, None
+        task.cancel()
 
 
 def within(seconds: float | None) -> Timeout:
     """`async with within(seconds):` raises TimeoutError after `seconds`. None sets no deadline until `reschedule`."""
-    return Timeout(asyncio.timeout(seconds))
-
-
-def _cancelling() -> int:
-    """Returns the number of pending cancellations of the current task."""
-    task = asyncio.current_task()
-    return 0 if task is None else task.cancelling()
+    return Timeout(seconds)
 
 
 async def sleep_until_set(event: asyncio.Event, duration_us: int) -> None:

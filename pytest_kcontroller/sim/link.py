@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from contextvars import Context
+from functools import cached_property
+from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Protocol
 
 from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, TIMEOUT, Direction, Toxic
@@ -37,9 +39,14 @@ class LinkDirection:
         """The toxics by type. `shaping` is set while any of them operates on the bytes."""
         self.shaping: Shaping | None = None
         self._draw = rng.stream(name).random
-        self._cuts = rng.stream(f"{name}/slices")
+        self._rng, self._name = rng, name
         self._holding: deque[tuple[Channel, Packet]] = deque()
         self._postponed: list[Channel] = []
+
+    @cached_property
+    def _cuts(self) -> Random:
+        """Created on demand, because seeding a stream is slow and most links never have a toxic."""
+        return self._rng.stream(f"{self._name}/slices")
 
     def delay_us(self) -> int:
         return self.min_delay_us + int(self._draw() * (self.max_delay_us - self.min_delay_us + 1))
@@ -159,7 +166,7 @@ class Channel:
             return
         side = self._direction
         due_us = side.scheduler.now_us + shaping.close_delay_us
-        side.scheduler.schedule(side.loop, due_us, SimHandle(self.send, (notify_peer,), side.loop, side.context))
+        side.scheduler.schedule(due_us, SimHandle(self.send, (notify_peer,), side.loop, side.context))
 
     def restart_silence_timer(self) -> None:
         """Restarts the timer of the `timeout` toxic, which closes the connection after a period of silence."""
@@ -168,7 +175,7 @@ class Channel:
             return
         self._last_send_us = side.scheduler.now_us
         due_us = self._last_send_us + side.shaping.silence_us
-        side.scheduler.schedule(side.loop, due_us, SimHandle(self._on_silence_timer, (), side.loop, side.context))
+        side.scheduler.schedule(due_us, SimHandle(self._on_silence_timer, (), side.loop, side.context))
 
     def _on_silence_timer(self) -> None:
         shaping = self._direction.shaping
@@ -183,7 +190,7 @@ class Channel:
         if due_us < self._last_due_us:
             due_us = self._last_due_us
         self._last_due_us = due_us
-        side.scheduler.schedule(side.loop, due_us, self._arrival)
+        side.scheduler.schedule(due_us, self._arrival)
 
     def drop(self) -> None:
         """Discards the packets in flight and all later ones."""

@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.model.toxics import LATENCY, RESET_PEER, STREAMS, Stream, Toxic
+from pytest_kcontroller.runtime.scheduler import SimHandle
 from pytest_kcontroller.sim.zookeeper.replica import Follower
 from pytest_kcontroller.zookeeper.session import Request, WatchKind
 
@@ -32,7 +33,7 @@ class Pipe:
 
     def __init__(self, loop: SimLoop) -> None:
         self._loop, self._scheduler = loop, loop.scheduler
-        self._handle = asyncio.Handle(self._deliver, (), loop)
+        self._handle = SimHandle(self._deliver, (), loop)
         self._queue: deque[tuple[int, Call, tuple[Any, ...]]] = deque()
         self._last_us = 0
         self._held_us: int | None = None
@@ -50,7 +51,10 @@ class Pipe:
         return self._held_us is not None
 
     def send(self, delay_us: int, call: Call, *args: Any) -> None:
-        self._last_us = due_us = max(self._last_us, self._scheduler.now_us + delay_us)
+        due_us = self._scheduler.now_us + delay_us
+        if due_us < self._last_us:
+            due_us = self._last_us
+        self._last_us = due_us
         self._queue.append((due_us, call, args))
         if not self._armed:
             self._arm(due_us)
@@ -72,7 +76,7 @@ class Pipe:
         """
         if self._armed and not self._delivering:
             self._handle.cancel()  # it may be scheduled far in the future
-            self._handle, self._armed = asyncio.Handle(self._deliver, (), self._loop), False
+            self._handle, self._armed = SimHandle(self._deliver, (), self._loop), False
         arrived = len(self._queue) - self.in_flight
         self.keep_oldest(arrived + arriving)
         now_us = self._last_us = self._scheduler.now_us
@@ -92,7 +96,7 @@ class Pipe:
 
     def _arm(self, due_us: int) -> None:
         self._armed = True
-        self._scheduler.schedule(self._loop, due_us, self._handle)
+        self._scheduler.schedule(due_us, self._handle)
 
     def _deliver(self) -> None:
         queue = self._queue
@@ -222,7 +226,8 @@ class ZkLink:
         self.random = rng.stream(f"zookeeper/{name}")
         self.is_cut = False
         self._held: tuple[Stream, ...] = ()
-        self._toxics: dict[str, Toxic] = {}
+        self._toxics: dict[tuple[str, Stream], Toxic] = {}
+        """The toxics by type and direction."""
         self.follower: Follower | None = None
         self._connections: list[Connection] = []
         self.grants: list[Connection] = []
@@ -282,10 +287,10 @@ class ZkLink:
 
         A cut takes effect at the next call of `hold`.
         """
-        self._toxics[toxic.name] = toxic
+        self._toxics[toxic.type, toxic.stream] = toxic
 
     def restore(self, toxic: Toxic) -> None:
-        self._toxics.pop(toxic.name, None)
+        self._toxics.pop((toxic.type, toxic.stream), None)
 
     @property
     def cut_directions(self) -> tuple[Stream, ...]:
@@ -294,7 +299,7 @@ class ZkLink:
 
     def sample_delay_us(self, stream: Stream) -> int:
         """Returns the delay in microseconds of an item sent now in this direction, including jitter."""
-        toxic = self._toxics.get(Toxic(LATENCY, stream).name)
+        toxic = self._toxics.get((LATENCY, stream))
         if toxic is None:
             return self.delay_us
         jitter_us = toxic.attributes.get("jitter", 0) * 1000
@@ -303,12 +308,12 @@ class ZkLink:
 
     def base_delay_us(self, stream: Stream) -> int:
         """Returns the delay in microseconds without jitter."""
-        toxic = self._toxics.get(Toxic(LATENCY, stream).name)
+        toxic = self._toxics.get((LATENCY, stream))
         return self.delay_us + (0 if toxic is None else toxic.attributes["latency"] * 1000)
 
     def resets(self, stream: Stream) -> bool:
         """Returns whether sending in this direction resets the connection."""
-        return Toxic(RESET_PEER, stream).name in self._toxics
+        return (RESET_PEER, stream) in self._toxics
 
     async def round_trip_us(self, loop: SimLoop) -> int:
         """Measures the round-trip time of a probe from a process on `loop`."""
