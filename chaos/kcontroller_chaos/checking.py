@@ -186,8 +186,13 @@ def terms(history: History) -> Iterator[tuple[Event, int, int | None]]:
 
 def accepted(txn: Event) -> list[Event]:
     """Returns the operations of a transaction that took effect. A multi with a failed operation has none."""
-    ops = txn.get("ops", [])
-    return [] if any(op["type"] == "error" for op in ops) else [op for op in ops if op["type"] != "check"]
+    effective = []
+    for op in txn.get("ops", ()):
+        if op["type"] == "error":
+            return []
+        if op["type"] != "check":
+            effective.append(op)
+    return effective
 
 
 def nodes_of_sessions(history: History) -> dict[str, int]:
@@ -223,12 +228,20 @@ def controller_id(data: Any) -> int | None:
 
 def partition_state(data: Any) -> dict[str, Any] | None:
     """Decodes a partition state as the controller does. Returns None if the controller could not read it."""
+    state = _cached_state(data) if isinstance(data, str) else _partition_state(data)
+    return None if state is None else {**state, "isr": state["isr"].copy()}
+
+
+def _partition_state(data: Any) -> dict[str, Any] | None:
     try:
         state = decode_state(TopicPartition("", 0), str(data).encode(), 0)
     except CorruptZnodeError:
         return None
     epochs = {"leader_epoch": state.leader_epoch, "controller_epoch": state.controller_epoch}
     return {**(json_or_none(data) or {}), "leader": state.leader, "isr": list(state.isr), **epochs}
+
+
+_cached_state = lru_cache(maxsize=4096)(_partition_state)  # many invariants decode the same writes
 
 
 def assigned_replicas(data: Any) -> dict[int, list[int]]:

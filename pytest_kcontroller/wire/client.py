@@ -19,6 +19,7 @@ from pytest_kcontroller.wire.messages import APIS, ApiKey
 R = TypeVar("R", bound=Response)
 T = TypeVar("T")
 
+_API_VERSIONS = ApiKey.API_VERSIONS
 _UNSUPPORTED = ErrorCode.UNSUPPORTED_VERSION.to_bytes(2, "big")
 
 
@@ -89,8 +90,8 @@ class RequestClient:
                 f"{self.address} answered request {correlation_id} instead of {self._correlation_id}"
             )
         try:
-            at = response_body(payload, tagged=tagged and api.key != ApiKey.API_VERSIONS)
-            if api.key == ApiKey.API_VERSIONS and payload.startswith(_UNSUPPORTED, at):
+            at = response_body(payload, tagged=tagged and api.key != _API_VERSIONS)
+            if api.key == _API_VERSIONS and payload.startswith(_UNSUPPORTED, at):
                 version = 0  # this response is always in version 0 (KIP-511)
             response: Response = decode(api.response, payload, version, at)
         except MalformedMessageError as error:

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable
-from dataclasses import replace
 from functools import lru_cache
 from typing import Any, TypeVar, cast
 
@@ -71,7 +70,15 @@ def decode(kind: type[M], data: bytes, version: int, at: int = 0) -> M:
 
 def _decode_update_metadata(body: bytes) -> UpdateMetadataRequest:
     shared = _decode_shared(body[:_EPOCH_AT] + bytes(_EPOCH.size) + body[_EPOCH_END:])
-    return replace(shared, broker_epoch=_EPOCH.unpack_from(body, _EPOCH_AT)[0])
+    return UpdateMetadataRequest(
+        controller_id=shared.controller_id,
+        is_kraft_controller=shared.is_kraft_controller,
+        request_type=shared.request_type,
+        controller_epoch=shared.controller_epoch,
+        broker_epoch=_EPOCH.unpack_from(body, _EPOCH_AT)[0],
+        topic_states=shared.topic_states,
+        live_brokers=shared.live_brokers,
+    )
 
 
 @lru_cache(maxsize=_CACHE_SIZE)

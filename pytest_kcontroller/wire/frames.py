@@ -8,6 +8,7 @@ from pytest_kcontroller.runtime.ports import ConnectionClosedError, Stream
 
 MAX_FRAME = 100 * 1024 * 1024
 """Kafka's socket.request.max.bytes."""
+_LENGTH = struct.Struct(">i")
 
 
 class FrameLengthError(ConnectionClosedError):
@@ -16,7 +17,7 @@ class FrameLengthError(ConnectionClosedError):
 
 async def read_frame(stream: Stream) -> bytes:
     """Reads one frame. Raises ConnectionClosedError at the end of the stream, or closes it and raises on a bad length."""
-    (length,) = struct.unpack(">i", await stream.read_exactly(4))
+    (length,) = _LENGTH.unpack(await stream.read_exactly(4))
     if not 0 <= length <= MAX_FRAME:
         stream.close()
         raise FrameLengthError(

@@ -97,6 +97,8 @@ def string(text: str) -> bytes:
 
 
 def read_string(data: bytes, at: int) -> tuple[str, int]:
+    if 0 < (size := data[at]) < 0x80 and (end := at + size) <= len(data):  # a short one: the size includes this byte
+        return data[at + 1 : end].decode(), end
     length, at = _read_length(data, at)
     return _slice(data, at, length).decode(), at + length
 
@@ -215,6 +217,8 @@ def plain_strings(values: Sequence[str]) -> bytes:
 
 
 def read_array(read: Read[T], data: bytes, at: int) -> tuple[list[T], int]:
+    if 0 < (size := data[at]) < 0x80:  # a short one
+        return _read_items(read, data, at + 1, size - 1)
     length, at = _read_length(data, at)
     return _read_items(read, data, at, length)
 
@@ -239,6 +243,8 @@ def _read_items(read: Read[T], data: bytes, at: int, length: int) -> tuple[list[
 
 def tagged_fields(fields: Mapping[int, bytes]) -> bytes:
     """Encodes tagged fields. `fields` must be in ascending tag order."""
+    if not fields:
+        return NO_TAGS
     parts = [varint(len(fields))]
     for tag, value in fields.items():
         parts += (varint(tag), varint(len(value)), value)

@@ -24,6 +24,7 @@ Errors belong in the response; an exception closes the connection.
 
 _START = struct.Struct(">hhi")
 """The start of every request: API key, version and correlation id."""
+_API_VERSIONS = ApiKey.API_VERSIONS
 
 
 class RequestRejectedError(Exception):
@@ -80,9 +81,9 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
         raise RequestRejectedError(f"a request of {len(payload)} bytes, which is too short for a header")
     key, version, correlation_id = _START.unpack_from(payload)
     api = APIS.get(key)
-    if api is None or version < 0 or (key not in service.handlers and key != ApiKey.API_VERSIONS):
+    if api is None or version < 0 or (key not in service.handlers and key != _API_VERSIONS):
         raise RequestRejectedError(f"an unsupported request (API {key}, version {version})")
-    if key == ApiKey.API_VERSIONS:
+    if key == _API_VERSIONS:
         versions, version = _api_versions(api, payload, version, service)
         return framed_response(correlation_id, encode(versions, version), tagged=False)
     tagged = version >= api.flexible_from
@@ -98,7 +99,7 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
 
 
 def _request(api: Api, payload: bytes, version: int) -> Request[Response]:
-    client_id = (api.key, version) != (ApiKey.CONTROLLED_SHUTDOWN, 0)
+    client_id = version != 0 or api.key != ApiKey.CONTROLLED_SHUTDOWN
     try:
         at = request_body(payload, tagged=version >= api.flexible_from, client_id=client_id)
         request = decode(api.request, payload, version, at)

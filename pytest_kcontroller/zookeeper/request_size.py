@@ -9,6 +9,7 @@ MAX_REQUEST_BYTES = 1_048_575
 
 _HEADERS_BYTES = 100
 """An upper bound of an operation's size without its path and data."""
+_WITH_DATA = (port.Create, port.SetData)
 
 
 def path_of(request: port.Request) -> str:
@@ -23,18 +24,15 @@ def path_of(request: port.Request) -> str:
 
 def size_of(request: port.Request, chroot: str) -> int:
     """Returns an upper bound of the request's size on the wire, in bytes."""
-    match request:
-        case port.Multi(ops):
-            return sum(op_size(op) + len(chroot) for op in ops)
-        case port.MultiRead(reads):
-            return sum(len(read.path.encode()) + len(chroot) + _HEADERS_BYTES for read in reads)
-        case port.Create() | port.SetData():
-            return op_size(request) + len(chroot)
-        case _:
-            return len(request.path.encode()) + len(chroot) + _HEADERS_BYTES
+    if isinstance(request, port.Multi):
+        return sum(map(op_size, request.ops)) + len(request.ops) * len(chroot)
+    if isinstance(request, port.MultiRead):
+        paths = "".join([read.path for read in request.reads])
+        return len(paths.encode()) + len(request.reads) * (len(chroot) + _HEADERS_BYTES)
+    return op_size(request) + len(chroot)
 
 
-def op_size(op: port.WriteOp) -> int:
+def op_size(op: port.WriteOp | port.ReadOp | port.Exists) -> int:
     """Returns an upper bound of an operation's size inside a multi, without the chroot."""
-    data = len(op.data) if isinstance(op, port.Create | port.SetData) else 0
+    data = len(op.data) if isinstance(op, _WITH_DATA) else 0
     return len(op.path.encode()) + data + _HEADERS_BYTES

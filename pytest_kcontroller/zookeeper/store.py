@@ -65,6 +65,7 @@ PIPELINE = 1000
 
 _Watch = tuple[str, bool]
 """A path, and True for a child watch or False for a data and existence watch."""
+_WATCHING = (Exists, GetData, GetChildren)
 
 
 @dataclass(frozen=True, slots=True)
@@ -171,7 +172,7 @@ class Store:
 
     def _submit(self, request: Request) -> asyncio.Future[object]:
         future = self.session.submit(request)
-        if isinstance(request, Exists | GetData | GetChildren) and request.watch:
+        if isinstance(request, _WATCHING) and request.watch:
             future.add_done_callback(partial(self._arm, request))
         return future
 
@@ -245,6 +246,8 @@ class Store:
                     nodes[index] = response
                 else:
                     missing.append(index)
+            if not missing:
+                break
             stats = await self._pipelined([Exists(paths[index], watch=True) for index in missing])
             # Read the znodes that were created between the two requests.
             pending = [index for index, stat in zip(missing, stats, strict=True) if isinstance(stat, Stat)]
@@ -487,7 +490,7 @@ def _outcome_of_error(op: EachOp, node: Node | None, error: object) -> WriteResu
 
 def _stat_of(response: object) -> Stat | None:
     """Returns the Stat in a response to Exists, GetData or GetChildren."""
-    if isinstance(response, Node | Children):
+    if isinstance(response, (Node, Children)):
         return response.stat
     return response if isinstance(response, Stat) else None
 

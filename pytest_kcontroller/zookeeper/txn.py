@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pytest_kcontroller.model.values import value
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value(frozen=True, slots=True, kw_only=True)
 class Op:
     """One write. `version` is the znode's version after a set. `code` is set for the type `error` (-103: bad version)."""
 
@@ -17,7 +17,7 @@ class Op:
     code: int | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value(frozen=True, slots=True, kw_only=True)
 class Txn:
     """One transaction. `error` is the code of a rejected single request; `closed` lists a closed session's ephemerals."""
 

@@ -61,6 +61,11 @@ _MIN_INT32, _MAX_INT32 = -(2**31), 2**31 - 1
 """The range of Kafka's INT32, which is all that a request can carry."""
 _TOPIC_ID = re.compile(r"[A-Za-z0-9_-]{22}(==)?")
 """16 bytes in URL-safe base64 (org.apache.kafka.common.Uuid)."""
+_COMPACT = json.JSONEncoder(separators=(",", ":"))
+_CACHE_SIZE = 1024
+"""The results that each decoder caches. Controllers, waits and invariants read the same few znodes again and again."""
+_MAX_CACHED_BYTES = 2048
+"""Larger topic znodes are not cached, because they would waste a real node's memory."""
 
 
 class CorruptZnodeError(KControllerError):
@@ -107,6 +112,7 @@ def state_parents(tp: TopicPartition) -> tuple[str, str]:
     return f"{TOPICS}/{tp.topic}/partitions", f"{TOPICS}/{tp.topic}/partitions/{tp.partition}"
 
 
+@lru_cache(maxsize=_CACHE_SIZE)
 def parse_state_path(path: str) -> TopicPartition | None:
     """Returns the partition whose state znode is at `path`, or None."""
     parts = path.split("/")
@@ -155,6 +161,7 @@ def encode_broker(broker: Broker, timestamp_ms: int) -> bytes:
     return json_bytes(value)
 
 
+@lru_cache(maxsize=_CACHE_SIZE)
 def decode_broker(broker: int, data: bytes, czxid: int) -> Broker:
     """Decodes a registration of any version. The address is the first PLAINTEXT endpoint, or else `host` and `port`.
 
@@ -295,6 +302,13 @@ def encode_topic(topic: TopicState) -> bytes:
 
 def decode_topic(name: str, data: bytes) -> TopicState:
     """Decodes a topic znode of version 1, 2 or 3."""
+    if len(data) > _MAX_CACHED_BYTES:
+        return _decode_topic(name, data)
+    shared = _decode_small_topic(name, data)
+    return TopicState(name=name, topic_id=shared.topic_id, partitions=shared.partitions.copy())
+
+
+def _decode_topic(name: str, data: bytes) -> TopicState:
     path = topic_path(name)
     value = json_object(data, path)
     try:
@@ -313,6 +327,9 @@ def decode_topic(name: str, data: bytes) -> TopicState:
     if topic_id is not None and not (isinstance(topic_id, str) and _TOPIC_ID.fullmatch(topic_id)):
         raise CorruptZnodeError(path, data, f"{topic_id!r} is not a valid topic id")
     return TopicState(name=name, topic_id=topic_id, partitions=dict(sorted(partitions.items())))
+
+
+_decode_small_topic = lru_cache(maxsize=_CACHE_SIZE)(_decode_topic)
 
 
 def encode_reassignments(targets: Mapping[TopicPartition, Sequence[int]]) -> bytes:
@@ -362,7 +379,7 @@ def decode_cluster_id(data: bytes, path: str = CLUSTER_ID) -> str:
 
 def json_bytes(value: Mapping[str, Any]) -> bytes:
     """Encodes JSON as Kafka does, without spaces."""
-    return json.dumps(value, separators=(",", ":")).encode()
+    return _COMPACT.encode(value).encode()
 
 
 def _load(data: bytes, path: str) -> Any:

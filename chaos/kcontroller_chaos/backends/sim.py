@@ -39,27 +39,27 @@ START = RunStart(WALL_START_MS * 1_000_000, 0)
 
 
 class EventCursor:
-    """Returns the simulation's new events on each poll, as `Tail` does for files."""
+    """Returns the new entries of a growing list of events on each poll, as `Tail` does for files."""
 
-    def __init__(self, events: Sequence[Event]) -> None:
+    def __init__(self, events: Callable[[], Sequence[Event]]) -> None:
         self._events, self._offset = events, 0
 
     def poll(self) -> list[Event]:
-        new = list(self._events[self._offset :])
+        new = list(self._events()[self._offset :])
         self._offset += len(new)
         return new
 
 
-class TxnCursor:
-    """Returns ZooKeeper's new transactions on each poll, as `TxnEventSource` does for its log."""
+class TxnLines:
+    """ZooKeeper's transactions as history lines. Each is converted once, for all feeds and for the history."""
 
     def __init__(self, txns: Sequence[tuple[int, Txn]]) -> None:
-        self._txns, self._offset = txns, 0
+        self._txns, self._lines = txns, list[Event]()
 
-    def poll(self) -> list[Event]:
-        new = [txn_event(txn, self._offset + n, t_us) for n, (t_us, txn) in enumerate(self._txns[self._offset :])]
-        self._offset += len(new)
-        return new
+    def __call__(self) -> Sequence[Event]:
+        for t_us, txn in self._txns[len(self._lines) :]:
+            self._lines.append(txn_event(txn, len(self._lines), t_us))
+        return self._lines
 
 
 class SimRun(Run):
@@ -73,7 +73,7 @@ class SimRun(Run):
     ) -> None:
         super().__init__(settings, directory, START, world.clock)
         self._world, self._loop, self._plugins = world, loop, plugins
-        self._seq = 0
+        self._seq, self._txn_lines = 0, TxnLines(world.zookeeper.txns)
         self._cluster: SimCluster | None = None
 
     @property
@@ -95,12 +95,12 @@ class SimRun(Run):
         self._seq += 1
 
     def feed(self) -> Feed:
-        return Feed(EventCursor(self._world.events), TxnCursor(self._world.zookeeper.txns))
+        return Feed(EventCursor(lambda: self._world.events), EventCursor(self._txn_lines))
 
     @property
     def events(self) -> list[Event]:
         """All events, followed by ZooKeeper's transactions."""
-        return [*self._world.events, *TxnCursor(self._world.zookeeper.txns).poll()]
+        return [*self._world.events, *self._txn_lines()]
 
     def history(self) -> History:
         # The JSON round trip turns tuples into lists, as reading a file does.
@@ -197,6 +197,15 @@ def mutant_of(settings: ClusterSettings) -> Mutant | None:
 def compat_mutants_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
     """Loads the mutants that implement `kafka_compat`."""
     return load_plugins((*settings.plugins, MUTANTS)).compat_mutants(settings.kafka_compat)
+
+
+def as_stored(events: Sequence[Event]) -> list[Event]:
+    """Returns the events as they would be read from files: with lists for tuples, and with string keys.
+
+    ZooKeeper's transactions already have that form. They come last, as in `SimRun.events`.
+    """
+    recorded = [event for event in events if event["writer"] != ZOOKEEPER]
+    return [*json.loads(json.dumps(recorded, check_circular=False)), *events[len(recorded) :]]
 
 
 def write_history(directory: Path, events: Sequence[Event]) -> None:

@@ -48,10 +48,11 @@ class History:
 
     def of(self, *kinds: Kind) -> tuple[Event, ...]:
         """Returns the events of these kinds, given as names or as event classes."""
-        names = [kind if isinstance(kind, str) else kind.kind for kind in kinds]
-        if len(names) == 1:
-            return self._by_kind.get(names[0], ())
-        return tuple(event for event in self.events if event["kind"] in names)
+        names = tuple([kind if isinstance(kind, str) else kind.kind for kind in kinds])
+        if (found := self._selections.get(names)) is None:
+            positions = sorted(at for name in dict.fromkeys(names) for at in self._positions.get(name, ()))
+            found = self._selections[names] = tuple(map(self.events.__getitem__, positions))
+        return found
 
     def copy(self) -> History:
         """Returns a deep copy for plugin code, which might modify an event with `event["isr"].sort()` or the like."""
@@ -63,11 +64,17 @@ class History:
             yield from rows(event)
 
     @cached_property
-    def _by_kind(self) -> dict[str, tuple[Event, ...]]:
-        by_kind: dict[str, list[Event]] = {}
-        for event in self.events:
-            by_kind.setdefault(event["kind"], []).append(event)
-        return {kind: tuple(events) for kind, events in by_kind.items()}
+    def _positions(self) -> dict[str, list[int]]:
+        """Kind -> the indexes of its events."""
+        positions: dict[str, list[int]] = {}
+        for at, event in enumerate(self.events):
+            positions.setdefault(event["kind"], []).append(at)
+        return positions
+
+    @cached_property
+    def _selections(self) -> dict[tuple[str, ...], tuple[Event, ...]]:
+        """The results of `of` so far."""
+        return {}
 
     @cached_property
     def txns(self) -> tuple[Event, ...]:

@@ -6,7 +6,7 @@ import base64
 from collections.abc import Iterable, Mapping
 from typing import Annotated, Any
 
-from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event, line_of
+from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event
 from pytest_kcontroller.model.history.fields import Session
 from pytest_kcontroller.model.text import format_item, format_value, json_or_none
 from pytest_kcontroller.zookeeper.session import BadVersionError, NodeExistsError, NoNodeError, NotEmptyError
@@ -141,17 +141,26 @@ def _describe_op(op: JsonOp) -> str:
 
 
 def txn_event(txn: Txn, seq: int, t_us: int) -> dict[str, Any]:
-    """Converts a transaction to its line in the history."""
-    value = ZkTxn(
-        zxid=txn.zxid,
-        session=hex(txn.session),
-        cxid=txn.cxid,
-        time_ms=txn.time_ms,
-        type=txn.type,
-        error=txn.error,
-        ops=[_op(op) for op in txn.ops] if txn.ops and txn.error is None else None,
-    )
-    return line_of(value, ZOOKEEPER, seq, t_us)
+    """Converts a transaction to its line in the history, which has only JSON types.
+
+    The result equals `line_of(ZkTxn(...))`, which takes five times as long. Half of a history's lines are transactions.
+    """
+    line: dict[str, Any] = {
+        "writer": ZOOKEEPER,
+        "seq": seq,
+        "t_us": t_us,
+        "kind": ZkTxn.kind,
+        "zxid": txn.zxid,
+        "session": hex(txn.session),
+        "cxid": txn.cxid,
+        "time_ms": txn.time_ms,
+        "type": txn.type,
+    }
+    if txn.error is not None:
+        line["error"] = txn.error
+    elif txn.ops:
+        line["ops"] = [_op(op) for op in txn.ops]
+    return line
 
 
 def _op(op: Op) -> dict[str, Any]:

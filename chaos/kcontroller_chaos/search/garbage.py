@@ -6,19 +6,24 @@ import gc
 from collections.abc import Generator
 from contextlib import contextmanager
 
-GC_THRESHOLDS = (20_000, 50, 1_000)
-"""With Python's defaults, collection takes a seventh of a small simulation's time, and most of a large one's."""
+GC_THRESHOLDS = (100_000, 10, 1_000)
+"""With Python's defaults, collection takes a seventh of a small simulation's time, and most of a large one's.
+
+With these, a small simulation ends before its first collection.
+"""
 
 
 @contextmanager
 def rare_collections() -> Generator[None]:
-    """Sets `GC_THRESHOLDS`, and restores the caller's thresholds afterwards."""
+    """Sets `GC_THRESHOLDS` for one run, then frees the run's garbage and restores the caller's thresholds.
+
+    Right after a run nearly all young objects are dead, so that is the cheapest time to collect them.
+    """
     previous = gc.get_threshold()
-    if previous == GC_THRESHOLDS:  # in a worker, or during a run in another thread, which restores them
-        yield
-        return
     gc.set_threshold(*GC_THRESHOLDS)
     try:
         yield
     finally:
-        gc.set_threshold(*previous)
+        gc.collect(0)
+        if previous != GC_THRESHOLDS:  # equal in a worker, or during a run in another thread, which restores them
+            gc.set_threshold(*previous)

@@ -88,7 +88,7 @@ class _InMemoryRunner(_Runner):
         self._mutant, self._compat_mutants = mutant_of(settings), compat_mutants_of(settings)
 
     def run(self, spec: RunSpec, schedule: Schedule) -> RunSummary:
-        from kcontroller_chaos.backends.sim import Simulation, simulate_within
+        from kcontroller_chaos.backends.sim import Simulation, as_stored, simulate_within
 
         campaign, start, elapsed_s = self.campaign, RunStart.now(), stopwatch()
         log = OperationLog(None)
@@ -107,8 +107,7 @@ class _InMemoryRunner(_Runner):
         )
         with tracing(lambda: simulation.scheduler.now_us) as steps:
             work, raw_events = simulate_within(scale_timeout(campaign.duration_s + campaign.overtime_s), simulation)
-        # Invariants must see the values that they would read from a file: lists for tuples, and string keys.
-        events = json.loads(json.dumps(raw_events))
+        events = as_stored(raw_events)
         metadata = json.loads(json.dumps(new_run_document(**run_facts(campaign, schedule, settings, spec, start))))
         plan = Plan.of([action.entry for action in schedule.actions], metadata)
         history = build_history(events, operations=log)

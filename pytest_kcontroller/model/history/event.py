@@ -242,19 +242,27 @@ def by_topic(
     }
 
 
+_MAPPINGS = (dict, Mapping)
+"""Checking for `dict` first avoids the slow check of an abstract class."""
+
+
 def rows(line: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     """Yields one row per partition of a batch, with `topic` and the shared fields. Any other line is yielded as it is.
 
     Malformed columns are skipped. If the columns differ in length, only complete rows are yielded.
     """
     topics = line.get(TOPICS)
-    if not isinstance(topics, Mapping):
+    if not isinstance(topics, _MAPPINGS):
         yield line
         return
-    shared = {name: value for name, value in line.items() if name != TOPICS}
+    shared = dict(line)
+    del shared[TOPICS]
     for topic, columns in topics.items():
-        if not isinstance(columns, Mapping):
+        if not isinstance(columns, _MAPPINGS):
             continue
-        lists = {name: column for name, column in columns.items() if isinstance(column, list)}
-        for values in zip(*lists.values(), strict=False):
-            yield {**shared, "topic": topic, **dict(zip(lists, values, strict=True))}
+        names = [name for name, column in columns.items() if isinstance(column, list)]
+        shared["topic"] = topic
+        for values in zip(*map(columns.__getitem__, names), strict=False):
+            row = shared.copy()
+            row.update(zip(names, values, strict=True))
+            yield row
