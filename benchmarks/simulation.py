@@ -1,31 +1,40 @@
 """Measures the speed of simulated clusters, and profiles where the time goes.
 
-    python benchmarks/simulation.py [FILE] [--seeds 30] [--json]
+    python benchmarks/simulation.py [FILE] [--seeds 30] [--against REVISION] [--json]
 
 Runs and evaluates a campaign's seeds in one process without storing them, as `kcontroller hunt` does. Times are CPU
 seconds, which depend less on background load. Some seeds then run again under cProfile, and each function's own time is
 summed by component. A built-in function's time counts for its caller.
+
+`--against` compares with an older revision instead of profiling. The two take turns, one schedule each, so that changes
+in load affect both. Both run the older revision's version of FILE, which must be a file of the repository.
 """
 
 from __future__ import annotations
 
 import argparse
 import cProfile
-import gc
 import json
 import platform
 import pstats
-import time
+import subprocess
+import sys
 from collections import Counter
+from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from pathlib import Path
+from typing import Any
 from unittest import mock
+
+from revisions import ROOT, environment_of, worktree
 
 from kcontroller_chaos import backends
 from kcontroller_chaos.backends import sim
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
-from kcontroller_chaos.search.garbage import GC_THRESHOLDS
 
-CAMPAIGNS = Path(__file__).parents[1] / "chaos" / "campaigns"
+CAMPAIGNS = ROOT / "chaos" / "campaigns"
+WORKER = Path(__file__).with_name("simulation_worker.py")
+CURRENT = "current"
 PROFILED = 5
 PARTS = (
     ("request codec", ("/pytest_kcontroller/wire/",)),
@@ -34,7 +43,10 @@ PARTS = (
     ("ZooKeeper and its clients", ("/sim/zookeeper", "/pytest_kcontroller/zookeeper/")),
     ("controller", ("/pytest_kcontroller/controller/", "/kcontroller_plugins/")),
     ("broker and node", ("/pytest_kcontroller/broker/", "/pytest_kcontroller/node/")),
-    ("evaluation", tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "evaluation/", "checking"))),
+    (
+        "evaluation",
+        tuple(f"/kcontroller_chaos/{name}" for name in ("invariants/", "evaluation/", "progress/", "checking")),
+    ),
     ("history", ("/kcontroller_chaos/history/", "/kcontroller_chaos/search/in_process.py", "/model/history/")),
     ("harness (engine, faults, waits)", ("/kcontroller_chaos/", "/pytest_kcontroller/cluster/", "/sim/")),
 )
@@ -46,45 +58,73 @@ def main() -> None:
     parser = argparse.ArgumentParser(description="measure and profile simulated clusters")
     parser.add_argument("file", nargs="?", type=Path, default=CAMPAIGNS / "smoke.toml", metavar="FILE")
     parser.add_argument("--seeds", type=int, default=30, metavar="N", help="number of seeds (default: %(default)s)")
+    parser.add_argument("--against", metavar="REVISION", help="compare with this revision instead of profiling")
     parser.add_argument("--json", action="store_true", help="print JSON instead of a table")
     args = parser.parse_args()
-    spec = RunSpec.from_file(args.file, backend=backends.simulated().name, keep=False)
-    campaign, executor = spec.load_campaign(), InProcessExecutor()
-    run(spec, [0], executor=executor)  # warm up imports and caches
-    gc.freeze()
-    gc.set_threshold(*GC_THRESHOLDS)
-    results = {"python": platform.python_version(), "campaign": campaign.name, "nodes": campaign.cluster.nodes}
-    results |= speed(spec, executor, args.seeds)
-    results["percent"] = shares(spec, executor)
+    file = args.file.resolve()
+    if args.seeds < 1:
+        parser.error("--seeds must be at least 1")
+    if args.against is None:
+        speeds = measure({CURRENT: ROOT}, file, args.seeds)
+        percent = shares(file)
+        results = {**speeds[CURRENT], "percent": percent}
+        conclusion = [f"  {part:<42}{share:5.1f} %" for part, share in percent.items()]
+    else:
+        with worktree(args.against) as tree:
+            if not (file.is_relative_to(ROOT) and (older_file := tree / file.relative_to(ROOT)).is_file()):
+                parser.error(f"{args.against} has no file {args.file}")
+            speeds = measure({args.against: tree, CURRENT: ROOT}, older_file, args.seeds)
+        ratio = speeds[CURRENT]["schedules_per_s"] / speeds[args.against]["schedules_per_s"]
+        results = {"revisions": speeds, "ratio": ratio}
+        conclusion = [f"{ratio:.2f} times the schedules per CPU second of {args.against}"]
     if args.json:
-        print(json.dumps(results))
+        print(json.dumps({"python": platform.python_version(), "campaign": file.stem, **results}))
         return
-    for name, value in results.items():
-        if name != "percent":
-            print(f"{name:<26}{value:,.1f}" if isinstance(value, float) else f"{name:<26}{value}")
-    for part, percent in results["percent"].items():
-        print(f"  {part:<42}{percent:5.1f} %")
+    print(f"{file.name}, Python {platform.python_version()}")
+    print(" " * 26 + "".join(f"{name:>12}" for name in speeds))
+    for figure in speeds[CURRENT]:
+        print(f"{figure:<26}" + "".join(f"{speed[figure]:>12,.1f}" for speed in speeds.values()))
+    print("\n".join(conclusion))
 
 
-def speed(spec: RunSpec, executor: InProcessExecutor, seeds: int) -> dict[str, float]:
-    started, simulated_s, callbacks = time.process_time(), 0.0, 0
-    for seed in range(1, seeds + 1):
-        (summary,) = run(spec, [seed], executor=executor)
-        simulated_s, callbacks = simulated_s + summary.simulated_us / 1e6, callbacks + summary.callbacks
-    cpu_s = time.process_time() - started
+def measure(trees: Mapping[str, Path], file: Path, seeds: int) -> dict[str, dict[str, float]]:
+    """Runs each seed with the packages of each tree in turn, and returns the figures of each tree."""
+    costs: dict[str, list[Mapping[str, Any]]] = {name: [] for name in trees}
+    command, pipe = [sys.executable, str(WORKER), str(file)], subprocess.PIPE
+    with ExitStack() as stack:
+        workers = {
+            name: stack.enter_context(subprocess.Popen(command, env=environment_of(tree), stdin=pipe, stdout=pipe))
+            for name, tree in trees.items()
+        }
+        for seed in range(1, seeds + 1):
+            for name, worker in workers.items():
+                assert worker.stdin is not None and worker.stdout is not None
+                worker.stdin.write(b"%d\n" % seed)
+                worker.stdin.flush()
+                if not (line := worker.stdout.readline()):
+                    sys.exit(f"the worker of the revision {name} failed at seed {seed}")
+                costs[name].append(json.loads(line))
+    return {name: figures(runs) for name, runs in costs.items()}
+
+
+def figures(runs: Sequence[Mapping[str, Any]]) -> dict[str, float]:
+    cpu_s, simulated_s, callbacks = (sum(one[key] for one in runs) for key in ("cpu_s", "simulated_s", "callbacks"))
     return {
-        "schedules": seeds,
-        "schedules_per_s": seeds / cpu_s,
+        "schedules": len(runs),
+        "held": sum(one["verdict"] == "held" for one in runs),
+        "schedules_per_s": len(runs) / cpu_s,
         "virtual_s_per_s": simulated_s / cpu_s,
-        "virtual_s_per_schedule": simulated_s / seeds,
-        "callbacks_per_schedule": callbacks / seeds,
+        "virtual_s_per_schedule": simulated_s / len(runs),
+        "callbacks_per_schedule": callbacks / len(runs),
         "callbacks_per_virtual_s": callbacks / simulated_s,
         "us_per_callback": cpu_s / callbacks * 1e6,
     }
 
 
-def shares(spec: RunSpec, executor: InProcessExecutor) -> dict[str, float]:
+def shares(file: Path) -> dict[str, float]:
     """Returns each component's share of the profiled time, in percent."""
+    spec, executor = RunSpec.from_file(file, backend=backends.simulated().name, keep=False), InProcessExecutor()
+    run(spec, [0], executor=executor)  # warm up imports and caches
     # A simulation normally runs in another thread, to enforce its time limit. cProfile would not see it there.
     inline = mock.patch.object(
         sim, "simulate_within", lambda _, simulation: (simulation.execute(), simulation.history())
