@@ -304,6 +304,19 @@ class TestAction(EngineEvent):
 
 
 @event
+class RunRecovery(EngineEvent):
+    """Whether the cluster converged and came to rest after healing. Recorded in campaign runs with timed invariants."""
+
+    kind = "run.recovery"
+    rank = Rank.HIDDEN
+    text = "unfinished after healing: {unfinished}"
+    unfinished: Annotated[
+        Mapping[str, str], About("a partition (TOPIC-NUMBER) or `cluster` -> why it has not converged")
+    ]
+    restless: Annotated[int | None, About("the last zxid if ZooKeeper's transactions did not end; otherwise null")]
+
+
+@event
 class NodeStatus(EngineEvent):
     """The status that a node reported at the end of the run."""
 
