@@ -6,13 +6,15 @@ own random stream, so removing one does not change the others.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
+from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.checking import SAFETY, Outcome
+from kcontroller_chaos.search import regression
 from kcontroller_chaos.search.describe import command_line
 from kcontroller_chaos.search.executor import Executor, or_default
 from kcontroller_chaos.search.replaying import StoredRun
@@ -40,7 +42,7 @@ class Attempt:
 
 
 class Shrink:
-    """The shrinking of one stored run, and its results so far. `shrink` calls `minimize` and then `export`.
+    """The shrinking of one stored run, and its results so far. `shrink` calls `minimize`, `export` and `export_test`.
 
     A subset is rejected after `tries` runs without the violation. In simulation `tries` defaults to 1 and there is no
     time limit; on real nodes the defaults are 3 and 1,800 s. Raises UsageError if the run violated nothing.
@@ -69,11 +71,23 @@ class Shrink:
         """A standalone campaign with the minimal schedule, and a seed with which it violates the invariant."""
         self.export_error: str = ""
         """Why `export` produced no campaign."""
+        self.test: str | None = None
+        """The source of a pytest file that runs the minimal schedule, and was seen to violate the invariant."""
+        self.test_error: str = ""
+        """Why `export_test` produced no test."""
+        self._known = self.invariant in _known(stored.verdicts or {})
         self._max_runs, self._elapsed_s = max_runs, stopwatch()
         self._max_seconds = REAL_MAX_SECONDS if max_seconds is None and not self.spec.simulated else max_seconds
 
-    def minimize(self, executor: Executor, on_attempt: Callable[[Attempt], object] = lambda attempt: None) -> None:
-        """Sets `schedule` and `run`, if the violation reproduces."""
+    @property
+    def actions(self) -> tuple[Action, ...]:
+        """The actions of the minimal schedule, once `minimize` has found it."""
+        return schedule_of(replace(self.spec, schedule=self.schedule), self.spec.load_campaign()).actions
+
+    def minimize(
+        self, executor: Executor, on_attempt: Callable[[Attempt], object] = lambda attempt: None, *, keep: bool = True
+    ) -> None:
+        """Sets `schedule` and `run`, if the violation reproduces. Without `keep`, a simulation sets only `schedule`."""
         original = self.spec.schedule
         assert original is not None
 
@@ -86,7 +100,7 @@ class Shrink:
                     break
                 run = self._execute(executor, candidate)
                 verdicts.append(run.verdict)
-                if (violated := self.invariant in run.violated) and run.directory is not None:
+                if (violated := self._reproduces(run)) and run.directory is not None:
                     self.run = run
             if verdicts:
                 self.attempts.append(Attempt(len(actions), tuple(verdicts), violated))
@@ -95,7 +109,7 @@ class Shrink:
 
         if violates(original.actions):
             self.schedule = replace(original, actions=tuple(ddmin(original.actions, violates)))
-            if self.run is None:
+            if self.run is None and keep:
                 (self.run,) = executor.run([replace(self.spec, schedule=self.schedule)])
 
     def export(self, executor: Executor, file: str = "shrunk.toml") -> None:
@@ -104,20 +118,9 @@ class Shrink:
         A seed shifts the times in a campaign, so the campaign is verified: at least once, even after a limit was reached,
         and in simulation with up to 20 more seeds.
         """
-        campaign = self.spec.load_campaign()
-        actions = schedule_of(replace(self.spec, schedule=self.schedule), campaign).actions
+        campaign, actions = self.spec.load_campaign(), self.actions
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self.invariant}."
-        program = campaign.program
-        template = replace(
-            self.spec,
-            file=file,
-            schedule=None,
-            thresholds=None,
-            program_directory="" if program is None else program.template_directory or str(program.cwd),
-            # Keep only the options that the campaign itself does not contain.
-            assignment=None if self.spec.assignment == campaign.cluster.assignment else self.spec.assignment,
-            selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},
-        )
+        template = replace(self._standalone_spec(), file=file, schedule=None, thresholds=None)
         others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
         tried, limit = list[int](), ""
         try:
@@ -127,7 +130,7 @@ class Shrink:
                 tried.append(seed)
                 candidate = replace(template, campaign=campaign_text(campaign, actions, seed, comment), seed=seed)
                 candidate.load_campaign()
-                if self.invariant in self._execute(executor, candidate).violated:
+                if self._reproduces(self._execute(executor, candidate)):
                     self.exported = candidate
                     return
         except UsageError as error:  # some schedules can only come from a generator
@@ -138,6 +141,39 @@ class Shrink:
             f"no campaign file was written: seeds shift its times, and {self.invariant} was not violated "
             f"in {count} {unit}{'' if count == 1 else 's'}{f' ({limit})' if limit else ''}"
         )
+
+    def export_test(self, executor: Executor) -> None:
+        """Sets `test` or `test_error`. The test's own spec is run to verify it, even after a limit was reached."""
+        reason = f"it did not violate {self.invariant} when it was verified"
+        if self._known:
+            self.test_error = f"no regression test was written: the campaign lists {self.invariant} as [[expected]]"
+            return
+        for source in regression.sources(replace(self._standalone_spec(), schedule=self.schedule), self.invariant):
+            spec = replace(regression.spec_in(source), out=self.spec.out)
+            try:
+                spec.check()
+            except UsageError as error:
+                reason = error.what
+                continue
+            if any(self._reproduces(self._execute(executor, spec)) for _ in range(self.tries)):
+                self.test = source
+                return
+        self.test_error = f"no regression test was written: {reason}"
+
+    def _standalone_spec(self) -> RunSpec:
+        """Returns the spec with only the options that the campaign itself does not contain."""
+        campaign = self.spec.load_campaign()
+        program = campaign.program
+        return replace(
+            self.spec,
+            program_directory="" if program is None else program.template_directory or str(program.cwd),
+            assignment=None if self.spec.assignment == campaign.cluster.assignment else self.spec.assignment,
+            selectors={k: v for k, v in self.spec.selectors.items() if v != campaign.cluster.selectors.get(k)},
+        )
+
+    def _reproduces(self, run: RunSummary) -> bool:
+        """Whether the run violates the invariant. A new violation must not turn into an `[[expected]]` one."""
+        return self.invariant in run.violated and (self._known or self.invariant not in _known(run.details or {}))
 
     def _execute(self, executor: Executor, spec: RunSpec) -> RunSummary:
         (run,) = executor.run([replace(spec, keep=not spec.simulated)])
@@ -167,11 +203,20 @@ def shrink(
         result.minimize(chosen, on_attempt)
         if result.schedule is not None:
             result.export(chosen)
+            result.export_test(chosen)
     return result
 
 
+def _known(verdicts: Mapping[str, Any]) -> list[str]:
+    """Returns the invariants whose violation the campaign lists as `[[expected]]`."""
+    return [entry["name"] for entry in verdicts.get("invariants", ()) if entry.get("known")]
+
+
 def _target_invariant(stored: StoredRun) -> str:
-    """Picks the invariant to keep. Prefers safety: a liveness violation may follow from it, or from the environment."""
+    """Picks the invariant to keep: a new violation before a known one, and safety before liveness.
+
+    A liveness violation may follow from a safety violation, or from the environment.
+    """
     if stored.verdict is None:
         command = command_line(stored.spec, "kcontroller", "replay", str(stored.path))
         hint = f"replay it first, and shrink the new run: {command}"
@@ -179,7 +224,8 @@ def _target_invariant(stored: StoredRun) -> str:
             "this run has no verdicts.json, so its violation is unknown", where=str(stored.path), hint=hint
         )
     safety = {one.name for one in stored.spec.load_campaign().invariants if one.kind == SAFETY}
-    for name in sorted(stored.violated, key=lambda name: name not in safety):
+    known = _known(stored.verdicts or {})
+    for name in sorted(stored.violated, key=lambda name: (name in known, name not in safety)):
         if name in safety or stored.verdict == Outcome.VIOLATED:
             return name
     raise UsageError(f"the verdict is {stored.verdict}, so there is nothing to shrink", where=str(stored.path))
@@ -187,15 +233,20 @@ def _target_invariant(stored: StoredRun) -> str:
 
 def ddmin(items: Sequence[T], violates: Callable[[Sequence[T]], bool]) -> list[T]:
     """Returns a subsequence that still violates, and from which no single item can be removed. `items` must violate."""
-    remaining, chunks = list(items), 2
-    while remaining:
-        size = -(-len(remaining) // chunks)
-        for start in range(0, len(remaining), size):
+    remaining, size = list(items), len(items)
+    # After a removal the pass continues: starting again would mostly repeat the attempts that just failed.
+    while (size := -(-min(size, len(remaining)) // 2)) > 1:
+        start = 0
+        while start < len(remaining):
             if violates(candidate := remaining[:start] + remaining[start + size :]):
-                remaining, chunks = candidate, max(2, min(chunks - 1, len(candidate)))
-                break
+                remaining = candidate
+            else:
+                start += size
+    index = needed = 0  # how many items in a row could not be removed
+    while needed < len(remaining):
+        index %= len(remaining)
+        if violates(candidate := remaining[:index] + remaining[index + 1 :]):
+            remaining, needed = candidate, 0
         else:
-            if size == 1:
-                break
-            chunks = min(len(remaining), 2 * chunks)
+            index, needed = index + 1, needed + 1
     return remaining

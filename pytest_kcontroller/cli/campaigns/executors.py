@@ -40,6 +40,13 @@ def check(args: argparse.Namespace, backend: str) -> None:
         raise MissingExtraError(f"--executor {SPARK}", "reports")
 
 
+def flags(args: argparse.Namespace) -> list[str]:
+    """Returns the options that select the same executor again. `--conf` is omitted, because it may hold secrets."""
+    if args.executor != SPARK:
+        return []
+    return ["--executor", SPARK, *(["--master", args.master] if args.master else [])]
+
+
 @contextmanager
 def chosen(
     args: argparse.Namespace, screen: Screen, *, local_jobs: int = 1, in_process: bool = False, pack: bool = True

@@ -1,4 +1,4 @@
-"""`kcontroller hunt FILE`: simulates new seeds until one violates an invariant or a limit is reached."""
+"""`kcontroller hunt [FILE]`: simulates new seeds until one violates an invariant or a limit is reached, and shrinks it."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from kcontroller_chaos import backends
 from pytest_kcontroller.cli import arguments
 from pytest_kcontroller.cli.campaigns import executors
+from pytest_kcontroller.cli.campaigns.findings import Finding
 from pytest_kcontroller.cli.campaigns.hunt_coverage import coverage_document, coverage_lines
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.screen import Screen, duration
@@ -22,23 +23,28 @@ if TYPE_CHECKING:
 
 HELP = "simulate new seeds of a campaign until one violates an invariant"
 MAX_REASONS = 5
+DEFAULT_CAMPAIGN = "builtin:explore"
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
-    add("file", type=Path, metavar="FILE", help="a campaign file (TOML) or builtin:NAME")
+    text = "a campaign file (TOML) or builtin:NAME (default: %(default)s)"
+    add("file", type=Path, nargs="?", default=DEFAULT_CAMPAIGN, metavar="FILE", help=text)
     add("--from-seed", type=int, default=1, metavar="N", help="first seed to run (default: %(default)s)")
     add("--max-seconds", type=float, default=60.0, metavar="S", help="stop after S seconds (default: %(default)g)")
     add("--max-runs", type=int, metavar="N", help="stop after N runs")
     add("--jobs", type=int, metavar="N", help="number of worker processes (default: 1; on Spark, all cores)")
+    text = "stop shrinking a violation after S seconds (default: %(default)g)"
+    add("--shrink-seconds", type=arguments.seconds, default=30.0, metavar="S", help=text)
+    add("--no-shrink", action="store_true", help="do not shrink a violation or write a regression test")
     executors.add_arguments(parser)
     arguments.add_output(parser)
     arguments.add_overrides(parser)
     arguments.add_epilog(
         parser,
         examples=[
-            "kcontroller hunt builtin:explore",
-            "kcontroller hunt builtin:explore --from-seed 10000 --max-seconds 600 --jobs 4",
+            "kcontroller hunt",
+            "kcontroller hunt --from-seed 10000 --max-seconds 600 --jobs 4",
             "kcontroller hunt builtin:zombie --mutant KAFKA-6082  # a known bug: status 1",
         ],
         statuses="0 no violation found, 1 violation found, 2 invalid file or option, 4 a run could not be evaluated\n"
@@ -60,10 +66,13 @@ def run(args: argparse.Namespace) -> int:
         raise NotOnThisBackend(error.what, where=error.where, hint=hint) from None
     executors.check(args, spec.backend)
     hunt = Hunt(replace(spec, seed=args.from_seed))
-    return run_documented("hunt", args.json, lambda: _hunt(hunt, args, Screen(sys.stdout)), lambda: _document(hunt))
+    findings, screen = list[Finding](), Screen(sys.stdout)
+    return run_documented(
+        "hunt", args.json, lambda: _hunt(hunt, findings, args, screen), lambda: _document(hunt, findings, args)
+    )
 
 
-def _hunt(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> int:
+def _hunt(hunt: Hunt, findings: list[Finding], args: argparse.Namespace, screen: Screen) -> int:
     from kcontroller_chaos.search import InProcessExecutor, describe
     from kcontroller_chaos.search.stopwatch import stopwatch
 
@@ -93,7 +102,12 @@ def _hunt(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> int:
             if run.spec.seed not in kept:
                 command = f"to reproduce: {describe.run_command(run.spec)}"
                 screen.print(f"{run.spec.name}: {run.verdict}, but no run directory was saved", [command])
-    _print_conclusion(hunt, args.max_seconds, screen)
+    try:
+        if not args.no_shrink and (violation := hunt.violation) is not None and violation.directory is not None:
+            findings.append(Finding(violation))
+            findings[0].minimize(args.shrink_seconds, screen)
+    finally:
+        _print_conclusion(hunt, args, screen)
     if error is not None:
         raise error
     return hunt.exit_code
@@ -106,7 +120,7 @@ def _speed(hunt: Hunt, seconds: float) -> str:
     return f"{runs}, {simulated_s:,.0f} s of simulated time in {duration(seconds)}: {speed}"
 
 
-def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
+def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> None:
     from kcontroller_chaos.catalogue.loading import MUTANTS
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
     from kcontroller_chaos.search.hunting import MAX_FAILURES
@@ -134,19 +148,19 @@ def _print_conclusion(hunt: Hunt, max_seconds: float, screen: Screen) -> None:
         screen.print(f"mutant {mutant.name}: {fates[str(hunt.mutant_fate)]} (calls in all runs: {calls})")
     if not hunt.counts["violated"]:
         others = ", ".join(f"{count} {verdict}" for verdict, count in sorted(hunt.counts.items()) if verdict != "held")
-        nothing_ran = "" if hunt.runs else f": no run finished within {max_seconds:g} s; raise --max-seconds"
+        nothing_ran = "" if hunt.runs else f": no run finished within {args.max_seconds:g} s; raise --max-seconds"
         screen.print(f"no violation was found{f' ({others})' if others else ''}{nothing_ran}")
-    screen.print(f"more seeds: {_continue_command(hunt)}")
+    screen.print(f"more seeds: {_continue_command(hunt, args)}")
 
 
-def _continue_command(hunt: Hunt) -> str:
+def _continue_command(hunt: Hunt, args: argparse.Namespace) -> str:
     from kcontroller_chaos.search.describe import command_line, flags
 
-    spec = hunt.spec
-    return command_line(spec, "kcontroller", "hunt", spec.file, "--from-seed", str(hunt.next_seed), *flags(spec))
+    spec, options = hunt.spec, [*flags(hunt.spec), *executors.flags(args)]
+    return command_line(spec, "kcontroller", "hunt", spec.file, "--from-seed", str(hunt.next_seed), *options)
 
 
-def _document(hunt: Hunt) -> dict[str, Any]:
+def _document(hunt: Hunt, findings: list[Finding], args: argparse.Namespace) -> dict[str, Any]:
     from pytest_kcontroller.cli.campaigns.documents import run_document
 
     mutant = {
@@ -168,5 +182,6 @@ def _document(hunt: Hunt) -> dict[str, Any]:
         "plugin_calls": hunt.plugin_calls,
         "coverage": coverage_document(hunt.coverage),
         "next_seed": hunt.next_seed,
-        "more": _continue_command(hunt),
+        "more": _continue_command(hunt, args),
+        "shrunk": findings[0].document() if findings else None,
     }

@@ -1,4 +1,4 @@
-"""`kcontroller shrink RUN`: minimises a failing run's schedule and writes it as a campaign file."""
+"""`kcontroller shrink RUN`: minimises a failing run's schedule and writes it as a campaign file and a pytest file."""
 
 from __future__ import annotations
 
@@ -6,14 +6,15 @@ import argparse
 import contextlib
 import sys
 from collections.abc import Iterator, Mapping
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from pytest_kcontroller.cli import arguments
-from pytest_kcontroller.cli.campaigns.plan import table
+from pytest_kcontroller.cli.campaigns import findings
 from pytest_kcontroller.cli.output.json_output import run_documented
 from pytest_kcontroller.cli.output.new_files import creating
+from pytest_kcontroller.cli.output.screen import Screen
 from pytest_kcontroller.errors import EnvironmentFailure, ExitCode
 
 if TYPE_CHECKING:
@@ -25,7 +26,7 @@ HELP = "reduce a failing run to the fewest faults that still violate the invaria
 def add_arguments(parser: argparse.ArgumentParser) -> None:
     add = parser.add_argument
     add("what", type=Path, metavar="RUN", help="a run directory (one with a run.json)")
-    text = "campaign file to write (default: ./CAMPAIGN-seed-N.toml)"
+    text = "campaign file to write; the test is written beside it (default: ./CAMPAIGN-seed-N.toml)"
     add("-o", "--output", type=arguments.nonempty_path, metavar="FILE", help=text)
     text = "runs without the violation before a candidate is rejected (default: 1 in simulation, 3 on real nodes)"
     add("--tries", "--plays", type=int, metavar="K", help=text)
@@ -70,6 +71,7 @@ class _Command:
     actions: int
     written: bool = False
     run_command: str | None = None
+    test: Path | None = None
 
     @contextlib.contextmanager
     def output_reserved(self) -> Iterator[None]:
@@ -84,8 +86,7 @@ class _Command:
                     self.output.unlink()
 
     def execute(self) -> int:
-        from kcontroller_chaos.search import InProcessExecutor, describe
-        from kcontroller_chaos.search.spec import schedule_of
+        from kcontroller_chaos.search import InProcessExecutor, describe, regression
 
         shrink, spec, executor = self.shrink, self.shrink.spec, InProcessExecutor()
         print(f"{spec.name}: {self.actions} faults and actions, which violate {shrink.invariant}")
@@ -97,13 +98,7 @@ class _Command:
                 return ExitCode.UNKNOWN
             if shrink.stopped:
                 print(f"stopped after {_runs(shrink.runs)}: a smaller schedule may exist ({shrink.stopped})")
-            actions = schedule_of(replace(spec, schedule=shrink.schedule), spec.load_campaign()).actions
-            print(
-                "",
-                *(table(actions) if actions else ["The invariant is violated without any fault or action."]),
-                "",
-                sep="\n",
-            )
+            print("", *findings.schedule_lines(shrink), "", sep="\n")
             print(describe.summary_line(shrink.run), *describe.detail_lines(shrink.run), sep="\n    ")
             shrink.export(executor, str(self.output))
         except KeyboardInterrupt:
@@ -113,6 +108,8 @@ class _Command:
             print(shrink.export_error)
         else:
             self._write(shrink.exported, shrink.run.directory)
+        file = self.output.with_name(regression.file_name(self.output.stem))
+        self.test = findings.write_test(shrink, file, Screen(sys.stdout))
         return ExitCode.OK
 
     def _print_attempt(self, attempt: Attempt) -> None:
@@ -143,8 +140,6 @@ class _Command:
                 return
         self.run_command = describe.run_command(spec)
         print(f"    to run it: {self.run_command}")
-        if not describe.flags(spec):
-            print(f"    as a test: {describe.command_line(spec, 'pytest', spec.file, f'--kc-backend={spec.backend}')}")
 
     def document(self) -> dict[str, Any]:
         from pytest_kcontroller.cli.campaigns.documents import run_document
@@ -163,6 +158,7 @@ class _Command:
             "written": str(self.output) if self.written else None,
             "not_written": shrink.export_error or None,
             "again": self.run_command,
+            "test": self.test and str(self.test),
         }
 
 

@@ -183,7 +183,7 @@ def command(out: Path, *arguments: object) -> list[str]:
 
 def hunt(out: Path, *arguments: object) -> subprocess.CompletedProcess[str]:
     env = {**os.environ, "PYTHONPATH": os.pathsep.join([str(out), os.environ.get("PYTHONPATH", "")])}
-    return run_kcontroller("hunt", *arguments, "--out", out, timeout=scaled(120), env=env)
+    return run_kcontroller("hunt", *arguments, "--no-shrink", "--out", out, timeout=scaled(120), env=env)
 
 
 def test_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
@@ -191,6 +191,7 @@ def test_mutant_is_found_kept_and_explained(tmp_path: Path) -> None:
     assert done.returncode == 1, done.stdout + done.stderr
     (run,) = tmp_path.glob("zombie/*")
     assert json.loads((run / "run.json").read_text())["verdict"] == "violated"
+    assert not (run / "shrunk.toml").exists()
     assert (run / "history" / "zookeeper.jsonl").stat().st_size
     lines = done.stdout.splitlines()
     assert f"zombie seed 7: violated  {run}" in lines

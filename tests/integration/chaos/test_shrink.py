@@ -77,6 +77,8 @@ def test_removes_unneeded_actions_and_writes_a_campaign(tmp_path: Path) -> None:
     assert "6 faults and actions, which violate no-stale-epoch-write" in output
     assert "4 of 6 violate it" in output
     assert "to run it: kcontroller campaign run small.toml --seeds 3 --backend sim --mutant KAFKA-6082\n" in output
+    assert "regression test: test_small.py\n    verified: it fails with no-stale-epoch-write\n" in output
+    assert 'mutant="KAFKA-6082"' in (tmp_path / "test_small.py").read_text()
     (small,) = (tmp_path / "small").glob("*/*")
     for left in (small / "schedule.jsonl", tmp_path / "small.toml"):
         assert "depose" in left.read_text() and "for-nothing" not in left.read_text()
@@ -198,13 +200,13 @@ def kcontroller_invariants():
 @pytest.mark.parametrize(
     ("max_runs", "runs", "expected"),
     [
-        (1, 4, "faded was not violated in 1 seed"),
-        (4, 5, "faded was not violated in 2 seeds"),
-        (500, 24, "faded was not violated in 21 seeds"),
+        (1, 5, "faded was not violated in 1 seed"),
+        (4, 6, "faded was not violated in 2 seeds"),
+        (500, 25, "faded was not violated in 21 seeds"),
     ],
 )
 def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: int, runs: int, expected: str) -> None:
-    """The original, its first rerun and the kept run violate the invariant. The exported file never does."""
+    """The original, its first rerun and the kept run violate the invariant. The exported files never do."""
 
     def kcontroller(*arguments: object) -> tuple[int, str]:
         env = {**os.environ, "PYTHONPATH": str(tmp_path)}
@@ -221,7 +223,8 @@ def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: 
     (run,) = (tmp_path / "runs").glob("*/*")
     status, output = kcontroller("shrink", run, "--max-runs", max_runs)
     assert status == 0 and expected in output, output
-    assert (f" (--max-runs {max_runs})" in output.splitlines()[-1]) == (max_runs < 500), output
+    assert (f" (--max-runs {max_runs})" in output.splitlines()[-2]) == (max_runs < 500), output
+    assert "no regression test was written" in output and not list(tmp_path.glob("test_*"))
     assert (tmp_path / "fading.count").stat().st_size == runs
 
 

@@ -45,7 +45,7 @@ def test_hunt_finds_a_mutant_although_a_worker_is_killed_during_a_task(tmp_path:
     (tmp_path / "kct_gate.py").write_text(GATE.format(folder=str(tmp_path)))
     os.mkfifo(tmp_path / "gate")
     hunt = ["hunt", "builtin:explore", "--mutant", MUTANT, "--from-seed", str(FIRST_SEED), "--max-seconds", "600"]
-    options = ["--plugin", "kct_gate", "--json", "--executor", "spark"]
+    options = ["--plugin", "kct_gate", "--json", "--no-shrink", "--executor", "spark"]
     command = [str(Path(sys.executable).with_name("kcontroller")), *hunt, *options]
     with (
         (tmp_path / "gate").open("r+b", buffering=0) as gate,

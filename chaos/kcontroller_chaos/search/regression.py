@@ -1,0 +1,108 @@
+"""Writes a shrunk run as one pytest file that needs no other file and no option.
+
+The file holds the exact schedule. A campaign file cannot, because its seed shifts the times and picks the targets anew.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+import tomllib
+from collections.abc import Iterator, Mapping
+from dataclasses import fields, replace
+from typing import Any
+
+from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.toml_writer import document_lines
+from kcontroller_chaos.search.spec import RunSpec
+
+_MINIMUMS = {"faults_applied": 0, "operations_ok": 0, "invariants_exercised": 0}
+"""After a fix, the few remaining actions may find nothing to do. That must not fail the test."""
+_OPTIONS = ("mutant", "plugins", "selectors", "assignment", "noop_fault", "zookeeper_image", "program_directory", "env")
+_ACTION_DEFAULTS = {each.name: each.default for each in fields(Action)}
+
+_TEMPLATE = '''\
+"""A regression test from pytest-kcontroller: a shrunk schedule that violated an invariant. Run it with `pytest`."""
+
+import pytest
+
+from kcontroller_chaos.search import RunSpec, StoredSchedule
+
+CAMPAIGN = """\\
+{campaign}"""
+
+# The faults and admin actions, as in schedule.jsonl. Times are in microseconds.
+ACTIONS = (
+{actions})
+
+RUN = RunSpec(
+    campaign=CAMPAIGN,
+    schedule=StoredSchedule({schedule_seed}, ACTIONS),
+{options})
+
+
+@pytest.mark.chaos(RUN)
+def test_{name}(khistory):
+    """The marker fails this test if the run violates an invariant. `khistory` has the events, for more assertions."""
+'''
+
+
+def file_name(stem: str) -> str:
+    """Returns a name that pytest collects, such as `test_zombie_seed_7.py` for `zombie-seed-7`."""
+    return f"test_{_identifier(stem)}.py"
+
+
+def sources(spec: RunSpec, invariant: str) -> Iterator[str]:
+    """Yields test files for a spec with a stored schedule, shortest first: without the unused `[generator]`, and with it."""
+    document = tomllib.loads(spec.campaign.removeprefix("\ufeff"))
+    if document.pop("generator", None) is not None:
+        document["thresholds"] = document.get("thresholds", {}) | _MINIMUMS
+        yield _source(replace(spec, campaign="\n".join(document_lines(document)).strip()), invariant)
+    yield _source(spec, invariant)
+
+
+def spec_in(source: str) -> RunSpec:
+    """Returns the spec that a file from `sources` runs, by executing the file as pytest does."""
+    names: dict[str, Any] = {}
+    exec(compile(source.encode(), "<regression test>", "exec"), names)
+    spec: RunSpec = names["RUN"]
+    return spec
+
+
+def _source(spec: RunSpec, invariant: str) -> str:
+    assert spec.schedule is not None
+    limits = {name: value for name, value in (spec.thresholds or {}).items() if value is not None}
+    options = {"seed": spec.seed, "backend": spec.backend, "thresholds": limits | _MINIMUMS}
+    options |= {name: value for name in _OPTIONS if (value := getattr(spec, name))}
+    lines = spec.campaign.replace("\r\n", "\n").removesuffix("\n").split("\n")
+    return _TEMPLATE.format(
+        campaign="".join(_escaped(line).replace('"""', r"\"\"\"") + "\n" for line in lines),
+        actions="".join(f"    {_literal(_without_defaults(action))},\n" for action in spec.schedule.actions),
+        schedule_seed=spec.schedule.seed,
+        options="".join(f"    {name}={_literal(value)},\n" for name, value in options.items()),
+        name=_identifier(invariant),
+    )
+
+
+def _without_defaults(action: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in action.items() if (key, value) not in _ACTION_DEFAULTS.items()}
+
+
+def _identifier(text: str) -> str:
+    return re.sub(r"[^A-Za-z0-9]+", "_", text).strip("_")[:100] or "finding"
+
+
+def _escaped(text: str) -> str:
+    """Escapes everything but quotes for a Python string."""
+    return "".join(each if each.isprintable() and each != "\\" else repr(each)[1:-1] for each in text)
+
+
+def _literal(value: object) -> str:
+    """Formats a JSON value as Python source."""
+    if isinstance(value, str):
+        return '"' + _escaped(value).replace('"', r"\"") + '"'
+    if isinstance(value, Mapping):
+        return "{" + ", ".join(f"{_literal(key)}: {_literal(item)}" for key, item in value.items()) + "}"
+    if isinstance(value, list | tuple):
+        return "[" + ", ".join(map(_literal, value)) + "]"
+    return f'float("{value}")' if isinstance(value, float) and not math.isfinite(value) else repr(value)
