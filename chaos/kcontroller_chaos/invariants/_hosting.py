@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from functools import lru_cache
+from itertools import chain
+
 from kcontroller_chaos.checking import WRITES, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.history import (
@@ -11,10 +15,12 @@ from pytest_kcontroller.model.history import (
     BrokerStopReplica,
     NodeStarted,
 )
+from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
-def hosted(history: History) -> dict[tuple[int, str], Event]:
+@lru_cache(maxsize=1)  # several invariants need it
+def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     """Maps (node, partition) to the last role that the node's last process took, unless it has deleted the replica
     since.
 
@@ -25,12 +31,13 @@ def hosted(history: History) -> dict[tuple[int, str], Event]:
     processes = {str(event["writer"]): int(event["node"]) for event in history.of(NodeStarted)}
     last = {node: writer for writer, node in processes.items()}
     roles: dict[tuple[int, str], Event] = {}
-    for event in sorted(
-        history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica), key=lambda e: int(e["seq"])
-    ):
-        node, name = processes.get(str(event["writer"])), f"{event['topic']}-{event['partition']}"
-        if node is None or last[node] != event["writer"] or (end_us is not None and event["t_us"] > end_us):
-            continue
+    current = [
+        batch
+        for batch in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
+        if batch["writer"] in last.values() and (end_us is None or batch["t_us"] <= end_us)
+    ]
+    for event in chain.from_iterable(map(rows, sorted(current, key=lambda batch: int(batch["seq"])))):
+        node, name = processes[event["writer"]], f"{event['topic']}-{event['partition']}"
         if event["kind"] != BrokerStopReplica.kind:
             roles[node, name] = event
         elif event["delete"] and event["refused"] == ErrorCode.NONE:
