@@ -258,6 +258,7 @@ def is_state(path: str) -> bool:
     return parse_state_path(path) is not None
 
 
+@lru_cache(maxsize=1024)
 def is_topic(path: str) -> bool:
     """Whether the path is a topic's znode, /brokers/topics/NAME."""
     return path.startswith(f"{TOPICS}/") and path.count("/") == 3

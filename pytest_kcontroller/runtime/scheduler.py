@@ -172,8 +172,7 @@ class SimLoop(asyncio.AbstractEventLoop):
     def is_closed(self) -> bool:
         return not self.alive
 
-    def get_debug(self) -> bool:
-        return False
+    get_debug = False.__bool__  # every new future calls it, and this avoids a Python frame
 
     def set_debug(self, enabled: bool) -> None:
         """Ignored: asyncio's debug mode measures wall time."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import struct
 from collections.abc import Callable
 from functools import lru_cache
-from typing import Any, TypeVar, cast
+from typing import Any, TypeVar
 
 from pytest_kcontroller.wire.errors import MalformedMessageError
 from pytest_kcontroller.wire.message import Entry, Message, Write
@@ -62,27 +62,28 @@ def decode(kind: type[M], data: bytes, version: int, at: int = 0) -> M:
     try:
         shared = kind is UpdateMetadataRequest and version == _NEWEST_UPDATE
         if shared and _EPOCH_END <= len(data) - at <= _MAX_CACHED_BYTES:
-            return cast(M, _decode_update_metadata(data[at:]))
+            return _decode_update_metadata(data, at)  # type: ignore[return-value]
         return kind.LAYOUTS[version].decode(data, at)[0]  # type: ignore[no-any-return]
     except (IndexError, struct.error, ValueError) as error:
         raise MalformedMessageError(f"invalid {kind.__name__} version {version}: {error}") from error
 
 
-def _decode_update_metadata(body: bytes) -> UpdateMetadataRequest:
-    shared = _decode_shared(body[:_EPOCH_AT] + bytes(_EPOCH.size) + body[_EPOCH_END:])
+def _decode_update_metadata(data: bytes, at: int) -> UpdateMetadataRequest:
+    shared = _decode_shared(data[at : at + _EPOCH_AT], data[at + _EPOCH_END :])
     return UpdateMetadataRequest(
         controller_id=shared.controller_id,
         is_kraft_controller=shared.is_kraft_controller,
         request_type=shared.request_type,
         controller_epoch=shared.controller_epoch,
-        broker_epoch=_EPOCH.unpack_from(body, _EPOCH_AT)[0],
+        broker_epoch=_EPOCH.unpack_from(data, at + _EPOCH_AT)[0],
         topic_states=shared.topic_states,
         live_brokers=shared.live_brokers,
     )
 
 
 @lru_cache(maxsize=_CACHE_SIZE)
-def _decode_shared(body: bytes) -> UpdateMetadataRequest:
+def _decode_shared(before_epoch: bytes, after_epoch: bytes) -> UpdateMetadataRequest:
+    body = before_epoch + bytes(_EPOCH.size) + after_epoch
     request: UpdateMetadataRequest
     request, _ = UpdateMetadataRequest.LAYOUTS[_NEWEST_UPDATE].decode(body, 0)
     return request

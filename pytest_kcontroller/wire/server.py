@@ -87,7 +87,7 @@ async def _respond(payload: bytes, service: Service) -> bytes | None:
         versions, version = _api_versions(api, payload, version, service)
         return framed_response(correlation_id, encode(versions, version), tagged=False)
     tagged = version >= api.flexible_from
-    if not service.min_version_of(api) <= version <= api.max_version:
+    if not api.min_version <= version <= api.max_version or version < service.min_versions.get(key, 0):
         response, version = error_response(api.response, ErrorCode.UNSUPPORTED_VERSION), nearest_version(api, version)
     else:
         request = _request(api, payload, version)

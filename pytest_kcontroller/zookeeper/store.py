@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
-from functools import partial
+from functools import lru_cache, partial
 from typing import Any, cast
 
 from pytest_kcontroller.model.turns import Yielder
@@ -282,7 +282,9 @@ class Store:
         are not atomic either.
         """
         results: dict[int, WriteResult] = {}
-        yielder, chunks, responses = Yielder(), list[_Chunk](), list[_Sent]()
+        chunks: list[_Chunk] = []
+        responses: list[_Sent] = []
+        yielder = Yielder()
         for chunk in _chunks(ops, self._chunk_ops, self._chunk_bytes):
             chunks.append(chunk)
             responses.append(self._send(chunk, fence))
@@ -302,13 +304,7 @@ class Store:
 
         Raises NoNodeError if the session's chroot does not exist.
         """
-        pending = {
-            "/".join(parts[:depth]): None
-            for path in paths
-            for parts in [path.split("/")]
-            for depth in range(2, len(parts) + 1)
-        }
-        creates = [Create(path) for path in sorted(pending)]
+        creates = [Create(path) for path in _with_parents(tuple(paths))]
         # A connection loss can drop the create of a parent but not that of its child, so try twice.
         for last in (False, True):
             missing = [response for response in await self._pipelined(creates) if isinstance(response, NoNodeError)]
@@ -385,15 +381,18 @@ class Store:
         """Returns the responses in order, with NoNode and NodeExists errors as values. Retries after a connection loss."""
         responses: list[object] = [None] * len(requests)
         for at in range(0, len(requests), PIPELINE):
-            pending = list(range(at, min(at + PIPELINE, len(requests))))
+            pending: Sequence[int] = range(at, min(at + PIPELINE, len(requests)))
             while pending:
                 pending = await self._send_all(requests, pending, responses)
         return responses
 
-    async def _send_all(self, requests: Sequence[Request], pending: list[int], responses: list[object]) -> list[int]:
+    async def _send_all(
+        self, requests: Sequence[Request], pending: Sequence[int], responses: list[object]
+    ) -> list[int]:
         """Sends the `pending` requests and stores the responses. Returns the indexes of lost ones, once reconnected."""
         lost = []
-        yielder, futures = Yielder(), list[asyncio.Future[object]]()
+        futures: list[asyncio.Future[object]] = []
+        yielder = Yielder()
         for index in pending:
             request = requests[index]
             futures.append(self._submit(request))
@@ -402,12 +401,19 @@ class Store:
             try:
                 responses[index] = await future
             except (NoNodeError, NodeExistsError) as error:
-                responses[index] = error
+                responses[index] = error.with_traceback(None)  # which would form a cycle with this frame
             except ConnectionLossError:
                 lost.append(index)
         if lost:
             await self._connected.wait()
         return lost
+
+
+@lru_cache(maxsize=1)  # every session of a node ensures the same paths
+def _with_parents(paths: tuple[str, ...]) -> tuple[str, ...]:
+    """Returns the paths and all their parents, sorted, so that parents come first."""
+    split = [path.split("/") for path in paths]
+    return tuple(sorted({"/".join(parts[:depth]) for parts in split for depth in range(2, len(parts) + 1)}))
 
 
 def _chunks(ops: Sequence[EachOp], max_ops: int, max_bytes: int) -> Iterable[_Chunk]:
@@ -430,7 +436,7 @@ def _without_fence(
 ) -> tuple[object, ...]:
     """Returns the results of `ops` without that of the fence check. Raises FencedError if the check failed."""
     extra = len(sent) - len(ops)
-    if fence is not None and extra and isinstance(response[0], BadVersionError | NoNodeError):
+    if fence is not None and extra and isinstance(response[0], (BadVersionError, NoNodeError)):
         raise FencedError(f"write fenced: {fence.path} is no longer at version {fence.version}")
     return response[extra:]
 

@@ -16,12 +16,21 @@ from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
-from kcontroller_chaos.history.transactions import ZOOKEEPER, txn_event
+from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
 from pytest_kcontroller.infra.timing import unscaled
-from pytest_kcontroller.model.history import HistoryEvent, MutantCounts, RunFailed, encoded, line_of
+from pytest_kcontroller.model.history import (
+    BrokerBecomeFollower,
+    BrokerBecomeLeader,
+    HistoryEvent,
+    LeaderAnswered,
+    MutantCounts,
+    RunFailed,
+    encoded,
+    line_of,
+)
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall, run_in_thread, run_uninterrupted, threadsafe_setter
 from pytest_kcontroller.runtime.real import RunStart
@@ -36,6 +45,9 @@ _log = logging.getLogger(__name__)
 
 START = RunStart(WALL_START_MS * 1_000_000, 0)
 """The fixed start of every simulated run, so that its history does not depend on when it runs."""
+
+_ONLY_JSON_TYPES = frozenset(one.kind for one in (ZkTxn, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered))
+"""The kinds that JSON would not change. They make up three quarters of a history."""
 
 
 class EventCursor:
@@ -200,12 +212,10 @@ def compat_mutants_of(settings: ClusterSettings) -> tuple[Mutant, ...]:
 
 
 def as_stored(events: Sequence[Event]) -> list[Event]:
-    """Returns the events as they would be read from files: with lists for tuples, and with string keys.
-
-    ZooKeeper's transactions already have that form. They come last, as in `SimRun.events`.
-    """
-    recorded = [event for event in events if event["writer"] != ZOOKEEPER]
-    return [*json.loads(json.dumps(recorded, check_circular=False)), *events[len(recorded) :]]
+    """Returns the events as they would be read from files: with lists for tuples, and with string keys."""
+    others = [event for event in events if event["kind"] not in _ONLY_JSON_TYPES]
+    converted = iter(json.loads(json.dumps(others, check_circular=False)))
+    return [event if event["kind"] in _ONLY_JSON_TYPES else next(converted) for event in events]
 
 
 def write_history(directory: Path, events: Sequence[Event]) -> None:

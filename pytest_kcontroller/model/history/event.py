@@ -260,9 +260,10 @@ def rows(line: Mapping[str, Any]) -> Iterator[Mapping[str, Any]]:
     for topic, columns in topics.items():
         if not isinstance(columns, _MAPPINGS):
             continue
-        names = [name for name, column in columns.items() if isinstance(column, list)]
+        lists = {name: column for name, column in columns.items() if isinstance(column, list)}
         shared["topic"] = topic
-        for values in zip(*map(columns.__getitem__, names), strict=False):
+        for index in range(min(map(len, lists.values()), default=0)):
             row = shared.copy()
-            row.update(zip(names, values, strict=True))
+            for name, column in lists.items():
+                row[name] = column[index]
             yield row

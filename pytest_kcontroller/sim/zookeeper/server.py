@@ -263,7 +263,7 @@ class SimZooKeeper:
             result, op = self._apply(request, connection.chroot, session.id)
         except ZkError as failure:
             self._log(session.id, xid, "error", error=_code(failure))
-            return _with_client_path(failure, request.path)
+            return _with_client_path(failure.with_traceback(None), request.path)
         self._log(session.id, xid, op.type, ops=(op,))
         self._fire()
         return result
@@ -283,7 +283,7 @@ class SimZooKeeper:
                 rest = len(request.ops) - len(logged) - 1
                 logged += [Op(type="error", code=_code(failure)), *[Op(type="error", code=RolledBackError.code)] * rest]
                 response: list[object] = [RolledBackError(other.path) for other in request.ops]
-                response[len(results)] = _with_client_path(failure, op.path)
+                response[len(results)] = _with_client_path(failure.with_traceback(None), op.path)
                 self._log(session.id, xid, "multi", ops=tuple(logged))
                 return tuple(response)
             results.append(result)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from functools import lru_cache
 
 from pytest_kcontroller.zookeeper.session import (
     ANY_VERSION,
@@ -227,6 +228,7 @@ def name_of(path: str) -> str:
     return path[path.rfind("/") + 1 :]
 
 
+@lru_cache(maxsize=1024)
 def _check_path(path: str) -> None:
     """Rejects the paths that org.apache.zookeeper.common.PathUtils rejects. Java sees U+10000 and above as surrogates."""
     if (path != "/" and path[-1:] == "/") or path[:1] != "/" or _BAD_PATH.search(path):

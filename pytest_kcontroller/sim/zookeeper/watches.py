@@ -28,6 +28,8 @@ class Watches:
 
     def fire(self, kind: WatchKind, path: str) -> None:
         """Fires and removes the matching watches. A watcher of both data and children gets a deletion only once."""
+        if path not in self._data and path not in self._children:
+            return
         woken = self._take(path, children=False) if kind != WatchKind.CHILDREN else {}
         if kind in (WatchKind.CHILDREN, WatchKind.DELETED):
             woken = woken | self._take(path, children=True)
