@@ -84,8 +84,7 @@ class MetadataCache:
     def update(self, request: UpdateMetadataRequest) -> None:
         """Applies one request. The caller has checked its controller epoch."""
         self.controller, self.controller_epoch = request.controller_id, request.controller_epoch
-        brokers = (_live_broker(broker) for broker in request.live_brokers)
-        self.brokers = {broker.id: broker for broker in brokers if broker is not None}
+        self.brokers = {broker.id: broker for broker in map(_live_broker, request.live_brokers) if broker is not None}
         self.seen_brokers |= self.brokers
         if request.topic_states:
             self._begin(request.controller_epoch, request.broker_epoch)
@@ -94,7 +93,8 @@ class MetadataCache:
                 self._forget(topic.topic_name)
             self._update(topic)
         if (
-            request.topic_states
+            self._stale_topics
+            and request.topic_states
             and sum(len(topic.partition_states) for topic in request.topic_states) != MAX_REQUEST_PARTITIONS
         ):
             for name in list(self._stale_topics):
@@ -119,14 +119,15 @@ class MetadataCache:
                 self._ids[name], self._names[topic_id] = topic_id, name
         known = self._topics.setdefault(name, {})
         for entry in topic.partition_states:
-            tp = TopicPartition(name, entry.partition_index)
-            self._with_offline.pop(tp, None)
+            number = entry.partition_index
+            if self._with_offline:
+                self._with_offline.pop(TopicPartition(name, number), None)
             if entry.leader == LEADER_DURING_DELETE:
-                known.pop(tp.partition, None)
+                known.pop(number, None)
                 continue
-            known[tp.partition] = entry
+            known[number] = entry
             if entry.offline_replicas:
-                self._with_offline[tp] = None
+                self._with_offline[TopicPartition(name, number)] = None
         if not known:
             self._forget(name)
 

@@ -8,9 +8,10 @@ makeFollower, handleAlterPartitionUpdate, handleAlterPartitionError), kafka.serv
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE, NO_LEADER, UNKNOWN_EPOCH, TopicPartition
+from pytest_kcontroller.model.values import value
 from pytest_kcontroller.seams import seam
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import AlteredPartition, LeaderAndIsrPartitionState, StopReplicaPartitionState
@@ -21,7 +22,7 @@ INITIAL_CONTROLLER_EPOCH = 0
 NO_LEADER_EPOCH = -1
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value(frozen=True, slots=True, kw_only=True)
 class PendingIsr:
     """An ISR change that a leader requests, to replace the state at `partition_epoch`.
 
@@ -36,7 +37,7 @@ class PendingIsr:
     isr: tuple[int, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value(frozen=True, slots=True, kw_only=True)
 class Replica:
     """This broker's replica of one partition, with the partition's state."""
 

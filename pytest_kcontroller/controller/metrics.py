@@ -44,7 +44,9 @@ class Metrics:
     def handled(self, event: Event, us: int) -> None:
         """Adds the time taken to handle an event, whether or not it failed."""
         if event.metric is not None:
-            self.timers.setdefault(event.metric, Timer()).add(us)
+            if event.metric not in self.timers:
+                self.timers[event.metric] = Timer()
+            self.timers[event.metric].add(us)
 
     def to_json(self, context: Context | None, queue_size: int) -> dict[str, object]:
         """Returns all metrics by name. Without a `context` (not the active controller) the gauges are 0, as in Kafka."""

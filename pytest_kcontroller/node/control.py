@@ -20,12 +20,12 @@ import asyncio
 import contextlib
 import json
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Protocol
 
 from pytest_kcontroller.errors import EnvironmentFailure, UsageError
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.values import value
 from pytest_kcontroller.runtime.holds import Holds, UnknownHoldPointError
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -35,7 +35,7 @@ MAX_SOCKET_PATH_BYTES = 100
 """The longest control socket path. A Unix socket's path must fit into 108 bytes on Linux, 104 elsewhere."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@value(frozen=True, slots=True, kw_only=True)
 class NodeReport:
     """A node's status.
 

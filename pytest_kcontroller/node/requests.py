@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from functools import cache
 from typing import Any
 
 from pytest_kcontroller.runtime.holds import REPLY, REQUEST, REQUESTS, Holds
@@ -20,6 +21,7 @@ def with_faults(handlers: Mapping[int, Handler], holds: Holds) -> Mapping[int, H
     }
 
 
+@cache
 def kafka_api_name(name: str) -> str:
     """Converts an API key name to Kafka's class name style: LEADER_AND_ISR -> LeaderAndIsr."""
     return "".join(word.capitalize() for word in name.split("_"))
