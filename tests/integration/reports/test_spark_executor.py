@@ -140,6 +140,7 @@ def test_campaign_run_packs_what_held_and_keeps_failures_that_replay(command: An
 def test_report_counts_each_seed_of_a_hunt_once(command: Any) -> None:
     status, hunt = command("hunt builtin:explore --mutant KAFKA-6082 --executor spark")
     assert status == 1
+    assert hunt["coverage"]["combinations"] and "BrokerChange" not in hunt["coverage"]["never_reached"]["events"]
     assert main(["report", "runs", "-o", "report"]) == 0
     runs = json.loads(Path("report/summary.json").read_text())["results"]
     assert len({run["seed"] for run in runs}) == len(runs) == hunt["counted"]["held"] + 1
