@@ -62,6 +62,9 @@ def test_the_guide_fails_and_then_passes_as_shown(docs_project: Callable[..., An
             continue
         command, _, shown = block.text.removeprefix("$ ").partition("\n")
         program, *arguments = shlex.split(re.sub(r"\d{8}T\d{6}", "*", command))
+        if program == "rm":
+            project.path.joinpath(*arguments).unlink()
+            continue
         ran = getattr(project, program)(*(expanded(word, project.path) for word in arguments))
         assert comparable(ran.stdout) == comparable(shown), f"{block.where}\n{ran.stderr}"
         statuses.append(ran.returncode)
