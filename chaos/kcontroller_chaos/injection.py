@@ -19,6 +19,8 @@ add_former_names(__name__)
 Evidence = dict[str, Any]
 NO_NODE = -1
 """The value of `Injection.node` for a fault on ZooKeeper's servers."""
+NO_SESSION = 0
+"""The value of `Injection.session` for a signal to a node that is starting or reconnecting."""
 PROGRAM_READY_TIMEOUT_S = 15.0
 """How long healing, and so a `healed:` trigger, waits for a restarted program to be ready, before KC_TIMEOUT_SCALE."""
 KeyProblem = tuple[str, str, str]

@@ -51,7 +51,7 @@ class Holds(Protocol):
 
 
 class CrashPoints(Protocol):
-    """Freezes a node exactly at a ZooKeeper write or a controller request."""
+    """Freezes a node exactly at a ZooKeeper operation or a request."""
 
     async def reach(self, nodes: Sequence[int], point: str, count: int) -> int:
         """Freezes the node of `nodes` that reaches `point` for the `count`-th time from now, and returns its id."""
@@ -59,6 +59,10 @@ class CrashPoints(Protocol):
 
     async def thaw(self, node: int) -> None:
         """Lets a frozen node continue."""
+        ...
+
+    def last_step(self, node: int) -> tuple[str, str]:
+        """Returns the phase and the step at which the node is frozen, for a point that counts kinds of step."""
         ...
 
 

@@ -5,6 +5,10 @@ written       ZooKeeper has applied a write, but has not sent the response
 request       a request is about to be sent to another node, on the control plane
 rare-write    like `write`, for a kind of write that occurs at most `count` times in ZooKeeper's log, including this one
 rare-written  like `written`, with the same condition
+step          the moment before or after a ZooKeeper operation, or at which a request or response is sent or received
+PHASE         like `step`, but only in that phase of a node's life
+
+The last two count kinds of step (steps.py) and ignore repetitions, so a uniform count makes each kind equally likely.
 
 The kind of a write is its operation (create, set, delete), the first two components of its path, and the depth of the
 path. A multi is as rare as its rarest operation. A frozen node stops at once, and its outgoing data waits until `thaw`.
@@ -14,22 +18,53 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import Callable, Iterable
-from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Protocol
 
+from pytest_kcontroller.sim.steps import api_name, zookeeper_step
 from pytest_kcontroller.zookeeper.session import Create, Delete, Multi, Request, SetData
 
 if TYPE_CHECKING:
+    from pytest_kcontroller.model.toxics import Direction
     from pytest_kcontroller.sim.link import Link
     from pytest_kcontroller.sim.world import World
 
 WRITE, WRITTEN, REQUEST = "write", "written", "request"
 RARE_WRITE, RARE_WRITTEN = "rare-write", "rare-written"
-CRASH_POINTS = (WRITE, WRITTEN, REQUEST, RARE_WRITE, RARE_WRITTEN)
+STARTUP, CATCH_UP, FAILOVER, RESIGNATION = "startup", "catch-up", "failover", "resignation"
+RECONNECTION, SHUTDOWN, STEADY = "reconnection", "shutdown", "steady"
+PHASES = (STARTUP, CATCH_UP, FAILOVER, RESIGNATION, RECONNECTION, SHUTDOWN)
+STEP = "step"
+STEP_POINTS = (STEP, *PHASES)
+CRASH_POINTS = (WRITE, WRITTEN, REQUEST, RARE_WRITE, RARE_WRITTEN, *STEP_POINTS)
 
 _Kind = tuple[str, ...]
 _NAMES = {Create: "create", SetData: "set", Delete: "delete"}
+_FRAME_STEPS = {
+    ("upstream", False): "before sending {}",
+    ("upstream", True): "before handling {}",
+    ("downstream", False): "before responding to {}",
+    ("downstream", True): "before handling the response to {}",
+}
+
+
+class Machines(Protocol):
+    """The machines that crash points act on. The methods are called synchronously, inside a node's code."""
+
+    def phase(self, machine: str) -> str | None:
+        """Returns the phase of a node, or None if it is down, paused or frozen."""
+        ...
+
+    def freeze(self, machine: str, link: Link | None = None, direction: Direction = "upstream") -> None:
+        """Stops the machine. That direction of `link` holds back what the machine is about to send."""
+        ...
+
+    def freeze_before_zookeeper(self, machine: str) -> None:
+        """Stops the machine, and holds back the ZooKeeper request that it is about to send."""
+        ...
+
+    def thaw(self, machine: str) -> None: ...
 
 
 @dataclass(eq=False, slots=True)
@@ -38,15 +73,17 @@ class _Armed:
     remaining: dict[str, int]
     """Per machine: how many more times it must reach the crash point or, for a rare point, the rarity threshold."""
     reached: asyncio.Future[str]
+    seen: set[str] = field(default_factory=set)
+    """The kinds of step that have been counted, on any of the machines."""
 
 
 class CrashPoints:
-    """The crash points of a simulation. `freeze(machine, point, link)` is called synchronously, inside the node's code."""
+    """The crash points of a simulation."""
 
-    def __init__(
-        self, world: World, freeze: Callable[[str, str, Link | None], None], thaw: Callable[[str], None]
-    ) -> None:
-        self._world, self._freeze, self._thaw = world, freeze, thaw
+    def __init__(self, world: World, machines: Machines) -> None:
+        self._world, self._machines = world, machines
+        self.last_step: dict[str, tuple[str, str]] = {}
+        """The phase and the step at which each machine was last frozen by one of STEP_POINTS."""
         self._armed: list[_Armed] = []
         self._kind_counts: Counter[_Kind] = Counter()
         """Accepted writes by kind, in the part of ZooKeeper's log that has been scanned."""
@@ -64,7 +101,7 @@ class CrashPoints:
             return await asyncio.shield(armed.reached)
         except asyncio.CancelledError:
             if armed.reached.done():  # reached just as the wait was cancelled
-                self._thaw(armed.reached.result())
+                self._machines.thaw(armed.reached.result())
             raise
         finally:
             if armed in self._armed:
@@ -75,19 +112,51 @@ class CrashPoints:
         """Installs callbacks only for armed points, because they run on hot paths."""
         zookeeper, network = self._world.zookeeper, self._world.network
         points = {armed.point for armed in self._armed}
-        zookeeper.on_submit = self._submitted if points & {WRITE, RARE_WRITE} else None
-        zookeeper.on_request = self._served if points & {WRITTEN, RARE_WRITTEN} else None
+        steps = not points.isdisjoint(STEP_POINTS)
+        zookeeper.on_submit = self._submitted if steps or points & {WRITE, RARE_WRITE} else None
+        zookeeper.on_request = self._served if steps or points & {WRITTEN, RARE_WRITTEN} else None
+        network.on_frame = self._frame if steps else None
         network.on_send = self._sent if REQUEST in points else None
 
     def _submitted(self, machine: str, request: Request) -> None:
         if _is_write(request):
             self._count(machine, WRITE, None)
             self._check_rare(machine, RARE_WRITE, request, before=True)
+        if (waiting := self._in_phase(machine)) and self._step(waiting, machine, f"before {zookeeper_step(request)}"):
+            self._machines.freeze_before_zookeeper(machine)
 
     def _served(self, machine: str, request: Request, done: bool) -> None:
         if done and _is_write(request):
             self._count(machine, WRITTEN, None)
             self._check_rare(machine, RARE_WRITTEN, request, before=False)
+        waiting = self._in_phase(machine) if done else []
+        if waiting and self._step(waiting, machine, f"after {zookeeper_step(request)}"):
+            self._machines.freeze(machine)
+
+    def _frame(self, link: Link, direction: Direction, arrives: bool, request: bytes) -> None:
+        machine = link.target if (direction == "upstream") == arrives else link.source
+        if not (waiting := self._in_phase(machine)) or (api := api_name(request)) is None:
+            return
+        if self._step(waiting, machine, _FRAME_STEPS[direction, arrives].format(api)):
+            self._machines.freeze(machine, None if arrives else link, direction)
+
+    def _in_phase(self, machine: str) -> list[_Armed]:
+        """Returns the points that count this machine's next step."""
+        waiting = [armed for armed in self._armed if armed.point in STEP_POINTS and machine in armed.remaining]
+        if not waiting or (phase := self._machines.phase(machine)) is None:
+            return []
+        return [armed for armed in waiting if armed.point in (STEP, phase)]
+
+    def _step(self, waiting: list[_Armed], machine: str, step: str) -> bool:
+        """Counts a step, and returns whether it completes a point. The caller then freezes the machine."""
+        for armed in waiting:
+            if step not in armed.seen and len(armed.seen) + 1 >= armed.remaining[machine]:
+                self._armed.remove(armed)
+                self.last_step[machine] = self._machines.phase(machine) or STEADY, step
+                armed.reached.set_result(machine)
+                return True
+            armed.seen.add(step)
+        return False
 
     def _sent(self, link: Link, _: int) -> None:
         """Counts a request that a node sends. Ignores the harness's, which use the same links from another process."""
@@ -115,7 +184,10 @@ class CrashPoints:
 
     def _trigger(self, armed: _Armed, machine: str, point: str, link: Link | None) -> None:
         self._armed.remove(armed)
-        self._freeze(machine, point, link)
+        if point == WRITE:
+            self._machines.freeze_before_zookeeper(machine)
+        else:
+            self._machines.freeze(machine, link)
         armed.reached.set_result(machine)
 
     def _scan_log(self) -> None:

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from pytest_kcontroller.model.cluster import Address
+from pytest_kcontroller.model.toxics import Direction
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Rng, ServerSocket, Stream
 from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
 from pytest_kcontroller.sim.link import Channel, Link
@@ -30,6 +31,8 @@ class SimNetwork:
     def __init__(self, scheduler: Scheduler, rng: Rng) -> None:
         self.on_send: Callable[[Link, int], None] | None = None
         """Called before a link sends its n-th request (from 1). The callback may kill, pause or hold the source."""
+        self.on_frame: Callable[[Link, Direction, bool, bytes], None] | None = None
+        """Called before data is sent (False) or delivered (True), with the latest request on its connection."""
         self._loop, self._rng = scheduler.process(PROCESS), rng
         self._loop.set_exception_handler(_raise)
         self._links: dict[tuple[str, str, str], Link] = {}
@@ -163,6 +166,8 @@ class _Connection:
         self.downstream = Channel(link.downstream, self._to_client, self.abort)
         self.client = SimStream(self, transport, str(address), self.upstream)
         self.server: SimStream | None = None
+        self.request = b""
+        """The client's latest write."""
         self.opened: asyncio.Future[None] = transport.loop.create_future()
         link.open[self] = None
         self.upstream.send(self._reach_target)
@@ -185,9 +190,13 @@ class _Connection:
 
     def _to_server(self, data: bytes) -> None:
         if self.server is not None:
+            if self._network.on_frame is not None:
+                self._network.on_frame(self.link, "upstream", True, self.request)
             self.server.receive(data)
 
     def _to_client(self, data: bytes) -> None:
+        if self._network.on_frame is not None:
+            self._network.on_frame(self.link, "downstream", True, self.request)
         self.client.receive(data)
 
     def deliver_close(self, closed: SimStream) -> None:
@@ -241,12 +250,15 @@ class SimStream:
     def write(self, data: bytes) -> None:
         if self._ended is not None:
             return
+        link, network = self._connection.link, self._transport.network
         if self._is_source:
-            link, network = self._connection.link, self._transport.network
+            self._connection.request = data
             link.requests += 1
             if network.on_send is not None:
                 # If the callback closes this stream, the bytes below follow the close and are discarded.
                 network.on_send(link, link.requests)
+        if network.on_frame is not None:
+            network.on_frame(link, "upstream" if self._is_source else "downstream", False, self._connection.request)
         if self._direction.resets:
             self._connection.abort("connection reset")
             return

@@ -18,22 +18,28 @@ ZOOKEEPER = "zookeeper"
 """The target of faults on ZooKeeper's servers."""
 SERVER_OF = "server-of:"
 """Followed by a node target: the ZooKeeper server that holds the session of that node."""
+SAME = "same"
+"""The node of the fault that `when` names."""
 _NODES = (
     "controller",
     "new-controller",
     "others",
     "random",
     "any",
+    SAME,
     "node:N",
     "leader-of:TOPIC-N",
     "owner-of:PATH",
     "rack:NAME",
 )
 TARGETS = (*_NODES, ZOOKEEPER, f"{SERVER_OF}TARGET")
-POINTS = ("write", "written", "request", "rare-write", "rare-written")
+STEP_POINTS = ("step", "startup", "catch-up", "failover", "resignation", "reconnection", "shutdown")
+"""Crash points that count kinds of step: in any phase of a node's life, or in the named one."""
+POINTS = ("write", "written", "request", "rare-write", "rare-written", *STEP_POINTS)
 """Crash points, which only the simulator has (sim/crash_points.py). `write:3` is the node's third write."""
 EVENTS = ("epoch.changed", LeaderElected.kind)
-STEPS = ("observed", "healed", "answered")
+RECOVERING = "recovering"
+STEPS = ("observed", "healed", "answered", RECOVERING)
 """Triggers that wait for another fault to reach a step, such as being observed or healed."""
 ZNODE_EVENTS = ("znode.created", "znode.deleted", "znode.changed")
 """Triggers that wait for a transaction on a znode."""
@@ -60,9 +66,10 @@ FAULT_KEYS = (
     Key(
         "when",
         "string",
-        f"a trigger to wait for instead of at_s: {', '.join(TRIGGERS)}. The last five are crash points, counted from at_s: "
-        "just before the node sends its N-th ZooKeeper write, just after that write takes effect, before it sends its N-th "
-        "request, and before or after a write of a kind that has occurred at most N times",
+        f"a trigger to wait for instead of at_s: {', '.join(TRIGGERS)}. Those with N are crash points, counted from "
+        "at_s: just before the node sends its N-th ZooKeeper write, just after that write takes effect, before it sends its "
+        "N-th request, before or after a write of a kind that has occurred at most N times, and at the N-th kind of step, "
+        "in any phase or in the named one",
     ),
     Key("after_ms", "number", "delay after the `when` trigger", 0, "ms", minimum=0, maximum=DAY_S * 1000),
     Key("still_ms", "number", "how long a node stays paused at its crash point", 0, "ms", minimum=0, maximum=10_000),
@@ -76,6 +83,11 @@ FAULT_KEYS = (
 
 def is_crash_point(trigger: str | None) -> bool:
     return trigger is not None and trigger.partition(":")[0] in POINTS
+
+
+def interrupts(trigger: str | None) -> bool:
+    """Whether a fault with this trigger may hit a node that is still recovering from an earlier fault."""
+    return trigger is not None and trigger.partition(":")[0] in (RECOVERING, *STEP_POINTS)
 
 
 def is_znode_trigger(trigger: str) -> bool:

@@ -93,6 +93,10 @@ class Fault(ABC):
     """Whether the evidence needs a session that survives or is closed by its client. A long `still_ms` would expire it."""
     needs_program: ClassVar[bool] = False
     """Whether the fault works only with a user's program as the nodes, because the invariants of brokers do not allow it."""
+    interruptible: ClassVar[bool] = False
+    """Whether a later fault may hit the node during its recovery. If both faults end the process, `heal` may be cancelled
+    or omitted, so it must have nothing to revert once the node runs again.
+    """
 
     def check_placement(self, at: Placement) -> KeyProblem | None:
         """Returns why the fault could never be observed in this placement, or None. Not called for optional faults."""

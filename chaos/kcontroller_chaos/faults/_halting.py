@@ -23,6 +23,7 @@ class HaltingFault(ProcessDownFault):
     """A disk fault that halts the broker. Healing repairs the disk and restarts the broker on its old data."""
 
     exit_statuses = (HALT_STATUS,)
+    interruptible = True
     needs: ClassVar[tuple[Capability[object], ...]] = (BROKERS, DISKS)
 
     async def observe(self, on: Injection) -> Evidence:

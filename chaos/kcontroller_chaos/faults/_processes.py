@@ -9,7 +9,7 @@ from typing import Any
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import PROCESS, PROGRAM_READY_TIMEOUT_S, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.injection import NO_SESSION, PROCESS, PROGRAM_READY_TIMEOUT_S, SESSION, TASKS, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import BROKERS, MainProcesses
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.process_choice import ALL, CHOICES, main_processes
@@ -54,7 +54,7 @@ class SignalFault(Fault):
 
 def affects_session(on: Injection) -> bool:
     """Whether the signalled processes hold a session that ZooKeeper knows. If not, it has no evidence of the fault."""
-    return _SESSION_ELSEWHERE not in on.kept and on.wiped() is None
+    return on.session != NO_SESSION and _SESSION_ELSEWHERE not in on.kept and on.wiped() is None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -31,7 +31,7 @@ kind = "bounce"
 target = "leader-of:orders-0"
 at_s = 2
 """
-    ends_session = ends_process = True
+    ends_session = ends_process = interruptible = True
     exit_statuses = (SIGKILLED,)
     claims = (PROCESS, SESSION, TASKS)
 

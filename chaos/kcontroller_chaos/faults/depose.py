@@ -25,7 +25,7 @@ kind = "depose"
 target = "controller"
 at_s = 2
 """
-    keeps_session = targets_controller_only = True
+    keeps_session = targets_controller_only = interruptible = True
     claims = (SESSION,)
     needs = (BROKERS,)
 
@@ -43,9 +43,10 @@ at_s = 2
             raise EnvironmentFailure(f"/controller could not be deleted: {error}") from None
 
     async def observe(self, on: Injection) -> Evidence:
-        """Waits until another session deletes /controller, and checks that the controller's session is still alive."""
+        """Waits until another session deletes /controller, and checks that the controller's session was still alive."""
         event = await on.feed.wait(lambda e: _deletes_controller(e) and e["session"] != hex(on.session), since=on.since)
-        if on.closed(by_client=True) or on.closed(by_client=False):
+        closed = on.closed(by_client=True) or on.closed(by_client=False)
+        if closed is not None and closed["zxid"] < event["zxid"]:
             raise EnvironmentFailure(f"the session {on.session:#x} of the deposed controller has ended too")
         return {"zxid": event["zxid"], "session": event["session"], "t_us": event["t_us"]}
 

@@ -32,7 +32,7 @@ target = "leader-of:orders-0"
 at_s = 2
 duration_s = 1.5
 """
-    keeps_session = True
+    keeps_session = interruptible = True
     exit_statuses = (0, SIGKILLED)  # `heal` kills a node that has not stopped
 
     async def inject(self, on: Injection) -> None:

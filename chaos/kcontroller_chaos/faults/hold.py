@@ -35,6 +35,7 @@ topic = "late"
 at_s = 2
 """
     needs = (HOLDS,)
+    targets_controller_only = True
 
     point: str = parameter(BEFORE_STATE_WRITE, "the hold point", choices=POINTS)
 

@@ -24,6 +24,7 @@ at_s = 2
 duration_s = 1.5
 """
     exit_statuses = (SIGKILLED,)
+    interruptible = True
 
     async def inject(self, on: Injection) -> None:
         await self._signalled(on).kill(on.node)

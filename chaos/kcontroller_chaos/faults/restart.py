@@ -34,7 +34,7 @@ target = "leader-of:orders-0"
 at_s = 2
 """
     ends_session = ends_process = True
-    keeps_session = True
+    keeps_session = interruptible = True
     exit_statuses = (0, SIGKILLED)
     claims = (PROCESS, SESSION, TASKS)
 

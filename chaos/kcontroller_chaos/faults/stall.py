@@ -25,6 +25,7 @@ target = "controller"
 at_s = 1
 duration_s = 2
 {WORKLOAD}"""
+    targets_controller_only = True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -2,7 +2,7 @@
 
 Observing and healing take longer than the schedule plans for, so a fault can find its target still affected by an earlier
 one. A required fault then waits for the faults that the campaign puts before it. An optional one waits for any conflicting
-fault, up to a timeout.
+fault, up to a timeout. A fault whose trigger `interrupts` does not wait for a node's recovery (interruption.py).
 """
 
 from __future__ import annotations
@@ -14,17 +14,19 @@ from functools import partial
 
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
-from kcontroller_chaos.catalogue.placement import SERVER_OF
+from kcontroller_chaos.catalogue.placement import SAME, SERVER_OF, interrupts, is_crash_point
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._processes import SignalFault
 from kcontroller_chaos.feed import Event, Feed, writer_is
-from kcontroller_chaos.injection import EVERYTHING, NO_NODE, PROCESS, SESSION, Injection
+from kcontroller_chaos.injection import EVERYTHING, NETWORK, NO_NODE, NO_SESSION, PROCESS, SESSION, Injection
 from kcontroller_chaos.runner.claims import Claims
+from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import POLL_US, Order
 from kcontroller_chaos.runner.targets import TARGET_S, explain_missing_target, resolve, target_session
 from pytest_kcontroller.cluster.contract import Cluster, NodeSession
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.model.history import ZkState
+from pytest_kcontroller.model.history import FaultAsked, ZkState
 from pytest_kcontroller.runtime.ports import Clock
 from pytest_kcontroller.runtime.timeouts import within
 
@@ -33,6 +35,8 @@ OPTIONAL_TARGET_S = 0.2
 CONFLICT_TIMEOUT_S = 10.0
 """How long a fault waits for its node to recover from an earlier fault. For an optional fault this includes the conflict."""
 RECOVERY_POLL_S = 0.1
+RECOVERY_S = 1.0
+"""How long an optional fault that is meant to hit a recovery waits for its target, or for a conflict to end."""
 
 
 @dataclass(slots=True)
@@ -45,6 +49,8 @@ class Admission:
     schedule: Schedule
     order: Order
     claims: Claims = field(default_factory=Claims)
+    interruptible: dict[str, Interruptible] = field(default_factory=dict)
+    """The active faults that a later one may interrupt, by id."""
 
     async def admit(self, action: Action, fault: Fault) -> list[Injection]:
         """Waits until the fault may start, and returns one Injection per target."""
@@ -87,15 +93,15 @@ class Admission:
                 self._check_connected(on, await target_session(self.cluster, on.target, on.node))
 
     async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
-        """Retries an optional fault until the timeout. One with a trigger gets one attempt, as its moment would pass."""
-        timeout_s = scaled(CONFLICT_TIMEOUT_S) if action.when is None else 0.0
+        """Retries an optional fault until the timeout. One with a trigger has little or no time, as its moment would pass."""
+        timeout_s = scaled(CONFLICT_TIMEOUT_S if action.when is None else RECOVERY_S if interrupts(action.when) else 0)
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         while True:
             nodes = await self._nodes(action, fault)
             wait_s = (deadline_us - self.clock.now_us()) / 1e6
             try:
                 members = await self._members(action, fault, nodes)
-                if (why := self.conflict(fault, members)) is None:
+                if (why := self.conflict(action, fault, members)) is None:
                     if (earlier := self.order.would_overtake(action, fault)) is None:
                         return members
                     why, wait_s = f"{earlier} is scheduled first and has not started", min(wait_s, RECOVERY_POLL_S)
@@ -107,15 +113,35 @@ class Admission:
                 async with within(wait_s):
                     await self.claims.released.wait()
 
-    def conflict(self, fault: Fault, members: Sequence[Injection]) -> str | None:
+    def conflict(self, action: Action, fault: Fault, members: Sequence[Injection]) -> str | None:
         """Returns a message naming an active fault that holds one of this fault's claims, or None."""
-        if not (holders := self._holders(fault, members)):
+        holders = self._firm_holders(fault, members) if interrupts(action.when) else self._holders(fault, members)
+        if not holders:
             return None
         target = "ZooKeeper" if members[0].node == NO_NODE else f"node {members[0].node}"
         return f"the fault on {target} conflicts with the active fault {holders[0]}"
 
     def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
         return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
+
+    def _firm_holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
+        """Returns the conflicting faults that this one cannot interrupt."""
+        if fault.on_zookeeper:
+            return self._holders(fault, members)
+        holders: list[str] = []
+        for on in members:
+            for claim in self.claims.of(fault.claims, [on], self.cluster.running):
+                others = self.claims.holders([claim])
+                if claim[0] != NETWORK:
+                    others = [other for other in others if other not in self.yielding(fault, on.node)]
+                elif NETWORK not in fault.claims:  # two process faults only keep link faults away, not each other
+                    others = [other for other in others if other not in self.interruptible]
+                holders += others
+        return holders
+
+    def yielding(self, fault: Fault, node: int) -> list[str]:
+        """Returns the active faults that this one would interrupt on the node."""
+        return [other for other, earlier in self.interruptible.items() if earlier.yields_to(fault, node)]
 
     async def _nodes(self, action: Action, fault: Fault) -> tuple[int, ...]:
         names_nodes = not fault.on_zookeeper or str(action.target).startswith(SERVER_OF)
@@ -126,12 +152,23 @@ class Admission:
         timeout_s = scaled(OPTIONAL_TARGET_S if action.if_possible else TARGET_S)
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         draw = self.schedule.rng(action).randrange
+        if action.target == SAME:
+            return self._node_of(str(action.when).partition(":")[2])
+        if action.target == "any" and is_crash_point(action.when) and interrupts(action.when):
+            return tuple(self.cluster.nodes)  # a node that is down may start and reach the point
         while not (nodes := await resolve(self.cluster, str(action.target), draw)):
             if self.clock.now_us() > deadline_us:
                 why = await explain_missing_target(self.cluster, str(action.target))
                 raise EnvironmentFailure(f"no node matched the target {action.target!r} within {timeout_s:g} s{why}")
             await self.clock.sleep_us(POLL_US)
         return nodes
+
+    def _node_of(self, fault: str) -> tuple[int, ...]:
+        """Returns the node of an earlier fault. If it has several, returns the first that is running."""
+        asked = self.feed.find(lambda event: event["kind"] == FaultAsked.kind and event["fault"] == fault)
+        if asked is None or not asked["nodes"]:
+            raise EnvironmentFailure(f"the target {SAME!r} needs a node, but the fault {fault} has affected none")
+        return (next((node for node in asked["nodes"] if node in self.cluster.running), asked["nodes"][0]),)
 
     async def _members(self, action: Action, fault: Fault, nodes: Sequence[int]) -> list[Injection]:
         """Creates the Injections. A required fault needs all its nodes; an optional one needs at least one."""
@@ -150,13 +187,32 @@ class Admission:
         return members
 
     async def injection(self, action: Action, node: int) -> Injection:
-        """Creates the Injection for one node. An optional fault needs the node to be connected to ZooKeeper."""
+        """Creates the Injection for one node. An optional fault needs the node to be connected to ZooKeeper.
+
+        A signal that may interrupt a recovery only needs a running process.
+        """
         target = str(action.target)
         session = await target_session(self.cluster, target, node)
         begin = partial(Injection.begin, self.cluster, self.feed, self.clock)
-        on = begin(fault=action.id, target=target, node=node, duration_s=action.duration_s, session=session)
-        if action.if_possible:
-            self._check_connected(on, session)
+        is_signal = interrupts(action.when) and isinstance(action.does, SignalFault)
+        try:
+            on = begin(fault=action.id, target=target, node=node, duration_s=action.duration_s, session=session)
+            if action.if_possible or is_signal:
+                self._check_connected(on, session)
+        except EnvironmentFailure:
+            if not is_signal or self.cluster.process_state(node) in (None, "T"):
+                raise
+            return Injection(
+                cluster=self.cluster,
+                feed=self.feed,
+                clock=self.clock,
+                fault=action.id,
+                node=node,
+                session=NO_SESSION,
+                since=self.feed.position,
+                duration_s=action.duration_s,
+                target=target,
+            )
         return on
 
     def _check_connected(self, on: Injection, session: NodeSession | None) -> None:

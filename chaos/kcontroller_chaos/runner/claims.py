@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from kcontroller_chaos.injection import EVERYTHING, NETWORK, PROCESS, SESSION, Injection
+from kcontroller_chaos.injection import EVERYTHING, NETWORK, PROCESS, SESSION, TASKS, Injection
 
 ENDS_OF_A_LINK = 2
 
@@ -44,6 +44,14 @@ class Claims:
 
     def release(self, fault: str) -> None:
         self.taken.pop(fault, None)
+        self._notify()
+
+    def release_node(self, fault: str, node: int) -> None:
+        """Releases a fault's claims on one node, which another fault has taken over."""
+        self.taken[fault] = [claim for claim in self.taken[fault] if claim not in ((PROCESS, node), (TASKS, node))]
+        self._notify()
+
+    def _notify(self) -> None:
         self.released.set()
         self.released = asyncio.Event()
 

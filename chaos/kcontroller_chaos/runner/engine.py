@@ -11,16 +11,17 @@ from kcontroller_chaos.backends.run import record_state
 from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.schedule import Schedule
 from kcontroller_chaos.campaign.specs import TopicSpec
-from kcontroller_chaos.catalogue.placement import is_crash_point, is_znode_trigger
+from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is_znode_trigger
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
 from kcontroller_chaos.history.operations import COMMAND, OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import PROGRAM_READY_TIMEOUT_S, Injection, asked_event
+from kcontroller_chaos.injection import NO_NODE, NO_SESSION, PROGRAM_READY_TIMEOUT_S, Injection, asked_event
 from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
+from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
@@ -37,7 +38,9 @@ from pytest_kcontroller.model.history import (
     AdminInfo,
     AdminInvoke,
     AdminOk,
+    CrashPointReached,
     FaultApplied,
+    FaultInterrupted,
     FaultNotApplied,
     FaultObserved,
     FaultSkipped,
@@ -190,25 +193,44 @@ class Engine:
         return None
 
     async def _reach_crash_point(self, action: Action, fault: Fault) -> list[Injection]:
-        """Resolves the target now, and waits until one of its nodes is paused at the crash point."""
+        """Resolves the target now, and waits until one of its nodes is paused at the crash point.
+
+        If the fault cannot be injected there, a point that counts kinds of step is armed again.
+        """
         point, _, count = str(action.when).partition(":")
         timeout_s = scaled(self.duration_s) if action.within_us is None else action.within_us / 1e6
-        nodes: tuple[int, ...] = ()
+        points, nodes, refusal = self.cluster.capability(CRASH_POINTS), tuple[int, ...](), ""
         try:
             nodes = await self._admission.resolve(action)
             async with within(timeout_s):
-                node = await self.cluster.capability(CRASH_POINTS).reach(nodes, point, int(count))
+                while True:
+                    node = await points.reach(nodes, point, int(count))
+                    try:
+                        return await self._admit_frozen(action, fault, node)
+                    except KControllerError as error:
+                        await points.thaw(node)
+                        if not interrupts(action.when):
+                            raise
+                        refusal = str(error)
         except TimeoutError:
-            ids = ", ".join(map(str, nodes))
-            raise EnvironmentFailure(f"none of the nodes {ids} reached {action.when} within {timeout_s:g} s") from None
-        try:
-            members = [await self._admission.injection(action, node)]
-            if action.if_possible and (why := self._admission.conflict(fault, members)):
-                raise EnvironmentFailure(why)
-        except KControllerError:
-            await self.cluster.capability(CRASH_POINTS).thaw(node)
-            raise
+            missed = f"none of the nodes {', '.join(map(str, nodes))} reached {action.when} within {timeout_s:g} s"
+            raise EnvironmentFailure(refusal or missed) from None
+
+    async def _admit_frozen(self, action: Action, fault: Fault, node: int) -> list[Injection]:
+        members = [await self._admission.injection(action, node)]
+        if action.if_possible and (why := self._admission.conflict(action, fault, members)):
+            raise EnvironmentFailure(why)
+        if interrupts(action.when):
+            phase, step = self.cluster.capability(CRASH_POINTS).last_step(node)
+            self.record(CrashPointReached(fault=action.id, node=node, phase=phase, step=step))
         return members
+
+    def _interrupt_earlier(self, action: Action, fault: Fault, nodes: Sequence[int]) -> None:
+        for node in nodes:
+            for earlier in self._admission.yielding(fault, node):
+                self.record(FaultInterrupted(fault=earlier, node=node, by=action.id))
+                if self._admission.interruptible[earlier].interrupt(node, action.id, fault):
+                    self._admission.claims.release_node(earlier, node)
 
     async def _inject(self, action: Action, fault: Fault, members: list[Injection], *, at_point: bool) -> None:
         if late_us := self._order.begin(action):
@@ -216,6 +238,9 @@ class Engine:
         may_end_session = fault.may_end_session(self.cluster)
         if may_end_session or action.still_us:  # a paused node sends no pings
             self._excused += [member.session for member in members]
+            self._excused += self._sessions([on.node for on in members if on.session == NO_SESSION and on.node != NO_NODE])
+        may_be_interrupted = fault.interruptible and any(interrupts(a.when) for a in self._admission.schedule.actions)
+        wrapper = Interruptible(fault) if may_be_interrupted else None
         runner = FaultRunner(
             self._record_step,
             fault,
@@ -224,7 +249,12 @@ class Engine:
             still_us=action.still_us if at_point else None,
             noop=not {action.kind, f"{action.kind}:{action.mode}"}.isdisjoint((self.noop or "").split(",")),
             if_possible=action.if_possible,
+            wrapper=wrapper,
         )
+        if interrupts(action.when):
+            self._interrupt_earlier(action, fault, runner.nodes)
+        if wrapper is not None:
+            self._admission.interruptible[action.id] = wrapper
         runner.announce()
         claims = self._admission.claims
         claims.take(claims.of(fault.claims, members, self.cluster.running), action.id)
@@ -234,6 +264,7 @@ class Engine:
             await runner.run(until)
         finally:
             claims.release(action.id)
+            self._admission.interruptible.pop(action.id, None)
             if may_end_session:  # also excuse the sessions created during the fault
                 self._excused += [session for session in self._sessions(runner.nodes) if session not in earlier]
             if fault.on_zookeeper:

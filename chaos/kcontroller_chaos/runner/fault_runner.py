@@ -67,7 +67,8 @@ class FaultRunner:
     """Runs one fault on `members`, which has one Injection per target. Call `announce`, then `run`.
 
     `still_us` is None unless the node is paused at a crash point. `noop` omits the injection. With `if_possible`, a fault
-    that cannot be injected or misses its event (`Fault.may_miss`) is skipped instead of failed.
+    that cannot be injected or misses its event (`Fault.may_miss`) is skipped instead of failed. `wrapper`, if given, runs
+    the fault's steps on each node.
 
     If nodes connect around a link that the fault has changed, it is not observed, even if it had been observed before.
     """
@@ -82,6 +83,7 @@ class FaultRunner:
         still_us: int | None = None,
         noop: bool = False,
         if_possible: bool = False,
+        wrapper: Injectable | None = None,
     ) -> None:
         self._write, self._members, self._on = record, members, members[0]
         self._fields = identity_fields(self._on.fault, fault, target) | target_fields(members)
@@ -90,7 +92,8 @@ class FaultRunner:
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
         self._heal_s = HEAL_TIMEOUT_S + (RESTART_TIMEOUT_S * len(members) if restarts else 0)
-        wrapped: Injectable = fault if still_us is None else AtPoint(fault, still_us)
+        wrapped: Injectable = wrapper or fault
+        wrapped = wrapped if still_us is None else AtPoint(wrapped, still_us)
         wrapped = wrapped if len(members) == 1 else Group(wrapped, members)
         self._fault: Injectable = Noop(wrapped) if noop else wrapped
         self._skip_reason: str | None = None

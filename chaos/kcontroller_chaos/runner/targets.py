@@ -7,6 +7,7 @@ leader-of:TOPIC-N      the leader in that partition's state znode
 others                 all running nodes except the controller
 rack:NAME              all running nodes in that rack
 any                    with a crash point: the first running node to reach it
+same                   the node of the fault that `when` names (resolved in admission.py)
 random                 a running node, chosen from the seed
 node:N                 that node
 server-of:TARGET       the node of TARGET; the fault then finds the ZooKeeper server that holds its session

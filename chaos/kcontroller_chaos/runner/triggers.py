@@ -2,6 +2,7 @@
 
 observed:ID    the fault has been observed
 healed:ID      the fault has been healed
+recovering:ID  a node of the fault has started again, or the fault has been healed
 answered:ID    after a controller epoch change, ZooKeeper has processed the state write that the `hold` fault ID blocked:
                its log has the write, or a multi that failed the epoch check (-103)
 epoch.changed  /controller_epoch has been written
@@ -11,12 +12,13 @@ znode.*:PATH   a znode has been created, deleted or changed (znode_triggers.py)
 
 from __future__ import annotations
 
-from kcontroller_chaos.catalogue.placement import ZNODE_EVENTS
+from kcontroller_chaos.catalogue.placement import RECOVERING, ZNODE_EVENTS
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.runner.znode_triggers import wait_for_znode
 from pytest_kcontroller.model.history import (
     FaultApplied,
+    FaultAsked,
     FaultHealed,
     FaultNotApplied,
     FaultNotHealed,
@@ -24,6 +26,7 @@ from pytest_kcontroller.model.history import (
     FaultObserved,
     FaultSkipped,
     LeaderElected,
+    NodeStarted,
 )
 from pytest_kcontroller.zookeeper.session import BadVersionError
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, parse_state_path
@@ -43,6 +46,8 @@ async def wait_for(trigger: str, feed: Feed, *, since: int) -> bool:
     name, _, fault = trigger.partition(":")
     if name in STEPS:
         return await _step(feed, fault, *STEPS[name]) is not None
+    if name == RECOVERING:
+        return await _recovering(feed, fault)
     if name == "answered":
         return await _answered(feed, fault)
     if name in ZNODE_EVENTS:
@@ -60,6 +65,18 @@ async def _step(feed: Feed, fault: str, done: str, *failed: str) -> Event | None
     """Waits for one step of a fault, recorded as the event kind `done`, past or future. None if it can no longer occur."""
     event = await feed.wait(lambda e: e["kind"] in (done, *failed, *FINAL_EVENTS) and e["fault"] == fault)
     return event if event["kind"] == done else None
+
+
+async def _recovering(feed: Feed, fault: str) -> bool:
+    if (asked := await _step(feed, fault, FaultAsked.kind)) is None:
+        return False
+
+    def ends_wait(event: Event) -> bool:
+        if event["kind"] == NodeStarted.kind:
+            return event["node"] in asked["nodes"]
+        return event["kind"] in (FaultHealed.kind, *FINAL_EVENTS) and event["fault"] == fault
+
+    return (await feed.wait(ends_wait, since=feed.events.index(asked)))["kind"] not in FINAL_EVENTS
 
 
 async def _answered(feed: Feed, fault: str) -> bool:

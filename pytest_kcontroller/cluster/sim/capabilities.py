@@ -18,8 +18,10 @@ from pytest_kcontroller.cluster.capabilities import (
     SizedDisks,
 )
 from pytest_kcontroller.cluster.sim.node import SimNode
+from pytest_kcontroller.cluster.sim.phases import Phases
 from pytest_kcontroller.cluster.usage_errors import already_failed, check_log_dir
 from pytest_kcontroller.errors import EnvironmentFailure
+from pytest_kcontroller.model.toxics import Direction
 from pytest_kcontroller.sim import crash_points
 from pytest_kcontroller.sim.link import Link
 from pytest_kcontroller.sim.world import World
@@ -66,7 +68,7 @@ class SimControl(Holds, Reports, Clocks, SessionClose):
 class SimCrashPoints(CrashPoints):
     def __init__(self, world: World, nodes: Mapping[int, SimNode]) -> None:
         self._nodes = nodes
-        self._points = crash_points.CrashPoints(world, self._freeze, lambda machine: nodes[_node_id(machine)].thaw())
+        self._points = crash_points.CrashPoints(world, _Machines(nodes, Phases(world)))
 
     async def reach(self, nodes: Sequence[int], point: str, count: int) -> int:
         return _node_id(await self._points.wait([self._nodes[node].machine for node in nodes], point, count))
@@ -74,12 +76,28 @@ class SimCrashPoints(CrashPoints):
     async def thaw(self, node: int) -> None:
         self._nodes[node].thaw()
 
-    def _freeze(self, machine: str, point: str, link: Link | None) -> None:
+    def last_step(self, node: int) -> tuple[str, str]:
+        return self._points.last_step[self._nodes[node].machine]
+
+
+class _Machines(crash_points.Machines):
+    def __init__(self, nodes: Mapping[int, SimNode], phases: Phases) -> None:
+        self._nodes, self._phases = nodes, phases
+
+    def phase(self, machine: str) -> str | None:
         node = self._nodes[_node_id(machine)]
-        if point == crash_points.WRITE:
-            node.freeze_write()
-        else:
-            node.freeze(link)
+        if not node.responsive or node.frozen:
+            return None
+        return crash_points.SHUTDOWN if node.stopping else self._phases.of(machine)
+
+    def freeze(self, machine: str, link: Link | None = None, direction: Direction = "upstream") -> None:
+        self._nodes[_node_id(machine)].freeze(link, direction)
+
+    def freeze_before_zookeeper(self, machine: str) -> None:
+        self._nodes[_node_id(machine)].freeze_write()
+
+    def thaw(self, machine: str) -> None:
+        self._nodes[_node_id(machine)].thaw()
 
 
 def _node_id(machine: str) -> int:

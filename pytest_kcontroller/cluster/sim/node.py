@@ -12,7 +12,7 @@ from pytest_kcontroller.cluster.contract import NodeSession
 from pytest_kcontroller.cluster.reports import status_of
 from pytest_kcontroller.cluster.usage_errors import not_responding, not_running
 from pytest_kcontroller.errors import KControllerError
-from pytest_kcontroller.model.toxics import STREAMS, Toxic
+from pytest_kcontroller.model.toxics import STREAMS, Direction, Toxic
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.scheduler import SimLoop
@@ -40,7 +40,9 @@ class SimNode:
         self._paused = False
         self.frozen = False
         """True at a crash point. The node does not run, but unlike a paused node it still reports its status."""
-        self.held: list[Link] = []
+        self.stopping = False
+        """Whether the current process has received SIGTERM."""
+        self.held: list[tuple[Link, Direction]] = []
         """The links that hold back what the node was about to send when it was frozen."""
         self.write_held = False
         """True while the ZooKeeper link holds back the write at which the node was frozen."""
@@ -80,7 +82,7 @@ class SimNode:
     def start(self, plugins: object) -> None:
         self.thaw()  # discards what a process that was killed at a crash point was about to send
         self._starts += 1
-        self._paused = False
+        self._paused = self.stopping = False
         self._grants_before = len(self.zookeeper_link.grants)
         name = self.machine if self._starts == 1 else f"{self.machine}.{self._starts}"
         self.status = None
@@ -111,6 +113,7 @@ class SimNode:
         """Simulates SIGTERM. A paused node handles it when it resumes."""
         self._check_running("SIGTERM")
         assert self._loop is not None and self._task is not None and self._node is not None
+        self.stopping = True
         self._loop.call_soon(self._node.stop, self._task)
 
     def _check_running(self, signal: str) -> None:
@@ -126,12 +129,12 @@ class SimNode:
         self._paused = False
         self._update_scheduling()
 
-    def freeze(self, link: Link | None) -> None:
+    def freeze(self, link: Link | None, direction: Direction = "upstream") -> None:
         """Freezes the node immediately. `link`, if given, holds back the data that the node sends from now on."""
         self.frozen = True
         if link is not None:
-            link.hold("upstream")
-            self.held.append(link)
+            link.hold(direction)
+            self.held.append((link, direction))
         self._update_scheduling()
 
     def freeze_write(self) -> None:
@@ -142,7 +145,7 @@ class SimNode:
         """Lets the node continue. If it was killed while frozen, the held data is discarded."""
         self.frozen = False
         if not self.alive:
-            for link in self.held:
+            for link, _ in self.held:
                 link.disable()
                 link.enable()
             if self.write_held:
@@ -161,8 +164,8 @@ class SimNode:
         """Applies the paused and frozen flags. Held data stays held while either is set."""
         stopped = self.alive and (self._paused or self.frozen)
         if not stopped:
-            for link in self.held:
-                link.release(direction="upstream")
+            for link, direction in self.held:
+                link.release(direction=direction)
             self.held.clear()
             self.write_held = False
         self.zookeeper_link.hold(STREAMS if self.write_held else self.zookeeper_link.cut_directions)

@@ -65,10 +65,12 @@ from pytest_kcontroller.model.history.engine import (
 )
 from pytest_kcontroller.model.history.event import HistoryEvent, Record, encoded, line_of
 from pytest_kcontroller.model.history.faults import (
+    CrashPointReached,
     FaultApplied,
     FaultAsked,
     FaultEvent,
     FaultHealed,
+    FaultInterrupted,
     FaultNotApplied,
     FaultNotHealed,
     FaultNotLasting,
@@ -115,10 +117,12 @@ __all__ = [
     "ControllerFenced",
     "ControllerResigned",
     "ControllerStateChangeFailed",
+    "CrashPointReached",
     "FaultApplied",
     "FaultAsked",
     "FaultEvent",
     "FaultHealed",
+    "FaultInterrupted",
     "FaultNotApplied",
     "FaultNotHealed",
     "FaultNotLasting",

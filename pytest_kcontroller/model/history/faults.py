@@ -8,7 +8,7 @@ from typing import Annotated, Any, ClassVar
 
 from pytest_kcontroller.model.history.engine import EngineEvent
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, event
-from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, Why
+from pytest_kcontroller.model.history.fields import Fault, MaybeSession, Mode, Node, Why
 
 FaultKind = Annotated[str, About("the fault kind, such as kill or partition")]
 Target = Annotated[str | None, About("the target as written in the campaign")]
@@ -109,6 +109,29 @@ class FaultNotHealed(FaultEvent):
     kind = "fault.not-healed"
     stage = "not healed"
     why: Why
+
+
+@event
+class CrashPointReached(EngineEvent):
+    """A node is frozen at a crash point that counts kinds of step. It continues when the fault has been applied."""
+
+    kind = "crash-point.reached"
+    text = "fault {fault}: node {node} is frozen in the phase {phase}, {step}"
+    fault: Fault
+    node: Node
+    phase: Annotated[str, About("the phase of the node's life, such as startup, failover or steady")]
+    step: Annotated[str, About("the kind of step, such as `before sending LeaderAndIsr`")]
+
+
+@event
+class FaultInterrupted(EngineEvent):
+    """A later fault hits a node that is still recovering from this fault, or still shutting down for it."""
+
+    kind = "fault.interrupted"
+    text = "fault {fault}: {by} interrupts it on node {node}"
+    fault: Fault
+    node: Node
+    by: Annotated[str, About("the id of the later fault")]
 
 
 @event

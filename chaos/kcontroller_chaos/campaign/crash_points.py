@@ -1,0 +1,115 @@
+"""Draws the triggers of generated faults: crash points, and follow-ups that hit the recovery from an earlier fault."""
+
+from __future__ import annotations
+
+import math
+import random  # noqa: TID251 - the type only; streams come from the runtime
+from dataclasses import replace
+
+from kcontroller_chaos.campaign.actions import Action
+from kcontroller_chaos.campaign.targets import is_group
+from kcontroller_chaos.catalogue.placement import RECOVERING, SAME
+from kcontroller_chaos.faults import Fault
+
+FOLLOW_UP_SHARE = 0.5
+"""The probability that a fault from which a node must recover gets a follow-up. A follow-up can get one too."""
+AT_PHASE_SHARE = 0.7
+"""The share of follow-ups that wait for a crash point, if the campaign has crash points. The others wait for a time."""
+AFTER_S = (0.001, 1.0)
+"""The range of a timed follow-up's delay after the recovery has begun."""
+STILL_S = (0.001, 0.3)
+"""The range of how long a node stays paused at a crash point, while other nodes and tools can act."""
+MAX_WAIT_US = 4_000_000
+"""The maximum wait for a crash point. It counts towards `max_concurrent` meanwhile."""
+RECOVERY_US = 2_000_000
+"""How long a follow-up waits for its crash point after the planned end of the earlier fault."""
+EARLY_US = 400_000
+"""How long before the earlier fault a follow-up's crash point is armed. An exported campaign's jitter keeps that order."""
+KINDS_OF_STEP = {
+    "step": 30,
+    "startup": 6,
+    "catch-up": 14,
+    "failover": 40,
+    "resignation": 6,
+    "reconnection": 4,
+    "shutdown": 8,
+}
+"""Roughly how many kinds of step each phase has. N is uniform up to that number, so each kind is equally likely."""
+POINT_WEIGHTS = {"step": 12, "rare-write": 2, "rare-written": 2, "write": 2, "written": 1, "request": 1}
+"""The points that wait for any work. The `rare-` ones favour the writes that a run has seldom seen."""
+MEAN_WRITES, MEAN_REQUESTS = 2, 5
+"""The mean N of the points that count writes or requests. N is geometrically distributed."""
+CONTROLLER, ANY = "controller", "any"
+
+
+def fits_crash_point(fault: Fault | type[Fault]) -> bool:
+    """Whether the fault can wait for a node's step. A `may_miss` fault already waits for an event."""
+    return not fault.on_zookeeper and not fault.may_miss
+
+
+def at_crash_point(action: Action, end_us: int, draw: random.Random) -> Action:
+    """Makes a timed fault wait for a crash point, from its time on. It is planned to end by `end_us`."""
+    (point,) = draw.choices(list(POINT_WEIGHTS), list(POINT_WEIGHTS.values()))
+    target = str(action.target)
+    if not _fault(action).targets_controller_only:
+        seldom = point != "request" and target != CONTROLLER  # only the controller has much to do in ZooKeeper
+        target = ANY if is_group(target) or seldom else draw.choice((ANY, target))
+    return _armed(replace(action, target=target), point, MAX_WAIT_US, end_us, draw)
+
+
+def wants_follow_up(earlier: Action, draw: random.Random) -> bool:
+    return bool(_phases_after(earlier)) and draw.random() < FOLLOW_UP_SHARE
+
+
+def follow_up(earlier: Action, action: Action, end_us: int, draw: random.Random, *, crash_points: bool) -> Action:
+    """Makes the timed fault `action` hit the recovery from `earlier`: on the same node, or on the new controller.
+
+    `action` has the time of `earlier` or, if that is a follow-up too, of the first fault in the chain.
+    """
+    fault, phases = _fault(action), _phases_after(earlier)
+    if fault.targets_controller_only:
+        phases = [phase for phase in phases if phase == "failover"]
+    elif fault.keeps_session and not fault.ends_process:  # its evidence needs a node that keeps running
+        phases = [phase for phase in phases if phase != "shutdown"]
+    if phases and crash_points and fits_crash_point(fault) and draw.random() < AT_PHASE_SHARE:
+        early = replace(action, target=ANY, at_us=max(0, (action.at_us or 0) - EARLY_US))
+        wait_us = EARLY_US + (earlier.within_us or 0) + earlier.after_us + (earlier.duration_us or 0) + RECOVERY_US
+        return _armed(early, draw.choice(phases), wait_us, end_us, draw)
+    if not fault.on_zookeeper:
+        to_controller = fault.targets_controller_only or ("failover" in phases and draw.random() < 0.5)
+        action = replace(action, target=CONTROLLER if to_controller else SAME)
+    return replace(action, at_us=None, when=f"{RECOVERING}:{earlier.id}", after_us=_log_uniform_us(draw, AFTER_S))
+
+
+def _phases_after(action: Action) -> list[str]:
+    """Returns the phases that this fault is likely to send a node through."""
+    fault, phases = _fault(action), list[str]()
+    if fault.ends_process:
+        phases += ["startup", "catch-up", *(["shutdown"] * 2 if 0 in fault.exit_statuses else [])]
+    elif fault.ends_session:
+        phases += ["reconnection", "catch-up"]
+    elif fault.targets_controller_only and not fault.may_miss:
+        phases += ["resignation"]
+    if phases and action.target in (CONTROLLER, ANY):
+        phases += ["failover"] * 2
+    return phases
+
+
+def _armed(action: Action, point: str, wait_us: int, end_us: int, draw: random.Random) -> Action:
+    if point in KINDS_OF_STEP:
+        count = draw.randint(1, KINDS_OF_STEP[point])
+    else:
+        mean = MEAN_REQUESTS if point == "request" else MEAN_WRITES
+        count = 1 + int(math.log(1 - draw.random()) / math.log(1 - 1 / mean))
+    still_us = _log_uniform_us(draw, STILL_S)
+    left_us = max(0, end_us - (action.at_us or 0) - (action.duration_us or 0) - still_us)
+    return replace(action, when=f"{point}:{count}", still_us=still_us, within_us=min(left_us, wait_us))
+
+
+def _fault(action: Action) -> Fault:
+    assert isinstance(action.does, Fault)
+    return action.does
+
+
+def _log_uniform_us(draw: random.Random, limits_s: tuple[float, float]) -> int:
+    return round(1e6 * math.exp(draw.uniform(*map(math.log, limits_s))))

@@ -1,0 +1,34 @@
+"""Names the kinds of step that a node takes: its ZooKeeper operations, and the requests between nodes."""
+
+from __future__ import annotations
+
+from pytest_kcontroller.wire.messages import ApiKey
+from pytest_kcontroller.zookeeper.session import Check, Exists, GetChildren, GetData, Multi, MultiRead, Request
+
+_API_KEY = slice(4, 6)
+"""The place of the API key in a request frame, after the length."""
+_APIS = {
+    key.to_bytes(2, "big"): key.name.title().replace("_", "")
+    for key in ApiKey
+    if key != ApiKey.API_VERSIONS  # the harness probes links with it
+}
+
+
+def zookeeper_step(request: Request) -> str:
+    """Returns a name such as `GetChildren /brokers/ids with a watch`. A batch is named after its first operation."""
+    if isinstance(request, Multi | MultiRead):
+        ops = request.ops if isinstance(request, Multi) else request.reads
+        return next((zookeeper_step(op) for op in ops if not isinstance(op, Check)), type(request).__name__)
+    watches = isinstance(request, Exists | GetData | GetChildren) and request.watch
+    return f"{type(request).__name__} {_pattern(request.path)}{' with a watch' if watches else ''}"
+
+
+def _pattern(path: str) -> str:
+    """Replaces the names of topics, partitions, brokers and notifications with `*`."""
+    names = path.split("/")
+    return "/".join("*" if at in (3, 5) or name[-1:].isdigit() else name for at, name in enumerate(names))
+
+
+def api_name(frame: bytes) -> str | None:
+    """Returns the API of a request frame, or None if it is unknown or a probe."""
+    return _APIS.get(frame[_API_KEY])
