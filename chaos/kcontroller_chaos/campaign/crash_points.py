@@ -11,8 +11,6 @@ from kcontroller_chaos.campaign.targets import is_group
 from kcontroller_chaos.catalogue.placement import RECOVERING, SAME
 from kcontroller_chaos.faults import Fault
 
-FOLLOW_UP_SHARE = 0.5
-"""The probability that a fault from which a node must recover gets a follow-up. A follow-up can get one too."""
 AT_PHASE_SHARE = 0.7
 """The share of follow-ups that wait for a crash point, if the campaign has crash points. The others wait for a time."""
 AFTER_S = (0.001, 1.0)
@@ -57,14 +55,15 @@ def at_crash_point(action: Action, end_us: int, draw: random.Random) -> Action:
     return _armed(replace(action, target=target), point, MAX_WAIT_US, end_us, draw)
 
 
-def wants_follow_up(earlier: Action, draw: random.Random) -> bool:
-    return bool(_phases_after(earlier)) and draw.random() < FOLLOW_UP_SHARE
+def needs_recovery(action: Action) -> bool:
+    """Whether the fault sends a node through a phase that a follow-up can hit."""
+    return bool(_phases_after(action))
 
 
 def follow_up(earlier: Action, action: Action, end_us: int, draw: random.Random, *, crash_points: bool) -> Action:
     """Makes the timed fault `action` hit the recovery from `earlier`: on the same node, or on the new controller.
 
-    `action` has the time of `earlier` or, if that is a follow-up too, of the first fault in the chain.
+    `action` has the time at which `earlier` is planned to begin.
     """
     fault, phases = _fault(action), _phases_after(earlier)
     if fault.targets_controller_only:

@@ -9,7 +9,15 @@ from typing import Any
 from kcontroller_chaos.faults import Fault, parameter
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.history.transactions import ZkTxn
-from kcontroller_chaos.injection import NO_SESSION, PROCESS, PROGRAM_READY_TIMEOUT_S, SESSION, TASKS, Evidence, Injection
+from kcontroller_chaos.injection import (
+    NO_SESSION,
+    PROCESS,
+    PROGRAM_READY_TIMEOUT_S,
+    SESSION,
+    TASKS,
+    Evidence,
+    Injection,
+)
 from pytest_kcontroller.cluster.capabilities import BROKERS, MainProcesses
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.process_choice import ALL, CHOICES, main_processes

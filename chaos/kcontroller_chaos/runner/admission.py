@@ -93,7 +93,7 @@ class Admission:
                 self._check_connected(on, await target_session(self.cluster, on.target, on.node))
 
     async def _admit_optional(self, action: Action, fault: Fault) -> list[Injection]:
-        """Retries an optional fault until the timeout. One with a trigger has little or no time, as its moment would pass."""
+        """Retries an optional fault until the timeout. One with a trigger gets little time, as its moment passes."""
         timeout_s = scaled(CONFLICT_TIMEOUT_S if action.when is None else RECOVERY_S if interrupts(action.when) else 0)
         deadline_us = self.clock.now_us() + round(timeout_s * 1e6)
         while True:

@@ -40,7 +40,6 @@ from pytest_kcontroller.model.history import (
     AdminOk,
     CrashPointReached,
     FaultApplied,
-    FaultInterrupted,
     FaultNotApplied,
     FaultObserved,
     FaultSkipped,
@@ -48,6 +47,7 @@ from pytest_kcontroller.model.history import (
     HostOverload,
     ProcessExited,
     Record,
+    RecoveryInterrupted,
     RunEnded,
     RunStarted,
     ScheduleDelayed,
@@ -228,7 +228,7 @@ class Engine:
     def _interrupt_earlier(self, action: Action, fault: Fault, nodes: Sequence[int]) -> None:
         for node in nodes:
             for earlier in self._admission.yielding(fault, node):
-                self.record(FaultInterrupted(fault=earlier, node=node, by=action.id))
+                self.record(RecoveryInterrupted(fault=earlier, node=node, by=action.id))
                 if self._admission.interruptible[earlier].interrupt(node, action.id, fault):
                     self._admission.claims.release_node(earlier, node)
 
@@ -238,7 +238,9 @@ class Engine:
         may_end_session = fault.may_end_session(self.cluster)
         if may_end_session or action.still_us:  # a paused node sends no pings
             self._excused += [member.session for member in members]
-            self._excused += self._sessions([on.node for on in members if on.session == NO_SESSION and on.node != NO_NODE])
+            self._excused += self._sessions(
+                [on.node for on in members if on.session == NO_SESSION and on.node != NO_NODE]
+            )
         may_be_interrupted = fault.interruptible and any(interrupts(a.when) for a in self._admission.schedule.actions)
         wrapper = Interruptible(fault) if may_be_interrupted else None
         runner = FaultRunner(

@@ -70,7 +70,6 @@ from pytest_kcontroller.model.history.faults import (
     FaultAsked,
     FaultEvent,
     FaultHealed,
-    FaultInterrupted,
     FaultNotApplied,
     FaultNotHealed,
     FaultNotLasting,
@@ -78,6 +77,7 @@ from pytest_kcontroller.model.history.faults import (
     FaultObserved,
     FaultSkipped,
     LinkNote,
+    RecoveryInterrupted,
 )
 from pytest_kcontroller.model.history.node import (
     AnswerLost,
@@ -122,7 +122,6 @@ __all__ = [
     "FaultAsked",
     "FaultEvent",
     "FaultHealed",
-    "FaultInterrupted",
     "FaultNotApplied",
     "FaultNotHealed",
     "FaultNotLasting",
@@ -152,6 +151,7 @@ __all__ = [
     "ReassignmentFailed",
     "ReassignmentRequested",
     "Record",
+    "RecoveryInterrupted",
     "ReplicasDeleted",
     "ReplicasReassigned",
     "RunEnded",

@@ -124,10 +124,10 @@ class CrashPointReached(EngineEvent):
 
 
 @event
-class FaultInterrupted(EngineEvent):
+class RecoveryInterrupted(EngineEvent):
     """A later fault hits a node that is still recovering from this fault, or still shutting down for it."""
 
-    kind = "fault.interrupted"
+    kind = "recovery.interrupted"
     text = "fault {fault}: {by} interrupts it on node {node}"
     fault: Fault
     node: Node
