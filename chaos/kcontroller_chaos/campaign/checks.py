@@ -21,6 +21,7 @@ from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.catalogue.placement import (
     EVENTS,
     POINTS,
+    SAME,
     STEPS,
     TRIGGERS,
     check_node_kind,
@@ -179,6 +180,8 @@ def check_fault(
         raise invalid("still_ms", "`still_ms` needs a crash point", 'add one (when = "write:1"), or remove `still_ms`')
     if spec.target == "any" and not at_point:
         raise invalid("target", "`any` needs a crash point: it means the first node to reach it", "use `random`")
+    if spec.target == SAME and (spec.when or "").partition(":")[0] not in STEPS:
+        raise invalid("target", "`same` needs a trigger that names a fault", 'add one (when = "recovering:ID")')
     at = replace(at, still_ms=spec.still_ms, target=spec.target)
     if not spec.if_possible and (problem := check_placement(spec.fault, at)):
         raise invalid(*problem)

@@ -13,10 +13,10 @@ from dataclasses import replace
 
 from kcontroller_chaos.admin import ACTIONS, AdminAction, CreateTopic, Situation
 from kcontroller_chaos.campaign.actions import FAULT, Action
+from kcontroller_chaos.campaign.crash_points import at_crash_point, fits_crash_point, follow_up, needs_recovery
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.specs import GeneratorSpec
-from kcontroller_chaos.campaign.targets import is_group
-from kcontroller_chaos.catalogue.placement import POINTS, default_target
+from kcontroller_chaos.catalogue.placement import default_target
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
@@ -27,27 +27,16 @@ from pytest_kcontroller.runtime.rng import NamedRng
 STREAM = "schedule/generator"
 DOWN = "kill"
 """The fault that keeps a node down for the whole run."""
-MEAN_WRITES, MEAN_REQUESTS = 2, 5
-"""The mean N of a generated crash point. N is geometrically distributed, so 1 is the most common."""
-MAX_WAIT_US = 4_000_000
-"""The maximum wait for a generated crash point. It counts towards `max_concurrent` meanwhile."""
-STILL_S = (0.001, 0.3)
-"""The range of how long a node stays paused at a generated crash point, while other nodes can act."""
 PROVOKED_S = (0.001, 0.1)
 """The range of the delay between arming a crash point and the action that provokes it."""
 PROVOKE_WITH_ADMIN = 0.7
 """The probability that the provoking action is an admin action, if any are configured, and not another fault."""
-REQUEST = "request"
-RARE = tuple(point for point in POINTS if point.startswith("rare-"))
-COUNTED = tuple(point for point in POINTS if point not in RARE)
-RARE_SHARE = 0.6
-"""The share of generated crash points that wait for a rare kind of write, which plain counting seldom reaches."""
 MIN_US = 100
 """The lower bound of a random duration whose configured range starts at 0."""
 
 
 def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Action]:
-    """Returns the actions in time order. No fault is planned to last into the final `heal_before_end_s`."""
+    """Returns the actions, with each follow-up after its fault. No fault is planned into `heal_before_end_s`."""
     times = rng.stream(STREAM)
     admin_share = len(spec.admin) / len((*spec.faults, *spec.admin))
     end_us = _us(campaign.duration_s - spec.heal_before_end_s)
@@ -56,6 +45,7 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
         actions += _permanent_kills(campaign, spec, end_us, times)
         spec = _swarm(spec, times)
     ids = campaign.cluster.ids
+    spec = _with_existing_targets(spec, nodes=len(ids), down=len(actions))
     standing = {topic.name: topic.partitions for topic in campaign.topics}
     admin = _AdminGenerator(spec, ids=ids, up=len(ids) - len(actions), standing=standing)
     ends: list[int] = []
@@ -78,13 +68,39 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
             continue
         chosen = draw.choice(spec.faults)
         kind = campaign.catalogue.named(chosen)
-        at_point = not provoke and draw.random() < spec.crash_points
-        # a `may_miss` fault already waits for an event
-        at_point = at_point and not kind.on_zookeeper and not kind.may_miss
-        action = _fault(campaign, spec, chosen, len(actions), stream, at_us, end_us, draw, at_point=at_point)
+        at_point = not provoke and draw.random() < spec.crash_points and fits_crash_point(kind)
+        action = _fault(campaign, spec, chosen, len(actions), stream, at_us, end_us, draw)
+        action = at_crash_point(action, end_us, draw) if at_point else action
         provoke = at_point or (kind.may_miss and not provoke)
         ends.append(at_us + (action.within_us or 0) + (action.duration_us or 0))
         actions.append(action)
+        actions += _follow_ups(campaign, spec, action, len(actions), end_us, rng)
+
+
+def _with_existing_targets(spec: GeneratorSpec, *, nodes: int, down: int) -> GeneratorSpec:
+    """Replaces the targets that will seldom exist if `down` nodes stay down. A fault without a target is skipped."""
+    missing = {"others": nodes - down < 2, "leader": 2 * down > nodes}
+    return replace(spec, targets=tuple("random" if missing.get(target) else target for target in spec.targets))
+
+
+def _follow_ups(
+    campaign: Campaign, spec: GeneratorSpec, earlier: Action, first: int, end_us: int, rng: NamedRng
+) -> list[Action]:
+    """Returns a chain of faults, numbered from `first`. Each is meant to hit the recovery from the one before it."""
+    names = [name for name in spec.faults if fits_crash_point(campaign.catalogue.named(name))]
+    chain: list[Action] = []
+    at_us = earlier.at_us or 0
+    while names and spec.follow_ups:
+        stream = f"{STREAM}-{first + len(chain)}"
+        draw = rng.stream(f"{stream}/follow-up")
+        recovers_us = at_us + earlier.after_us + (earlier.duration_us or 0)
+        if recovers_us >= end_us or not needs_recovery(earlier) or draw.random() >= spec.follow_ups:
+            break
+        action = _fault(campaign, spec, draw.choice(names), first + len(chain), stream, recovers_us, end_us, draw)
+        earlier = follow_up(earlier, replace(action, at_us=at_us), end_us, draw, crash_points=spec.crash_points > 0)
+        chain.append(earlier)
+        at_us = recovers_us
+    return chain
 
 
 def no_fault_reason(campaign: Campaign, actions: Sequence[Action]) -> str:
@@ -189,8 +205,6 @@ def _fault(
     at_us: int,
     end_us: int,
     draw: random.Random,
-    *,
-    at_point: bool,
 ) -> Action:
     target = draw.choice(spec.targets)
     if target == "leader":
@@ -199,14 +213,6 @@ def _fault(
     elif target == "rack":
         target = f"rack:{draw.choice(sorted(set(campaign.cluster.racks.values())))}"
     duration_us = min(_between(draw, spec.lasting_s), end_us - at_us)
-    when, within_us, still_us = None, None, 0
-    if at_point:
-        point = draw.choice(RARE if draw.random() < RARE_SHARE else COUNTED)
-        seldom = point != REQUEST and target != "controller"  # only the controller writes often
-        target = "any" if is_group(target) or seldom else draw.choice(("any", target))
-        when = f"{point}:{_geometric(draw, MEAN_REQUESTS if point == REQUEST else MEAN_WRITES)}"
-        still_us = _between(draw, STILL_S)
-        within_us = min(max(0, end_us - at_us - duration_us - still_us), MAX_WAIT_US)
     kind = campaign.catalogue.named(name)
     if kind.on_zookeeper or kind.targets_controller_only:
         target = default_target(kind)
@@ -216,10 +222,7 @@ def _fault(
         stream=stream,
         target=target,
         at_us=at_us,
-        when=when,
         duration_us=duration_us,
-        still_us=still_us,
-        within_us=within_us,
         if_possible=True,
     )
 
@@ -247,10 +250,6 @@ def _between(draw: random.Random, limits: tuple[float, float]) -> int:
     """Returns a log-uniform duration in microseconds."""
     min_us, max_us = (max(MIN_US, _us(limit)) for limit in limits)
     return round(math.exp(draw.uniform(math.log(min_us), math.log(max_us))))
-
-
-def _geometric(draw: random.Random, mean: int) -> int:
-    return 1 + int(math.log(1 - draw.random()) / math.log(1 - 1 / mean))
 
 
 def _us(seconds: float) -> int:

@@ -288,6 +288,14 @@ def generator_section(catalogue: Catalogue) -> Section:
                 False,
             ),
             Key("crash_points", "number", "fraction of faults injected at a crash point (sim only)", 0, minimum=0),
+            Key(
+                "follow_ups",
+                "number",
+                "probability that another fault hits the recovery from a fault",
+                0,
+                minimum=0,
+                maximum=1,
+            ),
         ),
         optional=True,
     )

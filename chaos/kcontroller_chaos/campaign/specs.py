@@ -110,6 +110,7 @@ class GeneratorSpec:
     admin: tuple[str, ...]
     crash_points: float
     swarm: bool
+    follow_ups: float = 0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

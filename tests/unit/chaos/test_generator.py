@@ -74,13 +74,14 @@ def test_every_listed_fault_action_and_target_is_generated(explore: Campaign) ->
     assert explore.generator is not None
     names = {action.kind if action.mode is None else f"{action.kind}:{action.mode}" for action in actions}
     assert names == {*map(with_mode, explore.generator.faults), *explore.generator.admin}
-    assert {(action.when or "").partition(":")[0] for action in actions} == {"", *POINTS}
+    assert {(action.when or "").partition(":")[0] for action in actions} == {"", "recovering", *POINTS}
     targets = {str(action.target).partition(":")[0] for action in actions if action.what != ADMIN}
-    assert targets == {"any", "controller", "leader-of", "node", "others", "random"}
+    assert targets == {"any", "controller", "leader-of", "node", "others", "random", "same"}
 
 
 def test_depose_only_targets_the_controller(explore: Campaign) -> None:
-    assert {action.target for action in generated(explore) if action.kind == "depose"} == {"controller"}
+    deposes = [action for action in generated(explore) if action.kind == "depose"]
+    assert {action.target for action in deposes if not str(action.when).startswith("failover:")} == {"controller"}
 
 
 def test_faults_end_before_heal_before_end_s(explore: Campaign) -> None:
@@ -93,6 +94,7 @@ def test_faults_end_before_heal_before_end_s(explore: Campaign) -> None:
 
 
 def test_respects_max_concurrent_plus_one_provoking_fault(explore: Campaign) -> None:
+    explore = without_follow_ups(explore)
     spec = explore.generator
     assert spec is not None
     for seed in SEEDS:
@@ -105,12 +107,19 @@ def test_respects_max_concurrent_plus_one_provoking_fault(explore: Campaign) -> 
             assert sum(1 for other, end in spans if other <= begin < end) <= spec.max_concurrent + 1
 
 
+def without_follow_ups(campaign: Campaign) -> Campaign:
+    campaign = campaign.for_seed(1)
+    assert campaign.generator is not None
+    return replace(campaign, generator=replace(campaign.generator, follow_ups=0))
+
+
 def down(action: Action) -> bool:
     """Returns whether the action keeps a node down for the whole run."""
     return str(action.target).startswith("node:")
 
 
 def test_next_action_follows_a_crash_point_immediately(explore: Campaign) -> None:
+    explore = without_follow_ups(explore)
     for seed in SEEDS:
         actions = [action for action in build_schedule(explore, seed).actions if not down(action)]
         for one, other in pairwise(actions):
