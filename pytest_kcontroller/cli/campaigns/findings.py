@@ -39,7 +39,7 @@ def write_test(shrink: Shrink, file: Path, screen: Screen) -> Path | None:
         screen.print(f"no regression test was written: {error}")
         return None
     details = [f"verified: it fails with {printable_lines(shrink.invariant)}"]
-    details.append(f"to run it: {describe.command_line(shrink.spec, 'pytest', str(file))}")
+    details.append(f"as a test: {describe.command_line(shrink.spec, 'pytest', str(file))}")
     if shrink.spec.plugins:
         details.append(f"wherever you copy it, it must be able to import {', '.join(shrink.spec.plugins)}")
     screen.print(f"regression test: {file}", details)
