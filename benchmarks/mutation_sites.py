@@ -9,7 +9,7 @@ from __future__ import annotations
 import ast
 import builtins
 import importlib.util
-import random
+import random  # noqa: TID251 - draws the list, outside any simulation
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -52,7 +52,9 @@ def package_directory() -> Path:
 def all_sites() -> list[Site]:
     root = package_directory()
     paths = sorted(path for name in MUTATED_PACKAGES for path in (root / name).rglob("*.py"))
-    return [site for path in paths for site in sites_in(path.relative_to(root).as_posix(), ast.parse(path.read_bytes()))]
+    return [
+        site for path in paths for site in sites_in(path.relative_to(root).as_posix(), ast.parse(path.read_bytes()))
+    ]
 
 
 def draw(count: int, seed: int) -> list[Site]:
@@ -126,7 +128,9 @@ class _Finder:
         self.numbers, self.mutate, root = numbers, mutate, package_directory()
         self.files = {str(root / site.file): site.file for site in numbers}
 
-    def find_spec(self, name: str, path: Sequence[str] | None, target: ModuleType | None = None, /) -> ModuleSpec | None:
+    def find_spec(
+        self, name: str, path: Sequence[str] | None, target: ModuleType | None = None, /
+    ) -> ModuleSpec | None:
         spec = PathFinder.find_spec(name, path, target) if name.startswith(f"{PACKAGE}.") else None
         if spec is None or spec.origin is None or spec.origin not in self.files:
             return None

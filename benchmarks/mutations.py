@@ -86,7 +86,9 @@ def main() -> None:
         return
     print(*scores("now", results), sep="\n")
     if args.against:
-        options = [f"--{name}={vars(args)[name.replace('-', '_')]}" for name in ("schedules", "from-seed", "limit-s", "jobs")]
+        options = [
+            f"--{name}={vars(args)[name.replace('-', '_')]}" for name in ("schedules", "from-seed", "limit-s", "jobs")
+        ]
         with worktree(args.against) as tree:
             before = measured_in(tree, __file__, *options, *(str(one["number"]) for one in mutations))
         print(*scores(f"at {args.against}", before), sep="\n")
@@ -119,11 +121,17 @@ def fate_of(runs: Sequence[Entry], exit_code: int | None) -> Entry:
     if exit_code == -signal.SIGKILL:
         return {"fate": "timeout"}
     if failed:
-        return {"fate": "environment", "seed": failed[0]["seed"], "by": [failed[0]["verdict"], *failed[0]["by"]]} | cpu_s
+        return {
+            "fate": "environment",
+            "seed": failed[0]["seed"],
+            "by": [failed[0]["verdict"], *failed[0]["by"]],
+        } | cpu_s
     return {"fate": "environment", "by": [f"exit status {exit_code}"]} if exit_code else {"fate": "survived"} | cpu_s
 
 
-def hunt_in_child(sites: Mapping[int, Site], seeds: range, limit_s: int, *, mutate: bool) -> tuple[list[Entry], int | None]:
+def hunt_in_child(
+    sites: Mapping[int, Site], seeds: range, limit_s: int, *, mutate: bool
+) -> tuple[list[Entry], int | None]:
     """Returns an entry for each schedule that finished, and the exit code of the process."""
     context = multiprocessing.get_context("spawn")
     receiver, sender = context.Pipe(duplex=False)
@@ -154,9 +162,11 @@ def hunt(sites: Mapping[int, Site], seeds: range, limit_s: int, mutate: bool, re
         try:
             [summary] = search.run(spec, [seed], executor=executor)
             verdict, by = str(summary.verdict), list(summary.violated)
-        except Exception as error:
+        except Exception as error:  # noqa: BLE001 - a mutation can cause any error
             verdict, by = "error", [repr(error)[:200]]
-        results.send({"seed": seed, "verdict": verdict, "by": by, "reached": sorted(reached), "cpu_s": time.process_time()})
+        results.send(
+            {"seed": seed, "verdict": verdict, "by": by, "reached": sorted(reached), "cpu_s": time.process_time()}
+        )
         if verdict == "violated":
             return
 

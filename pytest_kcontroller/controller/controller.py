@@ -33,6 +33,7 @@ from pytest_kcontroller.controller.responses import record_response
 from pytest_kcontroller.controller.term import Term
 from pytest_kcontroller.model.cluster import Address, Broker
 from pytest_kcontroller.model.history import ControllerElected, ControllerEventFailed
+from pytest_kcontroller.model.internal_errors import record_if_bug
 from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.model.turns import Yielder
@@ -207,6 +208,7 @@ class Controller:
     def _record_failure(self, event: Event, error: Exception) -> None:
         if consequence(error).recorded:
             self._runtime.record(ControllerEventFailed(event=event.name, error=safe_repr(error)))
+            record_if_bug(self._runtime.record, f"the controller event {event.name}", error)
             log_failure(event.name, error)
 
     # --- interface for events

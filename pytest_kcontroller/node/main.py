@@ -35,6 +35,7 @@ from pytest_kcontroller.model.history import (
     StrategyBadAnswer,
     ZkState,
 )
+from pytest_kcontroller.model.internal_errors import record_if_bug
 from pytest_kcontroller.model.kafka_config import (
     CONTROLLER_SOCKET_TIMEOUT_MS,
     REPLICA_CHECKPOINT_INTERVAL_MS,
@@ -141,6 +142,9 @@ class Node:
         self._runtime.record(NodeStarted(node=self._settings.node_id, pid=pid))
         try:
             await self.run(ready)
+        except Exception as error:
+            record_if_bug(self._runtime.record, "a task", error)
+            raise
         finally:
             if not self._halted:
                 self._runtime.record(NodeStopping(node=self._settings.node_id, pid=pid))
@@ -317,8 +321,12 @@ class Node:
 
         async def serve_one(stream: Stream) -> None:
             await self._registered.wait()
-            with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
-                await serve(stream, service)
+            try:
+                with contextlib.suppress(LogDirFailedError):  # until_all_failed raises it too
+                    await serve(stream, service)
+            except Exception as error:
+                record_if_bug(self._runtime.record, "a request handler", error)
+                raise
 
         try:
             listening = await self._runtime.transport.listen(self._listen_at, serve_one)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Annotated
 
 from pytest_kcontroller.model.history.event import About, HistoryEvent, Rank, event
-from pytest_kcontroller.model.history.fields import Counts, Node, Point, Session, Why
+from pytest_kcontroller.model.history.fields import Counts, Error, Node, Point, Session, Why
 
 Pid = Annotated[int, About("the process id")]
 
@@ -47,6 +47,17 @@ class NodeRefusedRequest(HistoryEvent):
     kind = "node.refused-request"
     text = "rejected a request: {why}"
     why: Why
+
+
+@event
+class NodeInternalError(HistoryEvent):
+    """The node's code raised an exception that only a bug can cause."""
+
+    kind = "node.internal-error"
+    text = "{doing} raised {error} in {raised_at}"
+    doing: Annotated[str, About("the request handler, controller event or task that failed")]
+    error: Error
+    raised_at: Annotated[str, About("the module and function that raised the exception")]
 
 
 @event

@@ -1,0 +1,31 @@
+"""Records the exceptions that only a bug can cause, for the invariant `no-internal-errors`."""
+
+from __future__ import annotations
+
+from traceback import walk_tb
+
+from pytest_kcontroller.model.history import NodeInternalError, Record
+from pytest_kcontroller.model.text import safe_repr
+
+BUGS = (
+    ArithmeticError,
+    AssertionError,
+    AttributeError,
+    IndexError,
+    KeyError,
+    NameError,
+    RuntimeError,
+    StopIteration,
+    TypeError,
+    ValueError,
+)
+"""Faults and bad input raise none of these: a node reports them as its own errors, ZooKeeper's errors or OSError."""
+
+
+def record_if_bug(record: Record, doing: str, error: Exception) -> None:
+    """Records `node.internal-error` if `error`, which must have been raised, is one of BUGS."""
+    if isinstance(error, BUGS):
+        *_, (frame, _) = walk_tb(error.__traceback__)
+        # Without a path or line number, so that the history is the same on every machine and after unrelated edits.
+        raised_at = f"{frame.f_globals.get('__name__')}.{frame.f_code.co_qualname}"
+        record(NodeInternalError(doing=doing, error=safe_repr(error), raised_at=raised_at))
