@@ -25,6 +25,8 @@ WRITE, READ = "write", "read"
 """The values of `f` for a set of values in any service. A write has a unique scalar `value`; an `ok` read, a list."""
 COMMAND = "command"
 """The kind of the workload that runs a user's client."""
+ADMIN_CLIENT, ADMIN_REQUEST = "admin_client", "admin-request"
+"""The kind of the workload that sends Kafka's admin requests, and the `f` of its operations."""
 
 _COMMON: Mapping[str, type] = {"id": int, "workload": str, "process": int, "type": str, "f": str, "t_us": int}
 _PARTITION: Mapping[str, type] = {"topic": str, "partition": int}

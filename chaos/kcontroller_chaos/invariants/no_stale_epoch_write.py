@@ -1,11 +1,22 @@
 """A controller cannot write once a newer controller epoch exists.
 
 Passing the epoch check is a violation even if the write then fails for another reason, such as a missing znode.
+A deposed controller's node may still create a topic or add partitions for a client: Kafka does not fence these writes.
 """
 
 from __future__ import annotations
 
-from kcontroller_chaos.checking import SAFETY, Verdict, Write, is_request_znode, is_state, is_topic, terms, writes
+from kcontroller_chaos.checking import (
+    SAFETY,
+    Verdict,
+    Write,
+    assigned_replicas,
+    is_request_znode,
+    is_state,
+    is_topic,
+    terms,
+    writes,
+)
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, TOPIC_CONFIGS
@@ -19,9 +30,9 @@ class NoStaleEpochWrite(Invariant):
     source = "KAFKA-6082 (fixed in Kafka 2.1)"
 
     def check(self, history: History) -> Verdict:
-        checks = 0
+        checks, sizes = 0, dict[str, int]()
         for write in writes(history):
-            if write.own is None or not _is_controller_write(write):
+            if _adds_partitions(write, sizes) or write.own is None or not _is_controller_write(write):
                 continue
             checks += 1
             if write.own < write.epoch:
@@ -36,6 +47,14 @@ class NoStaleEpochWrite(Invariant):
                 witness |= {"epoch": own, "newest_epoch": epoch}
                 return Verdict.violated(checks, seen=seen, where=f"zxid {zxid}, {CONTROLLER_EPOCH}", witness=witness)
         return Verdict.of(checks)
+
+
+def _adds_partitions(write: Write, sizes: dict[str, int]) -> bool:
+    """Whether a write creates or extends a topic, as only ZkAdminManager does. Keeps each topic's size in `sizes`."""
+    if not is_topic(write.path):
+        return False
+    before, sizes[write.path] = sizes.get(write.path, 0), len(assigned_replicas(write.data))
+    return sizes[write.path] > before
 
 
 def _is_controller_write(write: Write) -> bool:

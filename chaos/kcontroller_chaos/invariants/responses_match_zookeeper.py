@@ -1,6 +1,7 @@
 """Every successful response matches a write in ZooKeeper, both for ISR changes and for admin requests.
 
 A leader whose ISR differs from the stored one relies on replicas that cannot be elected, and ignores some that can.
+The responses to an `admin_client` workload must also be those that its earlier requests imply.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ from typing import Any
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._admin_responses import check_admin_responses
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import BrokerAnsweredClient, BrokerIsrChanged
 from pytest_kcontroller.model.text import format_value
@@ -38,7 +40,7 @@ class ResponsesMatchZooKeeper(Invariant):
                 )
                 witness = {"writer": event["writer"], "t_us": event["t_us"], "path": path, "holds": dict(holds)}
                 return Verdict.violated(checks, seen=seen, where=path, witness=witness)
-        return Verdict.of(checks)
+        return check_admin_responses(history, checks)
 
 
 def _responses(history: History) -> Iterator[tuple[Event, str, str, Mapping[str, Any]]]:

@@ -7,6 +7,7 @@ The built-in workloads register through the same hook as plugins. Public: `Workl
 from __future__ import annotations
 
 from kcontroller_chaos.faults import parameter
+from kcontroller_chaos.workloads.admin import AdminClient
 from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.consume import Consume
 from kcontroller_chaos.workloads.process import Invocation, Process
@@ -19,4 +20,4 @@ __all__ = ["Invocation", "Process", "Workload", "parameter"]
 
 @hookimpl
 def kcontroller_workloads() -> list[type[Workload]]:
-    return [Produce, Consume, Command]
+    return [Produce, Consume, Command, AdminClient]
