@@ -19,9 +19,15 @@ duration_s = 2
 name = "orders"
 
 [[workload]]
+kind = "admin"
 action = "delete_topic"
 topic = "orders"
 at_s = 0.5
+
+[[faults]]
+kind = "restart"
+target = "controller"
+at_s = 1
 """
 
 
