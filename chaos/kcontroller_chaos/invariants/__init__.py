@@ -25,6 +25,7 @@ from kcontroller_chaos.records.analysis import has_records
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.infra.timing import scale_timeout
+from pytest_kcontroller.model.history import RunTiming
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError, call_with_timeout
 
@@ -45,7 +46,7 @@ class Invariant(ABC):
     name: str
     """Lowercase letters, digits and hyphens."""
     kind: ClassVar[str]
-    """`SAFETY` must hold at every moment. `LIVENESS` must hold after the last fault is healed."""
+    """`SAFETY` must hold at every moment. `LIVENESS` must hold after healing or, if `timed`, by a deadline."""
     expected: ClassVar[str]
     """One line that states what must hold."""
     source: ClassVar[str]
@@ -54,6 +55,8 @@ class Invariant(ABC):
     """Whether the invariant also applies to a user's program (`[system]`), which need not be a broker."""
     needs_records: ClassVar[bool] = False
     """Whether the invariant applies only to runs with a data workload. Other runs do not list it."""
+    timed: ClassVar[bool] = False
+    """Whether the invariant has deadlines (docs/progress.md). Runs with timed invariants off do not list it."""
 
     @abstractmethod
     def check(self, history: History) -> Verdict:
@@ -124,6 +127,8 @@ def check_all(history: History, invariants: Sequence[Invariant] | None = None) -
     chosen = [cls() for cls in kcontroller_invariants()] if invariants is None else invariants
     if not has_records(history):
         chosen = [one for one in chosen if not one.needs_records]
+    if not history.of(RunTiming):
+        chosen = [one for one in chosen if not one.timed]
     return [one.evaluate(history) for one in sorted(chosen, key=lambda one: one.name)]
 
 

@@ -1,0 +1,253 @@
+"""When the controller, a node or a link was able to work, according to the faults and ZooKeeper's log.
+
+Nothing here depends on what a controller reports about its own progress, so a stuck controller cannot excuse itself.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Callable, Iterator, Mapping
+from functools import cached_property, lru_cache, wraps
+from typing import Any, NamedTuple, TypeVar, cast
+
+from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.progress.actions import action_impairments
+from kcontroller_chaos.progress.faults import STOPPING, fault_impairments
+from kcontroller_chaos.progress.impairments import Impairment, Part
+from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER, Slowdown, Span, Stretches
+from kcontroller_chaos.progress.tenures import Tenure, tenures
+from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
+from pytest_kcontroller.model.history import (
+    BrokerLogDirOffline,
+    ControllerControlledShutdown,
+    FaultAsked,
+    MutantCounts,
+    NodeStarted,
+    NodeStopping,
+    PluginChosen,
+    ProcessExited,
+    RunFailed,
+    RunTiming,
+    TestAction,
+)
+from pytest_kcontroller.model.kafka_config import CONTROLLER_SOCKET_TIMEOUT_MS
+
+ROUND_TRIPS = 100
+"""The sequential round trips on one link that any piece of work may need. A failover takes about 30."""
+ROUND_TRIPS_PER_TRANSACTION = 4
+"""The round trips that each transaction during a slowdown may queue ahead of that work."""
+MESSAGE_BYTES, BYTES_PER_PARTITION = 2000, 500
+"""The most data that one round trip carries: a fixed part, and a part for each partition."""
+
+_Method = TypeVar("_Method", bound=Callable[..., Stretches])
+
+
+def _cached(method: _Method) -> _Method:
+    @wraps(method)
+    def cached(self: Health, *nodes: int) -> Stretches:
+        if (key := (method.__name__, *nodes)) not in self.cache:
+            self.cache[key] = method(self, *nodes)
+        return self.cache[key]
+
+    return cast(_Method, cached)
+
+
+class Process(NamedTuple):
+    """One process of a node, from its start until it exited or was told to stop."""
+
+    writer: str
+    start_us: int
+    end_us: int
+
+
+class Health:
+    """The stretches of one history. It must have a `run.timing` event."""
+
+    def __init__(self, history: History) -> None:
+        timing, owned = history.of(RunTiming)[-1], tenures(history)
+        self._history, self._opened = history, owned.opened
+        self.cache: dict[tuple[object, ...], Stretches] = {}
+        self.bound_us: int = timing["bound_us"]
+        """The time that a healthy cluster gets for one step, such as an election."""
+        self.scale: float = timing["scale"]
+        self.config: Mapping[str, Any] = timing["config"]
+        self.session_timeout_ms: int = timing["session_timeout_ms"]
+        self.end_us = min(_end_us(history), owned.tampered_us)
+        self.nodes = sorted({int(event["node"]) for event in history.of(NodeStarted)})
+        self.controllers, self.brokers = owned.controllers, owned.brokers
+        """Every tenure of /controller and of each broker id, whoever owned it."""
+        self.terms = [term for term in owned.controllers if term.node is not None]
+        self.registrations = {n: [one for one in owned.brokers.get(n, ()) if one.node == n] for n in self.nodes}
+        self.processes = {node: list(_processes(history, node)) for node in self.nodes}
+        self._impairments: dict[Part, list[Impairment]] = {part: [] for part in Part}
+        faults = fault_impairments(
+            history, session_timeout_us=self.session_timeout_ms * 1000, message_bytes=self._message_bytes()
+        )
+        for impairment in (*faults, *action_impairments(history)):
+            self._impairments[impairment.part].append(impairment)
+
+    # --- nodes
+
+    @_cached
+    def running(self, node: int) -> Stretches:
+        """The node has a process that is not stopping, paused or frozen."""
+        lives = [(process.start_us, min(process.end_us, self.end_us)) for process in self.processes.get(node, ())]
+        return self._working(Part.PROCESS, node).within(lives)
+
+    @_cached
+    def connected(self, node: int) -> Stretches:
+        """The node runs, can reach ZooKeeper, and its event thread is not held."""
+        return self.running(node) & self._working(Part.ZOOKEEPER, node) & self._working(Part.EVENTS, node)
+
+    @_cached
+    def registered(self, node: int) -> Stretches:
+        """The node's current session owns its registration."""
+        return ALWAYS.within(self.held(tenure) for tenure in self.registrations.get(node, ()))
+
+    @_cached
+    def eligible(self, node: int) -> Stretches:
+        """The controller may make the node a leader: it is registered, not shutting down, and has all log directories."""
+        shutdowns = [e["t_us"] for e in self._history.of(ControllerControlledShutdown) if e["broker"] == node]
+        unusable = [(t_us, self._next_registration_us(node, t_us)) for t_us in shutdowns]
+        # A failed directory stays offline until the node restarts, and the controller learns that from the registration.
+        failures = [(e["t_us"], e["t_us"]) for e in self._history.of(BrokerLogDirOffline) if node_of(e) == node]
+        for start_us, end_us in (*failures, *(one[3:5] for one in self._impairments[Part.LOG_DIR] if one.node == node)):
+            restart_us = next((one.start_us for one in self.processes[node] if one.start_us > start_us), FOREVER)
+            unusable.append((start_us, max(end_us, self._next_registration_us(node, restart_us))))
+        return self.registered(node).without(unusable)
+
+    def held(self, tenure: Tenure) -> Span:
+        """Returns the part of a tenure in which the process that created the znode still used that session."""
+        node, start_us = -1 if tenure.node is None else tenure.node, tenure.start_us
+        opened = self._opened.get(node, [])
+        opened_us = next((t_us for t_us, session in opened if session == tenure.session), start_us)
+        ends = [t_us for t_us, _ in opened if t_us > opened_us]
+        ends += [process.end_us for process in self.processes.get(node, ()) if process.start_us <= opened_us][-1:]
+        return start_us, min(tenure.end_us, tenure.edited_us, *ends)
+
+    def _next_registration_us(self, node: int, after_us: int) -> int:
+        return next((one.start_us for one in self.registrations[node] if one.start_us > after_us), FOREVER)
+
+    # --- the controller
+
+    @cached_property
+    def controller(self) -> Stretches:
+        """A connected node owns /controller. Each term has its own stretches."""
+        return self._per_term(lambda _: ALWAYS)
+
+    def in_term(self, term: Tenure) -> Stretches:
+        assert term.node is not None
+        return self._unblocked(term.node).within([self.held(term)])
+
+    @_cached
+    def _unblocked(self, controller: int) -> Stretches:
+        """A plugin's selector may make the controller wait for the log ends of any registered broker."""
+        stretches = self.connected(controller)
+        if not any(event["reason"] for event in self._history.of(PluginChosen)):
+            return stretches
+        for broker, registrations in self.brokers.items():
+            answers = self._serving(broker) & self._working(Part.CONTROL, controller, broker)
+            silent = ALWAYS.within((one.start_us, one.end_us) for one in registrations).without(answers.spans)
+            waits = [(start_us, end_us + LOG_ENDS_TIMEOUT_US) for start_us, end_us in silent.spans]
+            stretches = (stretches & Stretches(ALWAYS.spans, answers.slowdowns)).without(waits)
+        return stretches
+
+    def _per_term(self, also: Callable[[int], Stretches]) -> Stretches:
+        return Stretches.joined(self.in_term(term) & also(term.node) for term in self.terms if term.node is not None)
+
+    # --- links
+
+    @_cached
+    def to_broker(self, node: int) -> Stretches:
+        """The controller is healthy, and the registered node receives and answers its requests."""
+        links = self._per_term(
+            lambda controller: self._working(Part.CONTROL, controller, node)
+            & self._working(Part.TO_BROKER, controller, node)
+        )
+        return links & self._serving(node)
+
+    @_cached
+    def from_broker(self, node: int) -> Stretches:
+        """The controller is healthy, and receives and answers the requests of the registered node."""
+        links = self._per_term(
+            lambda controller: self._working(Part.CONTROL, node, controller)
+            & self._working(Part.TO_CONTROLLER, node, controller)
+        )
+        return links & self._serving(node)
+
+    @_cached
+    def replication(self, follower: int, leader: int) -> Stretches:
+        """Both nodes run, and the follower's fetches reach the leader."""
+        return self.running(follower) & self.running(leader) & self._working(Part.DATA, follower, leader)
+
+    @_cached
+    def _serving(self, node: int) -> Stretches:
+        """The node runs and is registered. It needs ZooKeeper only until it has the response to its registration."""
+        zookeeper, parts = self.running(node) & self._working(Part.ZOOKEEPER, node), list[Stretches]()
+        for start_us, end_us in self.registered(node).spans:
+            answered = zookeeper.overdue(start_us, end_us, self.bound_us // 10)
+            if answered is not None:
+                parts.append(self.running(node).within([(answered.deadline_us, end_us)]))
+        return Stretches.joined(parts)
+
+    def _working(self, part: Part, node: int, peer: int | None = None) -> Stretches:
+        """Returns the stretches in which no fault stops this part, with those that slow it as slowdowns."""
+        if node == peer and part in (Part.CONTROL, Part.DATA):
+            return ALWAYS
+        stopped, slowdowns = list[Span](), list[Slowdown]()
+        for one in self._impairments[part]:
+            if one.node not in (None, node) or one.peer not in (None, peer):
+                continue
+            end_us = min(FOREVER, one.end_us + (one.round_trip_us or 0))  # data in flight stays delayed
+            if one.round_trip_us is None or one.round_trip_us >= self._timeout_us(part):
+                stopped.append((one.start_us, end_us))
+            else:
+                queued = bisect_left(self._txn_times, end_us) - bisect_left(self._txn_times, one.start_us)
+                trips = ROUND_TRIPS + ROUND_TRIPS_PER_TRANSACTION * queued
+                slowdowns.append(Slowdown(one.start_us, end_us, trips * one.round_trip_us))
+        return Stretches(ALWAYS.spans, tuple(slowdowns)).without(stopped)
+
+    def _timeout_us(self, part: Part) -> int:
+        """Returns the round trip time at which a client may drop its connection: a ping, or a connect and a request."""
+        if part is Part.ZOOKEEPER:
+            return self.session_timeout_ms * 1000 // 3
+        return CONTROLLER_SOCKET_TIMEOUT_MS.of(self.config) * 1000 // 2
+
+    @cached_property
+    def _txn_times(self) -> list[int]:
+        return [txn["t_us"] for txn in self._history.txns]
+
+    def _message_bytes(self) -> int:
+        ops = (op for txn in self._history.txns for op in txn.get("ops", ()))
+        partitions = sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
+        return MESSAGE_BYTES + BYTES_PER_PARTITION * partitions
+
+
+@lru_cache(maxsize=1)  # every timed invariant reads the same history
+def health(history: History) -> Health:
+    return Health(history)
+
+
+def _end_us(history: History) -> int:
+    """Returns when the harness last observed the cluster. The teardown follows."""
+    if history.tree is not None:
+        return int(history.tree["t_us"])
+    teardown = (ProcessExited.kind, RunFailed.kind, MutantCounts.kind)
+    observed = (e for e in reversed(history.events) if e["writer"] == "engine" and e["kind"] not in teardown)
+    return next((int(event["t_us"]) for event in observed), 0)
+
+
+def _processes(history: History, node: int) -> Iterator[Process]:
+    starts = [event for event in history.of(NodeStarted) if event["node"] == node]
+    stops = [e["t_us"] for e in history.of(FaultAsked) if e["fault_kind"] in STOPPING and node in e["nodes"]]
+    stops += [
+        event["t_us"]
+        for event in history.of(TestAction)
+        if event["action"] in TERMINATING_ACTIONS and event["arguments"] == str(node)
+    ]
+    stops += [e["t_us"] for kind in (ProcessExited, NodeStopping) for e in history.of(kind) if e["node"] == node]
+    stops += [event["t_us"] for event in starts]
+    for start in starts:
+        end_us = min((t_us for t_us in stops if t_us > start["t_us"]), default=FOREVER)
+        yield Process(start["writer"], start["t_us"], end_us)

@@ -1,0 +1,100 @@
+"""Stretches of run time in which work can be done, and the deadline of work within them. Times are in microseconds."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from typing import NamedTuple
+
+FOREVER = 2**62
+
+Span = tuple[int, int]
+"""A start and an end."""
+
+
+class Slowdown(NamedTuple):
+    """A slow link, which adds `extra_us` to the bound of work that lies wholly between `start_us` and `end_us`."""
+
+    start_us: int
+    end_us: int
+    extra_us: int
+
+
+class Overdue(NamedTuple):
+    """Work that nothing hindered from `start_us` on, and that was not done by `deadline_us`."""
+
+    start_us: int
+    deadline_us: int
+
+
+@dataclass(frozen=True, slots=True)
+class Stretches:
+    """Sorted, disjoint spans. Spans that touch stay apart, because a bound starts anew in each."""
+
+    spans: tuple[Span, ...] = ()
+    slowdowns: tuple[Slowdown, ...] = ()
+
+    @classmethod
+    def joined(cls, parts: Iterable[Stretches]) -> Stretches:
+        """Joins stretches that do not overlap. A slowdown applies only within the part that it came with."""
+        kept = [part for part in parts if part.spans]
+        slowdowns = [
+            Slowdown(max(start, part.spans[0][0]), min(end, part.spans[-1][1]), extra)
+            for part in kept
+            for start, end, extra in part.slowdowns
+        ]
+        spans = sorted(span for part in kept for span in part.spans)
+        return cls(tuple(spans), tuple(one for one in slowdowns if one.start_us < one.end_us))
+
+    def __and__(self, other: Stretches) -> Stretches:
+        spans = [
+            (max(start, other_start), min(end, other_end))
+            for start, end in self.spans
+            for other_start, other_end in other.spans
+            if other_start < end and start < other_end
+        ]
+        return Stretches(tuple(spans), tuple(dict.fromkeys(self.slowdowns + other.slowdowns)))
+
+    def within(self, spans: Iterable[Span]) -> Stretches:
+        """Returns the parts that lie in `spans`, which must be disjoint."""
+        return self & Stretches(tuple(sorted(span for span in spans if span[0] < span[1])))
+
+    def without(self, spans: Iterable[Span]) -> Stretches:
+        """Returns the parts outside `spans`, which may overlap. A span of no length splits a stretch."""
+        gaps, at = list[Span](), -FOREVER
+        for start, end in sorted(spans):
+            gaps.append((at, start))
+            at = max(at, end)
+        return self.within([*gaps, (at, FOREVER)]) if gaps else self
+
+    def covers(self, at_us: int) -> bool:
+        return any(start <= at_us < end for start, end in self.spans)
+
+    def overdue(self, since_us: int, until_us: int, bound_us: int) -> Overdue | None:
+        """Returns the first deadline that work missed if it was due at `since_us` and not done before `until_us`."""
+        if until_us - since_us <= bound_us:
+            return None
+        for start_us, end_us in self._parts(since_us, until_us):
+            if end_us - start_us > bound_us and (deadline_us := self._deadline(start_us, bound_us)) < end_us:
+                return Overdue(start_us, deadline_us)
+        return None
+
+    def _parts(self, since_us: int, until_us: int) -> Iterator[Span]:
+        for start, end in self.spans:
+            if start < until_us and since_us < end:
+                yield max(start, since_us), min(end, until_us)
+
+    def _deadline(self, start_us: int, bound_us: int) -> int:
+        """While slowdowns are active, work advances as if its bound were longer by their `extra_us`."""
+        edges = sorted({edge for one in self.slowdowns for edge in one[:2] if edge > start_us})
+        at_us, left_us = start_us, bound_us
+        for edge_us in edges:
+            stretched_us = bound_us + sum(extra for start, end, extra in self.slowdowns if start <= at_us < end)
+            done_us = (edge_us - at_us) * bound_us // stretched_us
+            if done_us >= left_us:
+                return at_us + left_us * stretched_us // bound_us
+            at_us, left_us = edge_us, left_us - done_us
+        return at_us + left_us
+
+
+ALWAYS = Stretches(((-FOREVER, FOREVER),))

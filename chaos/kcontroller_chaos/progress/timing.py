@@ -1,0 +1,28 @@
+"""The switch of the timed invariants, and the bound that a run records for them."""
+
+from __future__ import annotations
+
+from pytest_kcontroller.cluster.base import ClusterSettings
+from pytest_kcontroller.infra.timing import scale_timeout
+from pytest_kcontroller.model.history import Record, RunTiming
+
+SIMULATED_BOUND_S = 0.5
+"""One reconnection to ZooKeeper (0.2 s) and one retry of a request (0.1 s), with a margin for the work itself."""
+REAL_BOUND_S = 2.0
+"""The time for the work itself on a real machine. A session timeout is added for the ZooKeeper client's back-off."""
+
+
+def record_timing(settings: ClusterSettings, record: Record, *, simulated: bool) -> None:
+    """Records `run.timing` if the timed invariants are on."""
+    if not settings.timed_invariants or settings.program is not None:
+        return
+    scale = 1.0 if simulated else scale_timeout(1.0)
+    bound_s = SIMULATED_BOUND_S if simulated else REAL_BOUND_S + settings.session_timeout_ms / 1000
+    record(
+        RunTiming(
+            bound_us=round(bound_s * scale * 1e6),
+            scale=scale,
+            session_timeout_ms=settings.session_timeout_ms,
+            config=dict(settings.config),
+        )
+    )
