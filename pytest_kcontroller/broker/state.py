@@ -32,6 +32,8 @@ class BrokerState:
             log_dirs.on_offline = self._go_offline
         self.replicas = Replicas(broker)
         self.metadata = MetadataCache()
+        self.records_metadata = False
+        """Whether to record each metadata update."""
         self.broker_epoch = UNKNOWN_EPOCH
         """The czxid of the current registration, or -1 before the first."""
         self.on_change: Callable[[], None] = lambda: None

@@ -97,6 +97,8 @@ class ClusterSettings:
     """The ids of the initial nodes, in ascending order. The default is 0 to `nodes` - 1."""
     racks: Mapping[int, str] = field(default_factory=dict)
     """The rack of each initial node that has one."""
+    timed_invariants: bool | None = None
+    """Whether the timed invariants are checked (docs/progress.md). None: only on the simulator."""
 
     def __post_init__(self) -> None:
         if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()
@@ -138,6 +140,7 @@ class ClusterSettings:
             plugins=self.plugins,
             plugin_limit_s=scale_timeout(self.plugin_limit_s),
             seed=self.seed,
+            record_metadata=bool(self.timed_invariants),
         )
 
 

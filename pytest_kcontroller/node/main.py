@@ -81,6 +81,7 @@ class Node:
             request_timeout_us=CONTROLLER_SOCKET_TIMEOUT_MS.of(settings.config) * 1000,
             log_dirs=self._log_dirs,
         )
+        self._broker.state.records_metadata = settings.record_metadata
         self._topic_configs = TopicConfigs(settings.node_id, settings.config)
         self._broker.replica_manager = ReplicaManager(
             runtime,

@@ -63,6 +63,8 @@ class NodeSettings:
     """The path of the Unix control socket, or None for no socket."""
     run_start: str | None = None
     """The result of RunStart.encode(), or None if the run starts now."""
+    record_metadata: bool = False
+    """Whether to record each metadata update, which the timed invariants need."""
 
     def __post_init__(self) -> None:
         """Validates the settings. Raises a UsageError that names the invalid key."""

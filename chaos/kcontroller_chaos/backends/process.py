@@ -13,6 +13,7 @@ from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
+from kcontroller_chaos.progress.timing import record_timing
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.hosts.base import Host
@@ -128,6 +129,7 @@ class ProcessRun(RealRun):
             await self._stop_following()
             raise
         self.cluster.record_plugins(self.record)
+        record_timing(self.settings, self.record, simulated=False)
         self._log.open(self.cluster.zookeeper.txn_log_directories, self.cluster.host.log_since)
         if not self.cluster.has(REPORTS):
             self._following.append(asyncio.create_task(self._follow_sessions(), name="follow sessions"))

@@ -6,7 +6,7 @@ import asyncio
 import json
 import logging
 from collections.abc import Callable, Coroutine, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -17,6 +17,7 @@ from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
+from kcontroller_chaos.progress.timing import record_timing
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend
@@ -83,6 +84,7 @@ class SimRun(Run):
     def __init__(
         self, world: World, loop: SimLoop, settings: ClusterSettings, directory: Path, plugins: Plugins | None = None
     ) -> None:
+        settings = replace(settings, timed_invariants=settings.timed_invariants is not False)
         super().__init__(settings, directory, START, world.clock)
         self._world, self._loop, self._plugins = world, loop, plugins
         self._seq, self._txn_lines = 0, TxnLines(world.zookeeper.txns)
@@ -99,6 +101,7 @@ class SimRun(Run):
             self._world, self.settings, self.directory, on_exit=self.exited, loop=self._loop, plugins=self._plugins
         )
         self._cluster.record_plugins(self.record)
+        record_timing(self.settings, self.record, simulated=True)
 
     def record(self, event: HistoryEvent, /) -> None:
         if self._world.scheduler.unwinding:

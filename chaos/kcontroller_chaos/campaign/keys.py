@@ -125,6 +125,7 @@ CLUSTER = Section(
         ),
         Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/mutants.md)", []),
         Key("config", "object", "Kafka settings for the nodes: " + ", ".join(key.name for key in KAFKA_CONFIG), {}),
+        Key("timed_invariants", "boolean", "check progress against deadlines (docs/progress.md); default: on sim only"),
     ),
 )
 SYSTEM = Section(

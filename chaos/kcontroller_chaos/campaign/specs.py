@@ -31,6 +31,7 @@ class ClusterSpec:
     """The ids of the initial nodes, sorted."""
     racks: Mapping[int, str] = field(default_factory=dict)
     """The rack of each node that has one."""
+    timed_invariants: bool | None = None
 
     def placement(self, *, added: int) -> Placement:
         """Returns the Placement for validating faults, with `added` more nodes. They get the ids after the highest."""

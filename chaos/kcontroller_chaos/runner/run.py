@@ -131,6 +131,7 @@ def cluster_settings(campaign: Campaign, options: Options) -> ClusterSettings:
         program=campaign.program,
         zookeeper=campaign.cluster.zookeeper,
         zookeeper_image=options.zookeeper_image,
+        timed_invariants=campaign.cluster.timed_invariants,
     )
 
 

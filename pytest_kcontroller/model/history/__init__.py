@@ -91,6 +91,7 @@ from pytest_kcontroller.model.history.node import (
     ZkState,
 )
 from pytest_kcontroller.model.history.program import ProgramEnded, ProgramSaid
+from pytest_kcontroller.model.history.timing import BrokerMetadata, RunTiming
 
 add_former_names(__name__)
 
@@ -109,6 +110,7 @@ __all__ = [
     "BrokerLogDirFailed",
     "BrokerLogDirOffline",
     "BrokerLogTruncated",
+    "BrokerMetadata",
     "BrokerStopReplica",
     "ClockStepped",
     "ControllerControlledShutdown",
@@ -160,6 +162,7 @@ __all__ = [
     "RunFailed",
     "RunRecovery",
     "RunStarted",
+    "RunTiming",
     "ScheduleDelayed",
     "SelectorBadAnswer",
     "SelectorCalled",
