@@ -28,8 +28,12 @@ class LateEphemerals(Fault):
     )
 
     async def inject(self, on: Injection) -> None:
-        on.cluster.capability(SIMULATOR_FAULTS).delay_removal(self.delay_ms)
-        await on.cluster.expire_session_server(on.node)
+        zookeeper = on.cluster.capability(SIMULATOR_FAULTS)
+        zookeeper.delay_removal(self.delay_ms)
+        try:
+            await on.cluster.expire_session_server(on.node)
+        finally:  # the delay is server-wide, and would otherwise outlast the restart of any other node
+            zookeeper.delay_removal(0)
 
     async def observe(self, on: Injection) -> Evidence:
         """Checks in ZooKeeper's log that the node's next session was created before the old ephemerals were deleted."""
@@ -42,7 +46,7 @@ class LateEphemerals(Fault):
         return {**closed, "new_session": created["session"], "new_zxid": created["zxid"]}
 
     async def heal(self, on: Injection) -> None:
-        on.cluster.capability(SIMULATOR_FAULTS).delay_removal(0)
+        """Does nothing: the ephemerals are gone once the fault is observed."""
 
     def within_s(self, on: Injection) -> float:
         return self.delay_ms / 1000 + 3

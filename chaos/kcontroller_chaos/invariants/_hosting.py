@@ -52,6 +52,24 @@ def with_failed_log_dirs(history: History) -> list[int]:
     return [node for node, writer in last.items() if writer in failed]
 
 
+def with_replaced_ids(history: History) -> list[str]:
+    """Returns the topics that got a new id after a tool had dropped theirs. `topic-ids-stay` checks who may do that.
+
+    A node that has such a topic rejects it with INCONSISTENT_TOPIC_ID, as Kafka's brokers do (KAFKA-14190).
+    """
+    ids: dict[str, list[object]] = {}
+    for write in writes(history):
+        if is_topic(write.path) and write.type != "set":
+            ids[write.path] = []
+        if is_topic(write.path) and isinstance(topic := write.json, dict):
+            ids.setdefault(write.path, []).append(topic.get("topic_id"))
+    return [
+        path.rpartition("/")[2]
+        for path, written in ids.items()
+        if None in written and len(dict.fromkeys(filter(None, written))) > 1
+    ]
+
+
 def orphaned_replicas(history: History) -> list[tuple[int, str]]:
     """Returns (node, partition) for each replica that outlived its topic because a reassignment had left it behind.
 

@@ -2,16 +2,23 @@
 
 A request is a write to /admin/reassign_partitions by a client other than a controller, or a request that a controller
 recorded and started. It does not count if the controller rejected it or the topic was deleted since. A reassignment may
-wait for a target broker that is down.
+wait for a target broker that is down. A partition may end on any replicas if a tool has withdrawn its entry, or has
+rewritten its topic without the reassignment, because the controller may or may not have started it.
 """
 
 from __future__ import annotations
 
-from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, is_topic, writes
+from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._hosting import with_replaced_ids
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
-from pytest_kcontroller.zookeeper.znodes import REASSIGN_PARTITIONS, CorruptZnodeError, decode_reassignments
+from pytest_kcontroller.zookeeper.znodes import (
+    REASSIGN_PARTITIONS,
+    CorruptZnodeError,
+    decode_reassignments,
+    decode_topic,
+)
 
 Targets = dict[str, list[int]]
 
@@ -29,11 +36,11 @@ class ReassignmentsComplete(Invariant):
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
         targets, requested = _requested_targets(history), tree.get("requested", {})
-        checks = 0
+        checks, replaced = 0, with_replaced_ids(history)
         for partition in tree["partitions"]:
             name = f"{partition['topic']}-{partition['partition']}"
             in_progress = bool(partition.get("adding") or partition.get("removing") or name in requested)
-            if not in_progress and name not in targets:
+            if (not in_progress and name not in targets) or partition["topic"] in replaced:
                 continue
             checks += 1
             if (seen := _problem(partition, targets.get(name), in_progress, tree["brokers"])) is not None:
@@ -82,7 +89,37 @@ def _requested_targets(history: History) -> Targets:
             targets[name] = request["target"]
             if name in written and _started_after(history, request, *written[name]):
                 targets[name] = written[name][1]
+    for name, withdrawn_us in _withdrawal_times(history).items():
+        asked_us = written.get(name, (-1, []))[0], requests[name]["t_us"] - UNCERTAINTY_US if name in requests else -1
+        if max(asked_us) < withdrawn_us:
+            targets.pop(name, None)
     return {name: target for name, target in targets.items() if (name, target) not in rejected}
+
+
+def _withdrawal_times(history: History) -> dict[str, int]:
+    """Maps each partition to the last time that a tool removed its reassignment from the plan or from its topic."""
+    times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
+    pending: dict[str, list[str]] = {}
+    """The partitions that each znode lists as being reassigned."""
+    withdrawn: dict[str, int] = {}
+    for write in writes(history):
+        if write.path == REASSIGN_PARTITIONS or is_topic(write.path):
+            before, pending[write.path] = pending.get(write.path, []), _reassigning(write)
+            if write.own is None:
+                withdrawn |= {name: times[write.zxid] for name in before if name not in pending[write.path]}
+    return withdrawn
+
+
+def _reassigning(write: Write) -> list[str]:
+    if write.type not in WRITES:
+        return []
+    if write.path == REASSIGN_PARTITIONS:
+        return list(_decode_plan(write.data))
+    try:
+        topic = decode_topic(write.path.rpartition("/")[2], str(write.data).encode())
+    except CorruptZnodeError:
+        return []
+    return [f"{topic.name}-{number}" for number, assignment in topic.partitions.items() if assignment.reassigning]
 
 
 def _deletion_times(history: History) -> dict[str, int]:

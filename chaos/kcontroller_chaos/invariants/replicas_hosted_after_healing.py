@@ -1,8 +1,8 @@
 """After healing, every running node hosts its assigned replicas with the leader and leader epoch stored in ZooKeeper.
 
 Only partitions with a live leader count: as in Kafka, a broker does not follow a leader that it does not know to be
-alive. Two cases are exempt: a node with a failed log directory, and a replica that is blocked by the leftover of an
-earlier topic with the same name (docs/reassignment.md).
+alive. Three cases are exempt: a node with a failed log directory, a topic whose id was replaced, and a replica that is
+blocked by the leftover of an earlier topic with the same name (docs/reassignment.md).
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._hosting import hosted, orphaned_replicas, with_failed_log_dirs
+from kcontroller_chaos.invariants._hosting import hosted, orphaned_replicas, with_failed_log_dirs, with_replaced_ids
 
 
 class ReplicasHostedAfterHealing(Invariant):
@@ -23,13 +23,13 @@ class ReplicasHostedAfterHealing(Invariant):
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
         roles, orphans, failed = hosted(history), orphaned_replicas(history), with_failed_log_dirs(history)
-        checks = 0
+        checks, replaced = 0, with_replaced_ids(history)
         for partition in tree["partitions"]:
             for node in partition["replicas"]:
                 if partition["leader"] not in tree["brokers"] or node not in history.statuses:
                     continue
                 name = f"{partition['topic']}-{partition['partition']}"
-                if (node, name) in orphans or node in failed:
+                if (node, name) in orphans or node in failed or partition["topic"] in replaced:
                     continue
                 checks += 1
                 role = roles.get((node, name), {})

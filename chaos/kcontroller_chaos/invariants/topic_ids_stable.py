@@ -1,15 +1,43 @@
 """A topic's id never changes, and a topic that is recreated under the same name gets a new id (KIP-516).
 
-A topic created by a tool older than Kafka 2.8 gets its id later, once.
+A tool older than Kafka 2.8 creates topics without an id, and drops the id when it adds partitions. A controller that
+knows the id must restore it. Any other controller can only assign a new one, as in Kafka 3.9 (KAFKA-14190).
 """
 
 from __future__ import annotations
 
-from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_topic, writes
+from dataclasses import dataclass, field
+
+from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from pytest_kcontroller.model.history import ControllerFailover
 from pytest_kcontroller.model.text import format_value
-from pytest_kcontroller.zookeeper.znodes import CorruptZnodeError, decode_topic
+from pytest_kcontroller.zookeeper.znodes import (
+    CONTROLLER_EPOCH,
+    CorruptZnodeError,
+    decode_topic,
+    parse_state_path,
+    topic_path,
+)
+
+
+@dataclass(slots=True)
+class _Topic:
+    created: int
+    """The zxid of its creation."""
+    id: str | None = None
+    dropped: bool = False
+    """Whether a tool has removed `id` from the znode."""
+    known_to: set[int | None] = field(default_factory=set)
+    """The epochs of the controllers that have certainly read `id`."""
+    readers: set[int | None] = field(default_factory=set)
+    """The epochs of the controllers that were elected while the znode had `id`, and so read it in their failover."""
+
+    def allows(self, write: Write, topic_id: str | None) -> bool:
+        if self.id in (None, topic_id) or write.own is None:
+            return True
+        return self.dropped and (topic_id is None or write.own not in self.known_to)
 
 
 class TopicIdsStable(Invariant):
@@ -19,31 +47,53 @@ class TopicIdsStable(Invariant):
     source = "KIP-516 (topic ids)"
 
     def check(self, history: History) -> Verdict:
-        ids: dict[str, str | None] = {}
+        topics: dict[str, _Topic] = {}
         owners: dict[str, tuple[str, int]] = {}
         """Maps each id to its topic's path and creation zxid."""
-        created: dict[str, int] = {}
         checks = 0
         for write in writes(history):
             if not is_topic(write.path):
+                _note_reader(topics, write)
                 continue
             if write.type not in WRITES:
-                ids.pop(write.path, None)
-                created.pop(write.path, None)
+                topics.pop(write.path, None)
                 continue
             try:
                 topic_id = decode_topic(write.path.rpartition("/")[2], str(write.data).encode()).topic_id
             except CorruptZnodeError:
                 continue  # the controller skips it too
             checks += 1
-            before = ids.get(write.path)
-            topic = write.path, created.setdefault(write.path, write.zxid)
-            owner = topic if topic_id is None else owners.setdefault(topic_id, topic)
-            if (before is not None and topic_id != before) or owner != topic:
+            topic = topics.setdefault(write.path, _Topic(write.zxid))
+            this = write.path, topic.created
+            owner = this if topic_id is None else owners.setdefault(topic_id, this)
+            if not topic.allows(write, topic_id) or owner != this:
                 seen = f"{write.path} has the id {format_value(topic_id)}"
-                seen += f" after {before}" if owner == topic else f", which {owner[0]} got at zxid {owner[1]:#x}"
-                return Verdict.violated(
-                    checks, seen=seen, where=write.where, witness=write.witness(before=before, now=topic_id)
-                )
-            ids[write.path] = topic_id
+                seen += f" after {topic.id}" if owner == this else f", which {owner[0]} got at zxid {owner[1]:#x}"
+                witness = write.witness(before=topic.id, now=topic_id)
+                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
+            if topic_id is None and topic.id is not None and not topic.dropped:
+                topic.dropped = True
+                topic.known_to |= topic.readers & _loaded_before(history, write)
+            elif topic_id == topic.id:
+                topic.dropped = False
+            elif topic_id is not None:
+                topics[write.path] = _Topic(topic.created, topic_id)
         return Verdict.of(checks)
+
+
+def _note_reader(topics: dict[str, _Topic], write: Write) -> None:
+    """An election makes a controller read every topic. A controller that writes a partition state has read that topic."""
+    if write.path == CONTROLLER_EPOCH:
+        for topic in topics.values():
+            if not topic.dropped:
+                topic.readers.add(write.own)
+    elif write.type == "create" and (tp := parse_state_path(write.path)) is not None:
+        known = topics.get(topic_path(tp.topic))
+        if known is not None and not known.dropped:
+            known.known_to.add(write.own)
+
+
+def _loaded_before(history: History, write: Write) -> set[int | None]:
+    """Returns the epochs of the controllers that had finished their failover before this write."""
+    t_us = next(txn["t_us"] for txn in history.txns if txn["zxid"] == write.zxid)
+    return {event["epoch"] for event in history.of(ControllerFailover) if event["t_us"] < t_us}

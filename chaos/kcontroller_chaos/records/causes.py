@@ -216,7 +216,8 @@ def _data_losses(history: History) -> list[_DataLoss]:
     applied = {(event["fault"], event.get("node")) for event in history.of(FaultApplied)}
     healed_us = {(event["fault"], event.get("node")): event["t_us"] for event in history.of(FaultHealed)}
     return [
-        _DataLoss(event["node"], event["zxid"], healed_us.get(key, inf))
+        _DataLoss(node, event["zxid"], healed_us.get(key, inf))
         for event in history.of(FaultAsked)
         if event["fault_kind"] in DATA_LOSS_FAULTS and (key := (event["fault"], event.get("node"))) in applied
+        for node in event.get("nodes") or [event["node"]]
     ]

@@ -228,7 +228,7 @@ def test_topic_id_is_stable(ids, verdict):
         write(zxid, "0xb", ops={"/brokers/topics/v": {"partitions": {}, "topic_id": topic_id and topic_id * 22}})
         for zxid, topic_id in zip((6, 7), ids, strict=True)
     )
-    assert check(TOPIC, first, second)["topic-ids-stay"]["verdict"] == verdict
+    assert check(TOPIC, elect(5, "0xb", 2), first, second)["topic-ids-stay"]["verdict"] == verdict
     again = check(TOPIC, first, ended(6, "0xb", "/brokers/topics/v"), second)["topic-ids-stay"]
     assert again["verdict"] == ("violated" if ids == ("A", "A") else "held"), "a recreated topic needs a new id"
 
