@@ -43,8 +43,10 @@ def parse_bool(text: str) -> bool | None:
     return {"true": True, "false": False}.get(text.strip().lower())
 
 
-def encode_config_change(kind: str, name: str) -> bytes:
-    """Encodes a change notification in version 2 (Kafka 0.10.1+)."""
+def encode_config_change(kind: str, name: str, version: int = 2) -> bytes:
+    """Encodes a change notification in version 1 (Kafka 0.9+) or 2 (0.10.1+)."""
+    if version == 1:
+        return json_bytes({"version": 1, "entity_type": kind, "entity_name": name})
     return json_bytes({"version": 2, "entity_path": f"{kind}/{name}"})
 
 

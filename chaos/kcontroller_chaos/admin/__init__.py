@@ -1,6 +1,7 @@
-"""Admin actions: operations on a running cluster, one module per action.
+"""Admin actions: operations on a running cluster.
 
-Each is available as a `[[workload]]` entry, to `[generator]`, and as a method of `kcluster`.
+Each is available as a `[[workload]]` entry and to `[generator]`. Those that have a module to themselves are also methods
+of `kcluster`; `requests`, `legacy_topics` and `legacy_plans` reach the same operations in other ways.
 """
 
 from __future__ import annotations
@@ -12,7 +13,27 @@ from kcontroller_chaos.admin.create_topic import CreateTopic
 from kcontroller_chaos.admin.delete_topic import DeleteTopic
 from kcontroller_chaos.admin.elect_preferred import ElectPreferred
 from kcontroller_chaos.admin.elect_unclean import ElectUnclean
+from kcontroller_chaos.admin.legacy_plans import (
+    LegacyElectPreferred,
+    LegacyNotifyIsrChange,
+    LegacyReassign,
+    WithdrawRequest,
+)
+from kcontroller_chaos.admin.legacy_topics import (
+    LegacyAddPartitions,
+    LegacyCreateTopic,
+    LegacyDeleteTopic,
+    LegacySetConfig,
+)
 from kcontroller_chaos.admin.reassign import CancelReassignment, Reassign
+from kcontroller_chaos.admin.requests import (
+    RequestAddPartitions,
+    RequestCreateTopic,
+    RequestDeleteTopic,
+    RequestElectPreferred,
+    RequestListReassignments,
+    RequestSetConfig,
+)
 from kcontroller_chaos.admin.set_config import SetConfig
 
 __all__ = [
@@ -40,6 +61,20 @@ _ALL: tuple[type[AdminAction], ...] = (
     CancelReassignment,
     SetConfig,
     AddNode,
+    RequestCreateTopic,
+    RequestDeleteTopic,
+    RequestAddPartitions,
+    RequestSetConfig,
+    RequestElectPreferred,
+    RequestListReassignments,
+    LegacyCreateTopic,
+    LegacyDeleteTopic,
+    LegacyAddPartitions,
+    LegacySetConfig,
+    LegacyElectPreferred,
+    LegacyReassign,
+    LegacyNotifyIsrChange,
+    WithdrawRequest,
 )
 ACTIONS: dict[str, type[AdminAction]] = {action.kind: action for action in _ALL}
 """All actions by kind, in the order of the docs."""

@@ -9,8 +9,9 @@ from typing import Self
 
 from kcontroller_chaos.admin.action import AdminAction, Situation
 from kcontroller_chaos.faults import parameter
-from pytest_kcontroller.cluster.admin.elections import request_unclean_election, select_partitions
+from pytest_kcontroller.cluster.admin.elections import request_election, select_partitions
 from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.model.election import ElectionType
 from pytest_kcontroller.model.history import HistoryEvent
 
 
@@ -23,7 +24,7 @@ class ElectUnclean(AdminAction):
     topic: str = parameter("", "topic name; empty means all topics")
 
     async def execute(self, cluster: Cluster) -> Sequence[HistoryEvent]:
-        await request_unclean_election(cluster, select_partitions(await cluster.tree(), self.topic))
+        await request_election(cluster, select_partitions(await cluster.tree(), self.topic), ElectionType.UNCLEAN)
         return ()
 
     @classmethod

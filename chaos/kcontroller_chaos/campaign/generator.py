@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import random  # noqa: TID251 - the type only; streams come from the runtime
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from kcontroller_chaos.admin import ACTIONS, AdminAction, CreateTopic, Situation
@@ -46,8 +46,7 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
         spec = _swarm(spec, times)
     ids = campaign.cluster.ids
     spec = _with_existing_targets(spec, nodes=len(ids), down=len(actions))
-    standing = {topic.name: topic.partitions for topic in campaign.topics}
-    admin = _AdminGenerator(spec, ids=ids, up=len(ids) - len(actions), standing=standing)
+    admin = _AdminGenerator(campaign, spec, up=len(ids) - len(actions))
     ends: list[int] = []
     """The end times of the active faults."""
     at_us, provoke = 0, False
@@ -168,8 +167,10 @@ def _permanent_kills(campaign: Campaign, spec: GeneratorSpec, end_us: int, draw:
 class _AdminGenerator:
     """Generates admin actions, tracking the topics that earlier ones created and deleted."""
 
-    def __init__(self, spec: GeneratorSpec, *, ids: tuple[int, ...], up: int, standing: Mapping[str, int]) -> None:
-        self._kinds, self._ids, self._up, self._standing = spec.admin, ids, up, standing
+    def __init__(self, campaign: Campaign, spec: GeneratorSpec, *, up: int) -> None:
+        self._kinds, self._ids, self._up = spec.admin, campaign.cluster.ids, up
+        self._standing = {topic.name: topic.partitions for topic in campaign.topics}
+        self._with_clients = tuple(topic for workload in campaign.client_workloads for topic in workload.topics)
         self._generated: list[AdminAction] = []
         self._created: dict[str, None] = {}
         self._topics: dict[str, int] = {}
@@ -186,6 +187,7 @@ class _AdminGenerator:
             deleted=deleted,
             standing=self._standing,
             before=self._generated,
+            with_clients=self._with_clients,
         )
         if not (possible := [kind for kind in self._kinds if ACTIONS[kind].possible(at)]):
             return None

@@ -49,10 +49,10 @@ def _not_dynamic(setting: str) -> InvalidSetting:
     return unknown_setting(setting, DYNAMIC)
 
 
-async def configure(session: ZkSession, *, kind: str, name: str, setting: str, value: str) -> None:
+async def configure(session: ZkSession, *, kind: str, name: str, setting: str, value: str, version: int = 2) -> None:
     """Sets a value, or removes it if `value` is empty, and writes the change notification. Other values are kept.
 
-    Raises UsageError for an invalid change or an unknown topic, and CorruptZnodeError.
+    `version` is that of the notification. Raises UsageError for an invalid change or unknown topic, and CorruptZnodeError.
     """
     if (problem := check_dynamic(setting, value, of_topic=kind == TOPIC_CONFIGS)) is not None:
         raise UsageError(problem[1], hint=problem[2])
@@ -70,7 +70,7 @@ async def configure(session: ZkSession, *, kind: str, name: str, setting: str, v
         if (conflict := find_conflict(values)) is not None:
             raise UsageError(conflict.what, hint=conflict.hint)
     await _write(session, path, encode_config(values))
-    await session.submit(Create(CONFIG_CHANGE_PREFIX, encode_config_change(kind, name), sequence=True))
+    await session.submit(Create(CONFIG_CHANGE_PREFIX, encode_config_change(kind, name, version), sequence=True))
 
 
 async def _write(session: ZkSession, path: str, data: bytes) -> None:

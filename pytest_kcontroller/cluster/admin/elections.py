@@ -38,8 +38,8 @@ async def request_preferred_election(session: ZkSession, *, partitions: Sequence
         ) from None
 
 
-async def request_unclean_election(cluster: Cluster, partitions: Sequence[TopicPartition]) -> None:
-    """Sends the request to the controller. Partitions with a live leader keep it.
+async def request_election(cluster: Cluster, partitions: Sequence[TopicPartition], kind: ElectionType) -> None:
+    """Sends the request to the controller. In an unclean election, partitions with a live leader keep it.
 
     Raises UsageError if there is no controller or a partition cannot get a leader, and EnvironmentFailure without a
     response.
@@ -49,7 +49,7 @@ async def request_unclean_election(cluster: Cluster, partitions: Sequence[TopicP
         topics.setdefault(tp.topic, []).append(tp.partition)
     selected = [ElectLeadersTopic(topic=topic, partitions=tuple(numbers)) for topic, numbers in topics.items()]
     request = ElectLeadersRequest(
-        election_type=int(ElectionType.UNCLEAN), topic_partitions=selected, timeout_ms=round(scaled(REQUEST_S) * 1000)
+        election_type=int(kind), topic_partitions=selected, timeout_ms=round(scaled(REQUEST_S) * 1000)
     )
     _check_response(await cluster.send_to_controller(request))
 

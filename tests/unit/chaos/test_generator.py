@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.backends import simulated
 from kcontroller_chaos.campaign.actions import ADMIN, Action
 from kcontroller_chaos.campaign.file import Campaign, load_campaign
@@ -27,7 +28,8 @@ TOPIC = '[[topics]]\nname = "t"\n'
 
 @pytest.fixture(scope="module")
 def explore() -> Campaign:
-    return load_campaign(EXPLORE)
+    """The file without its `[vary]`, so that every seed has the same generator."""
+    return replace(load_campaign(EXPLORE), build=None)
 
 
 def generated(campaign: Campaign) -> Iterator[Action]:
@@ -108,7 +110,6 @@ def test_respects_max_concurrent_plus_one_provoking_fault(explore: Campaign) -> 
 
 
 def without_follow_ups(campaign: Campaign) -> Campaign:
-    campaign = campaign.for_seed(1)
     assert campaign.generator is not None
     return replace(campaign, generator=replace(campaign.generator, follow_ups=0))
 
@@ -227,14 +228,20 @@ def test_noop_fault_accepts_generated_kinds(explore: Campaign) -> None:
         check(explore, Options(backend="sim", noop_fault="partition:nowhere"))
 
 
-def test_everything_toml_covers_all_simulator_faults(explore: Campaign) -> None:
-    """explore.toml has fewer faults, so that each occurs more often."""
+def test_explore_draws_every_fault_and_mode_of_the_simulator_and_every_admin_action() -> None:
+    campaign, catalogue = load_campaign(EXPLORE), load_catalogue(installed=False)
+    classes = (fault for kind in catalogue.kinds.values() for fault in kind.classes)
+    supported = {(fault.kind, fault.mode) for fault in classes if not set(fault.needs) & set(simulated().lacks)}
+    actions = [action for seed in range(1, 301) for action in build_schedule(campaign, seed).actions]
+    drawn = {(action.kind, action.mode) for action in actions}
+    assert drawn == supported | {(kind, None) for kind in ACTIONS}, "list it in chaos/campaigns/explore.toml"
+    assert not any(one.faults for one in (campaign, *campaign.alternatives)), "it names no bug and reacts to no event"
+
+
+def test_everything_toml_has_every_fault_kind_of_the_simulator() -> None:
     everything = load_campaign(EXPLORE.with_name("everything.toml"))
-    assert explore.generator is not None and everything.generator is not None
-    assert set(explore.generator.faults) <= set(everything.generator.faults)
-    assert explore.generator.admin == everything.generator.admin
+    assert everything.generator is not None
     named = {name.partition(":")[0] for name in everything.generator.faults}
     kinds = load_catalogue(installed=False).kinds.values()
     supported = {kind.name for kind in kinds if not set(kind.classes[0].needs) & set(simulated().lacks)}
     assert named == supported, "`faults` in chaos/campaigns/everything.toml"
-    assert not explore.faults, "it names no bug and reacts to no event"
