@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pytest_kcontroller.wire.messages import ApiKey
-from pytest_kcontroller.zookeeper.session import Check, Exists, GetChildren, GetData, Multi, MultiRead, Request
+from pytest_kcontroller.zookeeper.session import Check, Create, Exists, GetChildren, GetData, Multi, MultiRead, Request
 
 _API_KEY = slice(4, 6)
 """The place of the API key in a request frame, after the length."""
@@ -19,8 +19,11 @@ def zookeeper_step(request: Request) -> str:
     if isinstance(request, Multi | MultiRead):
         ops = request.ops if isinstance(request, Multi) else request.reads
         return next((zookeeper_step(op) for op in ops if not isinstance(op, Check)), type(request).__name__)
+    pattern = _pattern(request.path)
+    if isinstance(request, Create) and not request.data and "*" not in pattern:
+        return "Create a parent znode"  # a node ensures all of them in each session
     watches = isinstance(request, Exists | GetData | GetChildren) and request.watch
-    return f"{type(request).__name__} {_pattern(request.path)}{' with a watch' if watches else ''}"
+    return f"{type(request).__name__} {pattern}{' with a watch' if watches else ''}"
 
 
 def _pattern(path: str) -> str:

@@ -10,12 +10,15 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.targets import is_group
 from kcontroller_chaos.catalogue.placement import RECOVERING, SAME
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults.drop_reply import DropReply
+from kcontroller_chaos.faults.hold_request import HoldRequest
+from kcontroller_chaos.faults.session_expiry import SessionExpiry
 
 AT_PHASE_SHARE = 0.7
 """The share of follow-ups that wait for a crash point, if the campaign has crash points. The others wait for a time."""
 AFTER_S = (0.001, 1.0)
 """The range of a timed follow-up's delay after the recovery has begun."""
-STILL_S = (0.001, 0.3)
+STILL_S = (0.005, 0.3)
 """The range of how long a node stays paused at a crash point, while other nodes and tools can act."""
 MAX_WAIT_US = 4_000_000
 """The maximum wait for a crash point. It counts towards `max_concurrent` meanwhile."""
@@ -25,11 +28,11 @@ EARLY_US = 400_000
 """How long before the earlier fault a follow-up's crash point is armed. An exported campaign's jitter keeps that order."""
 KINDS_OF_STEP = {
     "step": 30,
-    "startup": 6,
-    "catch-up": 14,
-    "failover": 40,
-    "resignation": 6,
-    "reconnection": 4,
+    "startup": 7,
+    "catch-up": 8,
+    "failover": 44,
+    "resignation": 10,
+    "reconnection": 5,
     "shutdown": 8,
 }
 """Roughly how many kinds of step each phase has. N is uniform up to that number, so each kind is equally likely."""
@@ -37,12 +40,19 @@ POINT_WEIGHTS = {"step": 12, "rare-write": 2, "rare-written": 2, "write": 2, "wr
 """The points that wait for any work. The `rare-` ones favour the writes that a run has seldom seen."""
 MEAN_WRITES, MEAN_REQUESTS = 2, 5
 """The mean N of the points that count writes or requests. N is geometrically distributed."""
+TO_CONTROLLER = ("AlterPartition", "ControlledShutdown")
 CONTROLLER, ANY = "controller", "any"
 
 
 def fits_crash_point(fault: Fault | type[Fault]) -> bool:
     """Whether the fault can wait for a node's step. A `may_miss` fault already waits for an event."""
     return not fault.on_zookeeper and not fault.may_miss
+
+
+def needs_controller(fault: Fault) -> bool:
+    """Whether the fault would miss on any other node."""
+    waits_for_request = isinstance(fault, DropReply | HoldRequest) and fault.request in TO_CONTROLLER
+    return fault.targets_controller_only or waits_for_request
 
 
 def at_crash_point(action: Action, end_us: int, draw: random.Random) -> Action:
@@ -60,13 +70,17 @@ def needs_recovery(action: Action) -> bool:
     return bool(_phases_after(action))
 
 
-def follow_up(earlier: Action, action: Action, end_us: int, draw: random.Random, *, crash_points: bool) -> Action:
+def follow_up(
+    earlier: Action, action: Action, end_us: int, draw: random.Random, *, crash_points: bool, session_timeout_ms: int
+) -> Action:
     """Makes the timed fault `action` hit the recovery from `earlier`: on the same node, or on the new controller.
 
     `action` has the time at which `earlier` is planned to begin.
     """
     fault, phases = _fault(action), _phases_after(earlier)
-    if fault.targets_controller_only:
+    if not _reaches_phases(earlier, session_timeout_ms):
+        phases = []
+    elif fault.targets_controller_only:
         phases = [phase for phase in phases if phase == "failover"]
     elif fault.keeps_session and not fault.ends_process:  # its evidence needs a node that keeps running
         phases = [phase for phase in phases if phase != "shutdown"]
@@ -92,6 +106,13 @@ def _phases_after(action: Action) -> list[str]:
     if phases and action.target in (CONTROLLER, ANY):
         phases += ["failover"] * 2
     return phases
+
+
+def _reaches_phases(action: Action, session_timeout_ms: int) -> bool:
+    """Returns False for a fault that only silences a node, and too briefly to end its session."""
+    fault = _fault(action)
+    silences = fault.ends_session and not fault.ends_process and not isinstance(fault, SessionExpiry)
+    return not silences or (action.duration_us or 0) > session_timeout_ms * 1000
 
 
 def _armed(action: Action, point: str, wait_us: int, end_us: int, draw: random.Random) -> Action:
