@@ -26,12 +26,12 @@ from kcontroller_chaos.faults._links import (
     with_peer,
     zookeeper_streams,
 )
-from kcontroller_chaos.feed import writer_is
+from kcontroller_chaos.feed import Event, writer_is
 from kcontroller_chaos.injection import NETWORK, PROCESS, SESSION, Evidence, Injection, KeyProblem, Placement
 from pytest_kcontroller.cluster.capabilities import DATA_LINKS, PEERS, REPORTS, Capability
 from pytest_kcontroller.cluster.contract import CONTROL_PLANE, DATA_PLANE, peer_planes
 from pytest_kcontroller.errors import EnvironmentFailure
-from pytest_kcontroller.model.history import ZkState
+from pytest_kcontroller.model.history import ProcessExited, ZkState
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -94,10 +94,9 @@ duration_s = 3
             return evidence
         if not on.cluster.has(REPORTS):
             return evidence | await wait_zookeeper_silent(on)
-        event = await on.feed.wait(
-            lambda e: e["kind"] == ZkState.kind and e["state"] != "connected" and writer_is(e["writer"], on.node),
-            since=on.since,
-        )
+        event = await on.feed.wait(lambda e: _ends_connection(e, on.node), since=on.since)
+        if event["kind"] == ProcessExited.kind:  # it was shutting down, and can no longer report
+            return evidence | await wait_zookeeper_silent(on)
         return evidence | {
             "writer": event["writer"],
             "seq": event["seq"],
@@ -113,6 +112,12 @@ duration_s = 3
 
     def within_s(self, on: Injection) -> float:
         return 2 * on.cluster.session_timeout_ms / 1000 + 3
+
+
+def _ends_connection(event: Event, node: int) -> bool:
+    if event["kind"] == ProcessExited.kind:
+        return bool(event["node"] == node)
+    return event["kind"] == ZkState.kind and event["state"] != "connected" and writer_is(event["writer"], node)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

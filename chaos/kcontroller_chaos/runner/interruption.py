@@ -8,13 +8,17 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import TypeVar
 
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.faults._processes import SignalFault, exit_evidence
+from kcontroller_chaos.feed import Event
 from kcontroller_chaos.injection import Evidence, Injection
+from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProcessExited
+from pytest_kcontroller.runtime.timeouts import within
 
 T = TypeVar("T")
 
@@ -71,8 +75,7 @@ class Interruptible:
             member.observing = asyncio.ensure_future(self.fault.observe(on))
             if (evidence := await _unless_cancelled(member.observing)) is not None:
                 return evidence
-        ended = await on.feed.wait(lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node, since=on.since)
-        return {**exit_evidence(ended), "interrupted_by": member.interrupted_by}
+        return {**exit_evidence(await _exit(on)), "interrupted_by": member.interrupted_by}
 
     async def verify_active(self, on: Injection) -> None:
         if (member := self._members.get(on.node)) is None or not member.taken_over:
@@ -82,13 +85,25 @@ class Interruptible:
         member = self._members.get(on.node, _Member(on))
         try:
             if not member.taken_over:
-                member.healing = asyncio.ensure_future(self.fault.heal(on))
+                member.healing = asyncio.ensure_future(self._heal(member))
                 await _unless_cancelled(member.healing)
         finally:
             self._members.pop(on.node, None)
 
+    async def _heal(self, member: _Member) -> None:
+        """Lets an interrupted shutdown finish first. Healing would kill the node, and with it the later fault's effect."""
+        if member.interrupted_by is not None:
+            with suppress(TimeoutError):
+                async with within(scaled(member.on.cluster.stop_s)):
+                    await _exit(member.on)
+        await self.fault.heal(member.on)
+
     def within_s(self, on: Injection) -> float:
         return self.fault.within_s(on)
+
+
+async def _exit(on: Injection) -> Event:
+    return await on.feed.wait(lambda e: e["kind"] == ProcessExited.kind and e["node"] == on.node, since=on.since)
 
 
 def _cancel(values: Sequence[object]) -> None:

@@ -122,3 +122,13 @@ def test_generated_follow_ups_can_be_exported() -> None:
         assert [(one.when, one.target) for one in exported.faults] == [(one.when, one.target) for one in actions]
         points |= {str(one.when).partition(":")[0] for one in actions}
     assert {"recovering", "failover", "startup"} <= points
+
+
+@pytest.mark.parametrize("second", ['kind = "pause"', 'kind = "partition"\nmode = "zookeeper"'])
+def test_healing_a_group_waits_for_an_interrupted_shutdown(tmp_path: Path, second: str) -> None:
+    """The other member's exit is evidence enough for the group, so its healing begins while the node is still held."""
+    first = FIRST.format("restart").replace("controller", "others")
+    trigger = 'target = "any"\nwhen = "shutdown:1"\nat_s = 1.5\nduration_s = 2\n'
+    events = events_of(tmp_path, f'{first}[[faults]]\nid = "second"\n{second}\n{trigger}')
+    node = only(events, "recovery.interrupted")["node"]
+    assert only(events, "process.exited", node=node)["status"] == 0
