@@ -13,7 +13,13 @@ from dataclasses import replace
 
 from kcontroller_chaos.admin import ACTIONS, AdminAction, CreateTopic, Situation
 from kcontroller_chaos.campaign.actions import FAULT, Action
-from kcontroller_chaos.campaign.crash_points import at_crash_point, fits_crash_point, follow_up, needs_recovery
+from kcontroller_chaos.campaign.crash_points import (
+    at_crash_point,
+    fits_crash_point,
+    follow_up,
+    needs_controller,
+    needs_recovery,
+)
 from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.specs import GeneratorSpec
 from kcontroller_chaos.catalogue.placement import default_target
@@ -31,6 +37,8 @@ PROVOKED_S = (0.001, 0.1)
 """The range of the delay between arming a crash point and the action that provokes it."""
 PROVOKE_WITH_ADMIN = 0.7
 """The probability that the provoking action is an admin action, if any are configured, and not another fault."""
+PROVOKE_AGAIN = 0.4
+"""The probability that another action follows the provoking one, while the node may be frozen."""
 MIN_US = 100
 """The lower bound of a random duration whose configured range starts at 0."""
 
@@ -63,7 +71,7 @@ def generate(campaign: Campaign, spec: GeneratorSpec, rng: NamedRng) -> list[Act
         share = max(PROVOKE_WITH_ADMIN, admin_share) if provoke and spec.admin else admin_share
         if draw.random() < share and (admin_action := admin.draw(len(actions), draw)) is not None:
             actions.append(Action(id=f"drawn-{len(actions)}", does=admin_action, stream=stream, at_us=at_us))
-            provoke = False
+            provoke = provoke and draw.random() < PROVOKE_AGAIN
             continue
         chosen = draw.choice(spec.faults)
         kind = campaign.catalogue.named(chosen)
@@ -96,7 +104,14 @@ def _follow_ups(
         if recovers_us >= end_us or not needs_recovery(earlier) or draw.random() >= spec.follow_ups:
             break
         action = _fault(campaign, spec, draw.choice(names), first + len(chain), stream, recovers_us, end_us, draw)
-        earlier = follow_up(earlier, replace(action, at_us=at_us), end_us, draw, crash_points=spec.crash_points > 0)
+        earlier = follow_up(
+            earlier,
+            replace(action, at_us=at_us),
+            end_us,
+            draw,
+            crash_points=spec.crash_points > 0,
+            session_timeout_ms=campaign.cluster.session_timeout_ms,
+        )
         chain.append(earlier)
         at_us = recovers_us
     return chain
@@ -215,12 +230,12 @@ def _fault(
     elif target == "rack":
         target = f"rack:{draw.choice(sorted(set(campaign.cluster.racks.values())))}"
     duration_us = min(_between(draw, spec.lasting_s), end_us - at_us)
-    kind = campaign.catalogue.named(name)
-    if kind.on_zookeeper or kind.targets_controller_only:
-        target = default_target(kind)
+    fault = _random_fault(campaign, name, draw)
+    if fault.on_zookeeper or needs_controller(fault):
+        target = default_target(fault)
     return Action(
         id=f"drawn-{number}",
-        does=_random_fault(campaign, name, draw),
+        does=fault,
         stream=stream,
         target=target,
         at_us=at_us,
