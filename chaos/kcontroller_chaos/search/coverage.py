@@ -23,6 +23,9 @@ from pytest_kcontroller.controller.probe import Step, transition_name
 from pytest_kcontroller.controller.transitions import PARTITION_FROM, REPLICA_FROM, PartitionState, ReplicaState
 from pytest_kcontroller.model.history import AdminOk, FaultApplied, FaultHealed, FaultSkipped
 
+NOT_SIMULATED = {"AllocateProducerIds"}
+"""The events that no campaign can reach, because only Apache Kafka's brokers trigger them."""
+
 
 class Combination(NamedTuple):
     """A controller event, a transition that it attempted, and a fault that was active on any node at that time."""
@@ -123,4 +126,4 @@ def _transition_names(
 def _event_names() -> set[str]:
     modules = [import_module(one.name) for one in iter_modules(events.__path__, f"{events.__name__}.")]
     classes = (value for module in modules for value in vars(module).values() if isinstance(value, type))
-    return {one.name for one in classes if issubclass(one, Event) and hasattr(one, "name")}
+    return {one.name for one in classes if issubclass(one, Event) and hasattr(one, "name")} - NOT_SIMULATED
