@@ -21,9 +21,9 @@ class _Matcher:
 
     def fires(self, event: Event) -> bool:
         self._to_skip -= 1
-        return event["kind"] == ZkTxn.kind and self._name in self._changed_paths(event) and self._to_skip < 0
+        return event["kind"] == ZkTxn.kind and self._name in self._fired_by(event) and self._to_skip < 0
 
-    def _changed_paths(self, txn: Event) -> set[str]:
+    def _fired_by(self, txn: Event) -> set[str]:
         """Updates the existing znodes, and returns the names of the triggers that the transaction fires."""
         if txn["type"] in ("close-session", WIPE):
             gone = [path for path, owner in self._existing.items() if txn["type"] == WIPE or owner == txn["session"]]
