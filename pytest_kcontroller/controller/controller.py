@@ -17,7 +17,7 @@ from pytest_kcontroller.controller.event_queue import EventQueue
 from pytest_kcontroller.controller.events.allocate_producer_ids import AllocateProducerIds
 from pytest_kcontroller.controller.events.alter_partition import AlterPartition
 from pytest_kcontroller.controller.events.controlled_shutdown import ControlledShutdown
-from pytest_kcontroller.controller.events.event import Event, RequestEvent
+from pytest_kcontroller.controller.events.event import Event, RequestEvent, TermEvent
 from pytest_kcontroller.controller.events.expire import Expire
 from pytest_kcontroller.controller.events.register_broker_and_reelect import announce_session
 from pytest_kcontroller.controller.events.responses import event_of_response
@@ -166,7 +166,8 @@ class Controller:
         """Handles one event. An exception fails the event but not the loop; see failures.TABLE."""
         self._busy = True
         await self._runtime.holds.reach(CONTROLLER_EVENTS)
-        trace_event(event.name)
+        if self.active or not isinstance(event, TermEvent | RequestEvent):
+            trace_event(event.name)
         start_us = self._runtime.clock.now_us()
         try:
             await event.handle(self)
