@@ -26,7 +26,15 @@ from pytest_kcontroller.cluster.contract import REQUEST_S, Cluster
 from pytest_kcontroller.cluster.owners import describe_children, ephemeral_owner, read_owner
 from pytest_kcontroller.cluster.program import Program
 from pytest_kcontroller.cluster.reports import pending_work
-from pytest_kcontroller.cluster.tree import Tree, read_leader, read_tree, report_mismatch, unsettled
+from pytest_kcontroller.cluster.tree import (
+    WHOLE_CLUSTER,
+    Tree,
+    read_leader,
+    read_tree,
+    report_mismatch,
+    unfinished,
+    unsettled,
+)
 from pytest_kcontroller.cluster.usage_errors import unknown_node
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend, UsageError, WaitTimeoutError
@@ -487,17 +495,34 @@ class BaseCluster(Cluster):
         return None
 
     async def _check_converged(self) -> str | None:
-        tree, running = await self.tree(), self.running
-        if paused := [node for node in running if self.process_state(node) == "T"]:
-            return f"nodes that are paused: {paused}"
-        found = {node: self.session(node) for node in running}
-        # A disconnected node's session may be about to expire, which the znodes do not show yet.
-        if disconnected := [node for node, session in found.items() if session is None or not session.connected]:
-            return f"nodes that are not connected to ZooKeeper: {disconnected}"
-        sessions = {node: session.session_id for node, session in found.items() if session is not None}
-        if (reason := unsettled(tree, sessions, self.nodes)) is not None or not self.has(REPORTS):
+        tree, sessions = await self.tree(), self._connected_sessions()
+        reason = self._check_connected(sessions) or unsettled(tree, sessions, self.nodes)
+        if reason is not None or not self.has(REPORTS):
             return reason
         return await self._check_reports(tree, sessions)
+
+    async def unfinished(self) -> dict[str, str]:
+        tree, sessions = await self.tree(), self._connected_sessions()
+        if (reason := self._check_connected(sessions)) is not None:
+            return {WHOLE_CLUSTER: reason}
+        if tree.corrupt:  # the controller skips such a znode, so the tree does not show what is due
+            return {}
+        reasons = unfinished(tree, sessions, self.nodes)
+        if WHOLE_CLUSTER not in reasons and self.has(REPORTS) and (reason := await self._check_reports(tree, sessions)):
+            reasons[WHOLE_CLUSTER] = reason
+        return reasons
+
+    def _connected_sessions(self) -> dict[int, int]:
+        found = {node: self.session(node) for node in self.running}
+        return {node: session.session_id for node, session in found.items() if session and session.connected}
+
+    def _check_connected(self, sessions: Mapping[int, int]) -> str | None:
+        if paused := [node for node in self.running if self.process_state(node) == "T"]:
+            return f"nodes that are paused: {paused}"
+        # A disconnected node's session may be about to expire, which the znodes do not show yet.
+        if disconnected := [node for node in self.running if node not in sessions]:
+            return f"nodes that are not connected to ZooKeeper: {disconnected}"
+        return None
 
     async def _check_reports(self, tree: Tree, sessions: Mapping[int, int]) -> str | None:
         reports = self.capability(REPORTS)

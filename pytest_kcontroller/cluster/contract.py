@@ -348,6 +348,13 @@ class Coordination(Protocol):
         """Waits until ZooKeeper and all running nodes agree and no work is pending, or until all programs are ready."""
         ...
 
+    async def unfinished(self) -> dict[str, str]:
+        """Returns what keeps a cluster of brokers from converging now, without the work that is rightly waiting.
+
+        Maps a partition, or WHOLE_CLUSTER, to the reason.
+        """
+        ...
+
 
 class Cluster(Nodes, Processes, Links, Sessions, Coordination, Protocol):
     """The interface of `on.cluster` in a fault."""

@@ -55,6 +55,9 @@ from pytest_kcontroller.zookeeper.znodes import (
 K = TypeVar("K")
 V = TypeVar("V")
 
+WHOLE_CLUSTER = "cluster"
+"""The subject of a reason that concerns no single partition."""
+
 
 @dataclass(frozen=True, slots=True)
 class PartitionInfo:
@@ -310,14 +313,43 @@ def unsettled(tree: Tree, sessions: Mapping[int, int], nodes: Collection[int]) -
     if tree.corrupt:
         return tree.corrupt[0]
     external = [broker for broker in tree.brokers if broker not in nodes]
+    pending = chain(
+        map(tree.undeleted, tree.deleting),
+        [tree.unelected()],
+        map(tree.being_reassigned, sorted(tree.partitions)),
+        (_check_partition(tree, tp, sessions, external) for tp in sorted(tree.partitions)),
+    )
+    return _check_members(tree, sessions, external) or next(filter(None, pending), None)
+
+
+def unfinished(tree: Tree, sessions: Mapping[int, int], nodes: Collection[int]) -> dict[str, str]:
+    """Like `unsettled`, but returns every reason by its subject, and leaves out the work that is rightly waiting.
+
+    A subject is WHOLE_CLUSTER, a partition, or the first partition of a topic that is being deleted. Work rightly waits
+    for a broker that is not registered, and for a partition that cannot get a leader.
+    """
+    external = [broker for broker in tree.brokers if broker not in nodes]
+    reasons = {WHOLE_CLUSTER: _check_members(tree, sessions, external) or tree.unelected()}
+    waiting = {tp.topic for tp, info in tree.partitions.items() if not _registered(tree, info.assignment.replicas)}
+    for topic in tree.deleting:
+        reasons[str(TopicPartition(topic, 0))] = None if topic in waiting else tree.undeleted(topic)
+    for tp, info in sorted(tree.partitions.items()):
+        if not tree.why_no_leader(tp):
+            moving = tree.being_reassigned(tp) if _registered(tree, info.assignment.target) else None
+            reasons[str(tp)] = moving or _check_partition(tree, tp, sessions, external)
+    return {subject: reason for subject, reason in reasons.items() if reason}
+
+
+def _registered(tree: Tree, brokers: Sequence[int]) -> bool:
+    return all(broker in tree.brokers for broker in brokers)
+
+
+def _check_members(tree: Tree, sessions: Mapping[int, int], external: Collection[int]) -> str | None:
     if reason := _check_controller(tree, sessions, external):
         return reason
     if sorted(tree.brokers) != sorted([*sessions, *external]):
         return f"the registered brokers are {sorted(tree.brokers)}, but the running nodes are {sorted(sessions)}"
-    pending = chain(
-        map(tree.undeleted, tree.deleting), [tree.unelected()], map(tree.being_reassigned, sorted(tree.partitions))
-    )
-    return next(filter(None, pending), None) or _check_partitions(tree, sessions, external)
+    return None
 
 
 def _check_controller(tree: Tree, sessions: Mapping[int, int], external: Collection[int]) -> str | None:
@@ -343,19 +375,20 @@ def report_mismatch(tree: Tree, active: Mapping[int, bool], metadata: Mapping[in
     return _check_metadata(tree, metadata)
 
 
-def _check_partitions(tree: Tree, running: Mapping[int, int], external: Collection[int]) -> str | None:
-    """Checks that the partitions have converged. Skips the ISR check if a replica is on an external broker."""
-    live = [*running, *external]
-    for tp, info in sorted(tree.partitions.items()):
-        if info.state is None:
-            return f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}"
-        alive = [replica for replica in info.assignment.replicas if replica in live]
-        if not any(replica in live for replica in info.state.isr):
-            continue
-        if info.state.leader not in live:
-            return f"{tp} is led by {info.state.leader}, which is not live"
-        if sorted(info.state.isr) != sorted(alive) and not any(replica in external for replica in alive):
-            return f"{tp} has the ISR {list(info.state.isr)}, its live replicas are {alive}"
+def _check_partition(
+    tree: Tree, tp: TopicPartition, running: Mapping[int, int], external: Collection[int]
+) -> str | None:
+    """Checks that a partition has converged. Skips the ISR check if a replica is on an external broker."""
+    live, info = [*running, *external], tree.partitions[tp]
+    if info.state is None:
+        return f"{tp} has no state{tree.why_no_leader(tp) or ' yet'}"
+    alive = [replica for replica in info.assignment.replicas if replica in live]
+    if not any(replica in live for replica in info.state.isr):
+        return None
+    if info.state.leader not in live:
+        return f"{tp} is led by {info.state.leader}, which is not live"
+    if sorted(info.state.isr) != sorted(alive) and not any(replica in external for replica in alive):
+        return f"{tp} has the ISR {list(info.state.isr)}, its live replicas are {alive}"
     return None
 
 

@@ -1,0 +1,104 @@
+"""After healing, the cluster converges and comes to rest: every live replica is in its ISR, and the writes end.
+
+Converged means what it means to `wait_until_converged`, except for work that is rightly waiting.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
+from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
+from kcontroller_chaos.invariants._znode_periods import periods
+from kcontroller_chaos.progress.health import health
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery
+from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
+from pytest_kcontroller.wire.errors import ErrorCode
+
+
+class ClusterRecovers(Invariant):
+    name = "cluster-recovers"
+    kind = LIVENESS
+    timed = True
+    expected = "the cluster converges, with every live replica in its ISR, and then stops writing to ZooKeeper"
+    source = "this project: wait_until_converged; KIP-497 for the return to the ISR"
+
+    def check(self, history: History) -> Verdict:
+        if not history.of(RunRecovery):
+            return Verdict.of(0, "only the end of a campaign's run is checked")
+        if history.of(FaultNotHealed):
+            return Verdict.of(0, "a fault was not healed")
+        event = history.of(RunRecovery)[-1]
+        unrecoverable = _unrecoverable(history)
+        for subject, why in (
+            *event["unfinished"].items(),
+            *_wrong_replica_lists(history),
+            *_left_on_disk(history, event),
+        ):
+            if subject not in unrecoverable:
+                topic, _, number = subject.rpartition("-")
+                witness = {"topic": topic, "partition": int(number)} if topic else {}
+                seen = f"the cluster did not converge: {why}"
+                return Verdict.violated(1, seen=seen, where=f"{subject} at the end", witness=witness)
+        if (zxid := event["restless"]) is not None:
+            paths = [write.path for write in writes(history) if write.zxid == zxid]
+            last = f"wrote {paths[0]}" if paths else "changed no znode"
+            seen = f"the cluster did not come to rest: ZooKeeper's transactions went on, and the last one {last}"
+            return Verdict.violated(1, seen=seen, where=f"zxid {zxid:#x}", witness={"zxid": hex(zxid)})
+        return Verdict.of(1)
+
+
+def _wrong_replica_lists(history: History) -> Iterator[tuple[str, str]]:
+    """Yields (partition, reason) where a node's metadata has other replicas than ZooKeeper, or a live one as offline."""
+    live = history.tree["brokers"] if history.tree else []
+    end_us = history.tree["t_us"] if history.tree else 0
+    for last in periods(history).each_partition():
+        if not last.start_us <= end_us < last.end_us:  # the nodes go on writing while they are stopped
+            continue
+        if last.exempt or last.assignment is None or last.state is None or last.state.leader not in live:
+            continue
+        name, replicas = str(last.tp), list(last.assignment.replicas)
+        for node, report in history.metadata.items():
+            if (known := report["metadata"]["partitions"].get(name)) is None:
+                continue
+            if known["replicas"] != replicas:
+                yield name, f"node {node} has the replicas {known['replicas']} for {name}, ZooKeeper has {replicas}"
+            elif wrong := [replica for replica in known["offline_replicas"] if replica in live]:
+                yield name, f"node {node} has the live replicas {wrong} of {name} as offline"
+
+
+def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, str]]:
+    """Yields (partition, reason) where a broker still stores a replica, a checkpoint after it confirmed its deletion."""
+    model, replayed = health(history), periods(history)
+    checkpoint_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(model.config) * 1000 + model.bound_us
+    for row in history.rows(BrokerStopReplica):
+        if not row["delete"] or row["refused"] != ErrorCode.NONE or (node := node_of(row)) is None:
+            continue
+        tp = TopicPartition(row["topic"], row["partition"])
+        if str(tp) not in recovery["stored"].get(str(node), ()) or row["writer"] != model.processes[node][-1].writer:
+            continue
+        # A request that was queued while the replica was assigned may have created it again.
+        later = (one for one in replayed.partitions.get(tp, ()) if one.end_us > row["t_us"] + model.bound_us)
+        if any(one.assignment and node in one.assignment.replicas for one in later) or (node, str(tp)) in hosted(
+            history
+        ):
+            continue
+        if model.running(node).overdue(row["t_us"], recovery["t_us"], checkpoint_us):
+            yield str(tp), f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
+
+
+def _unrecoverable(history: History) -> list[str]:
+    """The partitions with a replica that its broker rejects, because of a failed log directory or of its topic id.
+
+    A topic's first partition also stands for the topic's deletion, which waits for such a replica.
+    """
+    replayed, failed, tree = periods(history), with_failed_log_dirs(history), history.tree
+    names: list[str] = []
+    for info in tree["partitions"] if tree else ():
+        tp = TopicPartition(info["topic"], info["partition"])
+        if tp.topic in replayed.new_ids or any(n in failed or (n, tp) in replayed.orphans for n in info["replicas"]):
+            names += [str(tp), *([f"{tp.topic}-0"] if tree and tp.topic in tree["deleting"] else [])]
+    return names

@@ -1,0 +1,37 @@
+"""While the controller and the nodes involved are healthy, requested and periodic work is done within a bound.
+
+That covers new partitions, the ISR, deletions, reassignments, preferred and unclean elections, leader rebalancing,
+notifications, failed log directories, controlled shutdowns and the operations of clients.
+"""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._duties import DUTIES, Facts
+from kcontroller_chaos.progress.deadlines import Deadlines
+
+
+class DueWorkIsDone(Invariant):
+    name = "due-work-is-done"
+    kind = LIVENESS
+    timed = True
+    expected = "requested and periodic work is done in time whenever the controller and the nodes involved are healthy"
+    source = "kafka.controller.KafkaController (its events and timers); KIP-112, KIP-455, KIP-460, KIP-497"
+
+    def check(self, history: History) -> Verdict:
+        facts = Facts(history)
+        deadlines = Deadlines(bound_us := facts.health.bound_us)
+        deadlines.checks = sum(map(len, facts.periods.partitions.values())) + len(facts.periods.requests)
+        for duty in DUTIES:
+            for due in duty(facts):
+                (start_us, end_us), subject = due.span, due.subject
+                deadlines.bound_us = end_us - start_us - 1 if due.wait_us is None else bound_us + due.wait_us
+                where = (
+                    {"path": subject}
+                    if isinstance(subject, str)
+                    else {"topic": subject.topic, "partition": subject.partition}
+                )
+                deadlines.check(due.needs, start_us, end_us, f"{due.what} was not done", duty=duty.__name__, **where)
+        return deadlines.verdict()

@@ -1,0 +1,51 @@
+"""Without auto.leader.rebalance.enable, the controller elects preferred leaders only on request."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import SAFETY, Verdict
+from kcontroller_chaos.history.operations import COMMAND
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._znode_periods import periods
+from kcontroller_chaos.progress.health import health
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.history import AdminInvoke, LeaderElected, RunRecovery, WorkloadStarted
+from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
+from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
+
+NOT_ELECTING = (
+    *("add_node", "add_partitions", "cancel_reassignment", "create_topic", "delete_topic"),
+    *("elect_preferred", "elect_unclean", "reassign", "set_config"),
+)
+"""The admin actions that are known to send no ElectLeaders request for a preferred election."""
+
+
+class RebalanceOnlyIfEnabled(Invariant):
+    name = "rebalance-only-if-enabled"
+    kind = SAFETY
+    timed = True
+    expected = "with automatic rebalancing disabled, no preferred leader is elected without a request"
+    source = "kafka.controller.KafkaController.onControllerFailover (auto.leader.rebalance.enable)"
+
+    def check(self, history: History) -> Verdict:
+        if not history.of(RunRecovery) or any(event["name"] == COMMAND for event in history.of(WorkloadStarted)):
+            return Verdict.of(0, "the requests of a test or of a user's client are not recorded")
+        if AUTO_LEADER_REBALANCE.of(health(history).config):
+            return Verdict.of(0, "automatic rebalancing is enabled")
+        requests = [one for one in periods(history).requests if one.opened.path == PREFERRED_ELECTION]
+        for event in history.of(LeaderElected):
+            t_us = event["t_us"]
+            if event["reason"] != ElectionReason.PREFERRED:
+                continue
+            if any(e["t_us"] <= t_us and e["action"] not in NOT_ELECTING for e in history.of(AdminInvoke)):
+                break
+            # A controller may act on a request that it has read until it has deleted that request itself.
+            if not any(
+                one.start_us <= t_us and (one.closed is None or one.closed.own != event["epoch"] or t_us <= one.end_us)
+                for one in requests
+                if one.opened.epoch <= event["epoch"] and (one.closed is None or one.closed.epoch >= event["epoch"])
+            ):
+                seen = f"the controller of epoch {event['epoch']} elected preferred leaders without a request"
+                witness = {"t_us": t_us, "writer": event["writer"]}
+                return Verdict.violated(1, seen=seen, where=f"{t_us / 1e6:.3f} s", witness=witness)
+        return Verdict.of(1)

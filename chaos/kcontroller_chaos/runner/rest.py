@@ -1,0 +1,65 @@
+"""The end of a run with timed invariants: waits for periodic work, and records whether the cluster has recovered."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.feed import Event, Feed
+from kcontroller_chaos.history.transactions import ZkTxn
+from pytest_kcontroller.cluster.capabilities import BROKERS, DISKS
+from pytest_kcontroller.cluster.contract import Cluster
+from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
+from pytest_kcontroller.model.history import ControllerFailover, FaultHealed, Record, RunRecovery, RunTiming
+from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE, LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS
+from pytest_kcontroller.runtime.ports import Clock
+
+MAX_INTERVAL_S = 10
+"""The longest interval between leader balance checks that a run waits for."""
+MARGIN_US = 50_000
+ROUNDS = 4
+"""The cluster must come to rest within this number of quiet periods."""
+RECHECKS = 10
+"""How many bounds unfinished work gets after the cluster has come to rest."""
+
+
+async def record_recovery(cluster: Cluster, feed: Feed, clock: Clock, record: Record) -> None:
+    """Records `run.recovery` if the run has timed invariants. Call it after the cluster has had time to converge."""
+    feed.poll()
+    timing = feed.find(lambda event: event["kind"] == RunTiming.kind)
+    if timing is None or not cluster.has(BROKERS):
+        return
+    restless = await _come_to_rest(feed, clock, timing)
+    for _ in range(RECHECKS):
+        if not (unfinished := await cluster.unfinished()):
+            break
+        await clock.sleep_us(timing["bound_us"])
+    else:
+        unfinished = await cluster.unfinished()
+    record(RunRecovery(unfinished=unfinished, restless=restless, stored=_stored(cluster)))
+
+
+def _stored(cluster: Cluster) -> dict[str, list[str]]:
+    if not cluster.has(DISKS):
+        return {}
+    disks = cluster.capability(DISKS)
+    return {
+        str(node): [name for names in disks.log_dirs_of(node).values() for name in names] for node in cluster.running
+    }
+
+
+async def _come_to_rest(feed: Feed, clock: Clock, timing: Event) -> int | None:
+    """Waits until a balance check, if enabled, has passed without a write. Returns the last zxid if none does."""
+    quiet_us, first_check_us = timing["bound_us"] + MARGIN_US, 0
+    if AUTO_LEADER_REBALANCE.of(timing["config"]):
+        first_check_us = INITIAL_DELAY_S * 1_000_000 + quiet_us
+        if (interval_s := LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(timing["config"])) <= MAX_INTERVAL_S:
+            quiet_us += interval_s * 1_000_000
+    waits_us = {ZkTxn.kind: quiet_us, FaultHealed.kind: quiet_us, ControllerFailover.kind: first_check_us}
+    limit_us = clock.now_us() + first_check_us + ROUNDS * quiet_us + RECHECKS * timing["bound_us"]
+    until_us, seen = 0, 0
+    while True:
+        events, seen = feed.events[seen : (position := feed.position)], position
+        until_us = max([until_us, *(e["t_us"] + waits_us[e["kind"]] for e in events if e["kind"] in waits_us)])
+        if until_us <= clock.now_us():
+            return None
+        if until_us > limit_us:
+            return feed.zxid
+        await clock.sleep_us(until_us - clock.now_us())

@@ -1,0 +1,212 @@
+"""Each duty is found undone when a bug stops it after a controller change, although a later failover catches up on it."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from kcontroller_chaos import backends
+from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.checking import InvariantEntry, Outcome
+from kcontroller_chaos.runner.run import Options, run_once
+from pytest_kcontroller.broker.isr import IsrSender
+from pytest_kcontroller.broker.log_dir import LogDirs
+from pytest_kcontroller.broker.replication.leader import Leader
+from pytest_kcontroller.controller import failover, notifications, reassignment
+from pytest_kcontroller.controller.events import (
+    alter_partition,
+    api_partition_reassignment,
+    replica_leader_election,
+)
+from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import (
+    AutoPreferredReplicaLeaderElection,
+)
+from pytest_kcontroller.controller.events.config_change import ConfigChange
+from pytest_kcontroller.controller.events.controlled_shutdown import ControlledShutdown
+from pytest_kcontroller.controller.events.leader_and_isr_response import LeaderAndIsrResponseReceived
+from pytest_kcontroller.controller.events.partition_modifications import PartitionModifications
+from pytest_kcontroller.controller.events.topic_change import TopicChange
+from pytest_kcontroller.controller.events.topic_deletion import TopicDeletion
+from pytest_kcontroller.controller.events.zk_partition_reassignment import ZkPartitionReassignment
+from pytest_kcontroller.controller.term import Term
+from pytest_kcontroller.wire.errors import ApiError, ErrorCode
+
+Bug = Callable[[pytest.MonkeyPatch], None]
+
+CAMPAIGN = """
+[campaign]
+name = "duties"
+duration_s = 14
+
+[cluster]
+nodes = 4
+session_timeout_ms = 1000
+{cluster}
+
+[[topics]]
+name = "orders"
+replicas = [[1, 2], [2, 1]]
+
+[[topics]]
+name = "other"
+replicas = [[3, 0]]
+"""
+REBALANCE = 'config = { "auto.leader.rebalance.enable" = true, "leader.imbalance.check.interval.seconds" = %d }'
+TWO_DIRS = 'log_dirs = 2\nconfig = { "replica.high.watermark.checkpoint.interval.ms" = 100 }'
+
+
+def fault(kind: str, target: str, at_s: float, duration_s: float | None = None) -> str:
+    duration = "" if duration_s is None else f"duration_s = {duration_s}\n"
+    return f'[[faults]]\nkind = "{kind}"\ntarget = "{target}"\nat_s = {at_s}\n{duration}'
+
+
+def admin(action: str, keys: str = "", topic: str = "orders") -> str:
+    return f'[[workload]]\nkind = "admin"\naction = "{action}"\nat_s = 6\ntopic = "{topic}"\n{keys}\n'
+
+
+FAILOVERS = fault("depose", "controller", 0.5) + fault("depose", "controller", 12)
+BOUNCE = fault("kill", "node:1", 1, 2)
+DEAD_ISR = fault("kill", "node:1", 1, 3.5) + fault("kill", "node:2", 3, 8)
+"""Node 1 is back at 4.5 s, but only the dead node 2 is in sync."""
+
+
+def skipped(owner: object, name: str = "process", result: Callable[..., Any] = lambda *_: None) -> Bug:
+    """Returns a bug that skips an async function from the first of the FAILOVERS to the last."""
+
+    def inject(monkeypatch: pytest.MonkeyPatch) -> None:
+        original = getattr(owner, name)
+
+        async def buggy(*args: Any, **keywords: Any) -> Any:
+            term = next(one for one in args if isinstance(one, Term))
+            stopped = term.context.epoch > 1 and term.runtime.clock.now_us() < 12_000_000
+            return result(*args) if stopped else await original(*args, **keywords)
+
+        monkeypatch.setattr(owner, name, buggy)
+
+    return inject
+
+
+@dataclass(frozen=True)
+class Case:
+    duty: str
+    bug: Bug
+    actions: str
+    cluster: str = ""
+
+
+MOVE = "replicas = [3, 2]"
+CASES = {
+    "new topic": Case(
+        "first_leaders", skipped(TopicChange), admin("create_topic", "partitions = 1\nreplication_factor = 2", "new")
+    ),
+    "added partitions": Case(
+        "first_leaders", skipped(PartitionModifications), admin("add_partitions", "partitions = 4")
+    ),
+    "follower": Case(
+        "isr_expansions",
+        skipped(
+            alter_partition.AlterPartition, "respond", lambda event, _: event.error_response(ErrorCode.NOT_CONTROLLER)
+        ),
+        BOUNCE,
+    ),
+    "deletion": Case("request_znodes", skipped(TopicDeletion), admin("delete_topic")),
+    "reassignment znode": Case("reassignments", skipped(ZkPartitionReassignment), admin("reassign", MOVE)),
+    "reassignment's end": Case("reassignments", skipped(alter_partition, "complete"), admin("reassign", MOVE)),
+    "reassignment request": Case(
+        "accepted_reassignments",
+        skipped(api_partition_reassignment, "start", lambda _, asked: dict.fromkeys(asked, ApiError())),
+        admin("reassign", f"{MOVE}\nby_request = true"),
+    ),
+    "election znode": Case(
+        "request_znodes", skipped(replica_leader_election.PreferredReplicaElection), admin("elect_preferred")
+    ),
+    "preferred election": Case(
+        "preferred_elections", skipped(replica_leader_election, "_run_elections"), BOUNCE + admin("elect_preferred")
+    ),
+    "periodic rebalance": Case("rebalances", skipped(AutoPreferredReplicaLeaderElection), BOUNCE, REBALANCE % 1),
+    "first rebalance": Case("rebalances", skipped(AutoPreferredReplicaLeaderElection), BOUNCE, REBALANCE % 300),
+    "unclean config": Case(
+        "unclean_elections",
+        skipped(ConfigChange),
+        DEAD_ISR + admin("set_config", 'setting = "unclean.leader.election.enable"\nvalue = "true"'),
+    ),
+    "unclean request": Case(
+        "unclean_elections", skipped(replica_leader_election, "_run_elections"), DEAD_ISR + admin("elect_unclean")
+    ),
+    "notification": Case(
+        "request_znodes",
+        skipped(notifications, "_delete"),
+        fault("log_dir_failure", "leader-of:orders-0", 3, 3),
+        TWO_DIRS,
+    ),
+    "failed log directory": Case(
+        "failed_log_dirs",
+        skipped(LeaderAndIsrResponseReceived),
+        fault("log_dir_failure", "leader-of:orders-0", 3, 3),
+        TWO_DIRS,
+    ),
+    "controlled shutdown": Case(
+        "controlled_shutdowns",
+        skipped(ControlledShutdown, "_move_partitions", lambda *_: []),
+        fault("graceful_stop", "node:1", 4, 1),
+    ),
+}
+
+
+def run(tmp_path: Path, actions: str, cluster: str = "") -> dict[str, InvariantEntry]:
+    """Runs a campaign. Returns the violated invariants."""
+    file = tmp_path / "duties.toml"
+    file.write_text(CAMPAIGN.format(cluster=cluster) + actions)
+    result = asyncio.run(run_once(load_campaign(file), 1, Options(out=tmp_path, backend=backends.simulated().name)))
+    assert result.details is not None, result.error
+    violated = {entry["name"]: entry for entry in result.details["invariants"] if entry["verdict"] == Outcome.VIOLATED}
+    assert violated or result.verdict == Outcome.HELD, result.details["parts"]
+    return violated
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_work_that_stops_after_a_failover_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str) -> None:
+    case = CASES[name]
+    assert run(tmp_path, FAILOVERS + case.actions, case.cluster) == {}
+    case.bug(monkeypatch)
+    violated = run(tmp_path, FAILOVERS + case.actions, case.cluster)
+    assert (violated["due-work-is-done"]["witness"] or {})["duty"] == case.duty
+
+
+def test_a_client_that_is_not_served_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    produce = FAILOVERS + '[[workload]]\nkind = "produce"\ntopic = "other"\nrate = 1\n'
+    assert run(tmp_path, produce) == {}
+    monkeypatch.setattr(Leader, "advance_high_watermark", lambda *_: False)
+    assert "the produce on other-0" in run(tmp_path, produce)["due-work-is-done"]["seen"]
+
+
+def test_a_replica_that_stays_out_of_the_isr_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(IsrSender, "wake", lambda _: None)
+    seen = run(tmp_path, BOUNCE)["cluster-recovers"]["seen"]
+    assert seen == "the cluster did not converge: orders-0 has the ISR [2], its live replicas are [1, 2]"
+
+
+def test_a_deleted_replica_that_stays_on_disk_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(LogDirs, "delete", lambda *_: None)
+    assert (
+        "still has it on disk" in run(tmp_path, FAILOVERS + admin("delete_topic"), TWO_DIRS)["cluster-recovers"]["seen"]
+    )
+
+
+def test_endless_writes_are_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def raise_an_epoch(event: AutoPreferredReplicaLeaderElection, term: Term) -> None:
+        await reassignment.raise_leader_epoch(term, next(iter(term.context.leadership)))
+        term.schedule(1, event)
+
+    monkeypatch.setattr(AutoPreferredReplicaLeaderElection, "process", raise_an_epoch)
+    assert "did not come to rest" in run(tmp_path, BOUNCE, REBALANCE % 1)["cluster-recovers"]["seen"]
+
+
+def test_a_rebalance_that_is_disabled_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(failover, "schedule_first", lambda term: term.schedule(5, AutoPreferredReplicaLeaderElection()))
+    assert list(run(tmp_path, FAILOVERS + BOUNCE)) == ["rebalance-only-if-enabled"]
