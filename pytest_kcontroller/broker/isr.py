@@ -14,7 +14,7 @@ from pytest_kcontroller.model.cluster import Address
 from pytest_kcontroller.model.history import BrokerIsrChanged
 from pytest_kcontroller.model.history.event import by_topic
 from pytest_kcontroller.runtime.ports import ConnectionClosedError, Transport
-from pytest_kcontroller.runtime.timeouts import sleep_until_set
+from pytest_kcontroller.runtime.timeouts import Timeout, sleep_until_set, within
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
@@ -39,11 +39,15 @@ class IsrSender:
         self._wake = asyncio.Event()
         self._client: RequestClient | None = None
         self._client_key: tuple[int, int, Address] | None = None
+        self._in_flight: Timeout | None = None
+        """Aborts the request in flight. Closing the client does not, while the client is still connecting."""
 
     def wake(self) -> None:
         """Triggers a check for ISR changes, and drops the connection to a replaced controller."""
         if self._client_key is not None and self._client_key[:2] != self._controller():
             self._drop_client()
+            if self._in_flight is not None:
+                self._in_flight.reschedule(asyncio.get_running_loop().time())
         if self._replicas.any_under_replicated or self._state.several_dirs:
             self._wake.set()
 
@@ -71,9 +75,12 @@ class IsrSender:
         if client is None:
             return False
         try:
-            response = await client.request(self._request(pending), timeout_us=self._request_timeout_us)
-        except ConnectionClosedError:
+            async with within(None) as self._in_flight:
+                response = await client.request(self._request(pending), timeout_us=self._request_timeout_us)
+        except (ConnectionClosedError, TimeoutError):
             return False
+        finally:
+            self._in_flight = None
         if response.error_code != ErrorCode.NONE:
             # NOT_CONTROLLER: the next UpdateMetadata names the new one. STALE_BROKER_EPOCH: this broker is
             # re-registering.

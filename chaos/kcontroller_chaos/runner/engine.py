@@ -23,6 +23,7 @@ from kcontroller_chaos.runner.admission import Admission
 from kcontroller_chaos.runner.fault_runner import FaultRunner, identity_fields
 from kcontroller_chaos.runner.interruption import Interruptible
 from kcontroller_chaos.runner.order import Order
+from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.runner.znode_triggers import explain_missed
@@ -111,6 +112,7 @@ class Engine:
             unread = await workloads.final_reads()
             if schedule.workloads and self.cluster.has(BROKERS):
                 await self.converge()  # a follower may have caught up, and joined an ISR, only during the final reads
+            await record_recovery(self.cluster, self.feed, self.clock, self.record)
             await self.settle()
             self.feed.poll()
             self._record_overload(outside_clients=any(spec.does.kind == COMMAND for spec in schedule.workloads))

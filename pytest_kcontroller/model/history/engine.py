@@ -314,6 +314,7 @@ class RunRecovery(EngineEvent):
         Mapping[str, str], About("a partition (TOPIC-NUMBER) or `cluster` -> why it has not converged")
     ]
     restless: Annotated[int | None, About("the last zxid if ZooKeeper's transactions did not end; otherwise null")]
+    stored: Annotated[Mapping[str, list[str]], About("running node -> the partitions in its checkpoint files")]
 
 
 @event
