@@ -117,6 +117,11 @@ class Health:
             unusable.append((start_us, max(end_us, self._next_registration_us(node, restart_us))))
         return self.registered(node).without(unusable)
 
+    @_cached
+    def absent(self, broker: int) -> Stretches:
+        """The broker id has no registration, from a node or from any other client."""
+        return ALWAYS.without((one.start_us, one.end_us) for one in self.brokers.get(broker, ()))
+
     def held(self, tenure: Tenure) -> Span:
         """Returns the part of a tenure in which the process that created the znode still used that session."""
         node, start_us = -1 if tenure.node is None else tenure.node, tenure.start_us
@@ -138,11 +143,11 @@ class Health:
 
     def in_term(self, term: Tenure) -> Stretches:
         assert term.node is not None
-        return self._unblocked(term.node).within([self.held(term)])
+        return self.responsive(term.node).within([self.held(term)])
 
     @_cached
-    def _unblocked(self, controller: int) -> Stretches:
-        """A plugin's selector may make the controller wait for the log ends of any registered broker."""
+    def responsive(self, controller: int) -> Stretches:
+        """The node is connected, and no chosen selector can make its event thread wait for a silent broker's log ends."""
         stretches = self.connected(controller)
         if not any(event["reason"] for event in self._history.of(PluginChosen)):
             return stretches

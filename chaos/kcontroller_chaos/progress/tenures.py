@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from kcontroller_chaos.checking import accepted, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.progress.stretches import FOREVER
+from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER, CONTROLLER_EPOCH, PERSISTENT_PATHS, broker_of
 
 
@@ -22,6 +23,8 @@ class Tenure:
     end_zxid: int = FOREVER
     edited_us: int = FOREVER
     """When another client first wrote or deleted the znode."""
+    epoch: int | None = None
+    """For /controller: the controller epoch that the same transaction wrote."""
 
 
 @dataclass(slots=True)
@@ -50,6 +53,8 @@ def tenures(history: History) -> Tenures:
                 _apply(result, current, txn, op, node)
             elif node is None and (path == CONTROLLER_EPOCH or (op["type"] == "delete" and path in PERSISTENT_PATHS)):
                 result.tampered_us = min(result.tampered_us, txn["t_us"])
+            elif path == CONTROLLER_EPOCH and CONTROLLER in current and current[CONTROLLER].zxid == txn["zxid"]:
+                current[CONTROLLER].epoch = int_or_none(op["data"])
     return result
 
 

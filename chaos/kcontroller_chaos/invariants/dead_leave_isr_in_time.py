@@ -1,0 +1,36 @@
+"""A healthy controller removes a broker that is not registered from leadership and from ISRs in time."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.health import health
+from kcontroller_chaos.progress.partitions import Phase, partition_lives
+
+
+class DeadLeaveIsrInTime(Invariant):
+    name = "dead-leave-isr-in-time"
+    kind = LIVENESS
+    timed = True
+    expected = "a dead broker stops being a leader in time, and leaves every ISR that has another member"
+    source = "kafka.controller.KafkaController.onBrokerFailure"
+
+    def check(self, history: History) -> Verdict:
+        model = health(history)
+        deadlines = Deadlines(model.bound_us)
+        for life in partition_lives(history):
+            for broker in life.brokers:
+                seen = f"the dead broker {broker} is still the leader or in the ISR of {life.tp}"
+                for span in model.absent(broker).within(life.spans(partial(_must_leave, broker))).spans:
+                    deadlines.check(model.controller, *span, seen, broker=broker, **life.witness)
+        return deadlines.verdict()
+
+
+def _must_leave(broker: int, phase: Phase) -> bool:
+    if (state := phase.state) is None or broker not in phase.assignment.replicas:
+        return False
+    return state.leader == broker or (broker in state.isr and len(set(state.isr)) > 1)

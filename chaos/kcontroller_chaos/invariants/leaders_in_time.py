@@ -1,0 +1,73 @@
+"""A healthy controller gives a partition a live leader in time, if the partition has a replica that may lead."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.health import Health, health
+from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
+from kcontroller_chaos.progress.stretches import ALWAYS, Span, Stretches
+from kcontroller_chaos.progress.unclean import unclean_allowed
+from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
+
+
+class LeadersInTime(Invariant):
+    name = "leaders-in-time"
+    kind = LIVENESS
+    timed = True
+    expected = "a partition with a live replica that may lead gets a live leader in time"
+    source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange"
+
+    def check(self, history: History) -> Verdict:
+        model = health(history)
+        deadlines = Deadlines(model.bound_us)
+        # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
+        declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
+        default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
+        unclean: dict[str, Stretches] = {}
+        for life in partition_lives(history):
+            for since_us, until_us in _leaderless(model, life):
+                deadlines.checks += 1
+                until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])  # noqa: PLW2901
+                if model.controller.overdue(since_us, until_us, model.bound_us) is None:
+                    continue
+                if default_selector and life.tp.topic not in unclean:
+                    unclean[life.tp.topic] = unclean_allowed(history, life.tp.topic)
+                offline = ALWAYS.within([(since_us, until_us)])
+                for node in life.brokers:
+                    if node in model.nodes:
+                        _check_candidate(deadlines, model, life, node, offline, unclean.get(life.tp.topic, Stretches()))
+        return deadlines.verdict()
+
+
+def _leaderless(model: Health, life: Life) -> Iterator[Span]:
+    """Yields the spans in which the partition has no state, no leader, or a leader that is not registered."""
+    led: list[Span] = []
+    for leader in sorted({phase.state.leader for phase in life.phases if phase.state is not None}):
+        for start_us, end_us in life.spans(lambda phase: phase.state is not None and phase.state.leader == leader):  # noqa: B023
+            tenures = model.brokers.get(leader, ())
+            led += [(max(start_us, one.start_us), min(end_us, one.end_us)) for one in tenures]
+    whole = ALWAYS.within([(life.phases[0].start_us, life.end_us)])
+    yield from whole.without(span for span in led if span[0] < span[1]).spans
+
+
+def _check_candidate(
+    deadlines: Deadlines, model: Health, life: Life, node: int, offline: Stretches, unclean: Stretches
+) -> None:
+    def is_in_sync(phase: Phase) -> bool:
+        return node in phase.assignment.replicas and (phase.state is None or node in phase.state.isr)
+
+    live = offline & model.eligible(node)
+    for span in live.within(life.spans(is_in_sync)).spans:
+        seen = f"{life.tp} has the live in-sync replica {node}, but no live leader"
+        deadlines.check(model.controller, *span, seen, broker=node, **life.witness)
+    # Only a lost leader, a broker's registration or a failover makes the controller try an unclean election.
+    triggers = [offline.spans[0][0], *(one.start_us for one in (*model.registrations[node], *model.terms))]
+    for start_us, end_us in (live & unclean).within(life.spans(lambda phase: node in phase.assignment.replicas)).spans:
+        since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
+        seen = f"{life.tp} allows unclean election and has the live replica {node}, but no live leader"
+        deadlines.check(model.controller, since_us, end_us, seen, broker=node, **life.witness)

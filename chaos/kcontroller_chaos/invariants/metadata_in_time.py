@@ -1,0 +1,69 @@
+"""Every broker that a healthy controller can reach learns of each change in time: controller, brokers and partitions."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.health import Health, health
+from kcontroller_chaos.progress.lag import Step, check_lag
+from kcontroller_chaos.progress.partitions import Life, partition_lives
+from kcontroller_chaos.progress.stretches import FOREVER
+from pytest_kcontroller.model.history import BrokerMetadata
+
+_STATE = "(leader, leader epoch, ISR, version)"
+
+
+class MetadataInTime(Invariant):
+    name = "metadata-in-time"
+    kind = LIVENESS
+    timed = True
+    expected = "a reachable broker's metadata catches up with each change in ZooKeeper in time"
+    source = "kafka.controller.ControllerBrokerRequestBatch (UpdateMetadata to every live broker)"
+
+    def check(self, history: History) -> Verdict:
+        model = health(history)
+        deadlines = Deadlines(model.bound_us)
+        # The controller may skip a registration that another client wrote.
+        own = [n for n in model.nodes if all(r.node == n and r.edited_us == FOREVER for r in model.brokers.get(n, ()))]
+        truths = {"controller": [(term.start_us, [term.node]) for term in model.terms], "brokers": _live(model, own)}
+        states = [(life, _states(life)) for life in partition_lives(history)]
+        views = _views(history, own)
+        for node in model.nodes:
+            able, starts = model.to_broker(node), [(process.start_us, None) for process in model.processes[node]]
+            for what, truth in truths.items():
+                seen = f"node {node} has {{view}} as the {what}, but ZooKeeper has {{truth}}"
+                check_lag(deadlines, able, truth, starts + views.get((node, what, -1), []), seen, node=node, what=what)
+            for life, steps in states:
+                seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
+                view = starts + views.get((node, *life.tp), [])
+                check_lag(deadlines, able, steps, view, seen, node=node, **life.witness)
+        return deadlines.verdict()
+
+
+def _live(model: Health, nodes: list[int]) -> list[Step]:
+    edges = sorted({t_us for node in nodes for one in model.registrations[node] for t_us in (one.start_us, one.end_us)})
+    return [(t_us, [node for node in nodes if not model.absent(node).covers(t_us)]) for t_us in edges if t_us < FOREVER]
+
+
+def _states(life: Life) -> list[Step]:
+    steps: list[Step] = [
+        (start_us, (state.leader, state.leader_epoch, list(state.isr), state.partition_epoch))
+        for start_us, _, state in life.phases
+        if state is not None
+    ]
+    return [*steps, (life.end_us, None)]
+
+
+def _views(history: History, nodes: list[int]) -> dict[tuple[int | None, str, int], list[Step]]:
+    """Maps (node, topic, partition) to the node's views. The controller and the brokers have the partition number -1."""
+    views: dict[tuple[int | None, str, int], list[Step]] = {}
+    for event in history.of(BrokerMetadata):
+        node, t_us = node_of(event), event["t_us"]
+        views.setdefault((node, "controller", -1), []).append((t_us, [event["controller"]]))
+        views.setdefault((node, "brokers", -1), []).append((t_us, [one for one in event["brokers"] if one in nodes]))
+        for topic, columns in event["topics"].items():
+            for row in zip(*(columns[name] for name in BrokerMetadata.columns), strict=True):
+                views.setdefault((node, topic, row[0]), []).append((t_us, row[1:]))
+    return views

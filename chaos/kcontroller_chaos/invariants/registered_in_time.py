@@ -1,0 +1,31 @@
+"""A healthy node registers in time after it starts or loses its session."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.health import health
+from kcontroller_chaos.progress.stretches import FOREVER
+
+
+class RegisteredInTime(Invariant):
+    name = "registered-in-time"
+    kind = LIVENESS
+    timed = True
+    expected = "a healthy node whose id is free registers in time"
+    source = "kafka.controller.KafkaController.processRegisterBrokerAndReelect; KAFKA-7165 (fixed in Kafka 2.2)"
+
+    def check(self, history: History) -> Verdict:
+        model = health(history)
+        deadlines = Deadlines(model.bound_us)
+        for node in model.nodes:
+            # As in Kafka, a broker does not notice that another client has deleted its registration.
+            registrations = model.registrations[node]
+            following = [one.start_us for one in registrations[1:]] + [FOREVER]
+            edits = [(one.edited_us, until_us) for one, until_us in zip(registrations, following, strict=False)]
+            able = model.responsive(node).without(span for span in edits if span[0] < span[1])
+            for span in model.absent(node).spans:
+                deadlines.check(able, *span, f"node {node} is not registered", node=node)
+        return deadlines.verdict()

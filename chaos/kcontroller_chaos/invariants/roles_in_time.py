@@ -1,0 +1,65 @@
+"""Every broker that a healthy controller can reach becomes the leader or a follower of its partitions in time."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.health import Health, health
+from kcontroller_chaos.progress.lag import Step, check_lag
+from kcontroller_chaos.progress.partitions import Life, partition_lives
+from kcontroller_chaos.progress.stretches import FOREVER
+from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
+from pytest_kcontroller.wire.errors import ErrorCode
+
+
+class RolesInTime(Invariant):
+    name = "roles-in-time"
+    kind = LIVENESS
+    timed = True
+    expected = "a reachable broker takes the role and leader epoch that ZooKeeper has for each of its replicas in time"
+    source = "kafka.controller.ControllerBrokerRequestBatch (LeaderAndIsr to every live replica); KAFKA-7235"
+
+    def check(self, history: History) -> Verdict:
+        model, views = health(history), _views(history)
+        deadlines = Deadlines(model.bound_us)
+        able = {node: model.to_broker(node) & model.eligible(node) for node in model.nodes}
+        for life in partition_lives(history):
+            for node in life.brokers:
+                if node not in able or node in life.leftovers:
+                    continue
+                view = [(one.start_us, None) for one in model.processes[node]] + views.get((node, *life.tp), [])
+                seen = f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
+                check_lag(deadlines, able[node], _roles(model, life, node), view, seen, node=node, **life.witness)
+        return deadlines.verdict()
+
+
+def _roles(model: Health, life: Life, node: int) -> list[Step]:
+    """As in Kafka, a broker follows only a leader that is registered."""
+    steps: list[Step] = []
+    last_us = min(life.end_us, life.new_id_us)
+    ends = [phase.start_us for phase in life.phases[1:]] + [FOREVER]
+    for (start_us, assignment, state), end_us in zip(life.phases, ends, strict=True):
+        steps.append((start_us, None))
+        if state is None or node not in assignment.replicas:
+            continue
+        for tenure in model.brokers.get(state.leader, ()):
+            if (since_us := max(start_us, tenure.start_us)) < (until_us := min(end_us, tenure.end_us, last_us)):
+                steps += [(since_us, (state.leader, state.leader_epoch)), (until_us, None)]
+    return steps
+
+
+def _views(history: History) -> dict[tuple[int | None, str, int], list[Step]]:
+    """Maps (node, topic, partition) to the roles that the node took. None is a deleted replica."""
+    views: dict[tuple[int | None, str, int], list[Step]] = {}
+    for event in history.of(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica):
+        node, t_us = node_of(event), event["t_us"]
+        for topic, columns in event["topics"].items():
+            for at, number in enumerate(columns["partition"]):
+                view = views.setdefault((node, topic, number), [])
+                if event["kind"] != BrokerStopReplica.kind:
+                    view.append((t_us, (columns["leader"][at], columns["leader_epoch"][at])))
+                elif columns["delete"][at] and columns["refused"][at] == ErrorCode.NONE:
+                    view.append((t_us, None))
+    return views
