@@ -27,7 +27,9 @@ class ControllerInTime(Invariant):
             for span in vacant.spans:
                 deadlines.check(candidate, *span, f"there is no controller, and node {node} is not elected", node=node)
         for term in model.terms:
-            failovers = (e for e in history.of(ControllerFailover) if node_of(e) == term.node and e["zxid"] >= term.zxid)
+            failovers = (
+                e for e in history.of(ControllerFailover) if node_of(e) == term.node and e["zxid"] >= term.zxid
+            )
             done_us = next((event["t_us"] for event in failovers), FOREVER)
             seen = f"node {term.node} owns /controller, but has not finished its failover"
             deadlines.check(model.in_term(term), term.start_us, done_us, seen, node=term.node)

@@ -22,10 +22,15 @@ class DeadLeaveIsrInTime(Invariant):
     def check(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
-        for life in partition_lives(history):
-            for broker in life.brokers:
+        lives = partition_lives(history)
+        for broker in sorted({broker for life in lives for broker in life.brokers}):
+            absent = model.absent(broker)
+            deadlines.checks += len(absent.spans) - 1  # the first span precedes the broker's first registration
+            if not any(model.controller.overdue(*span, model.bound_us) for span in absent.spans):
+                continue
+            for life in (life for life in lives if broker in life.brokers):
                 seen = f"the dead broker {broker} is still the leader or in the ISR of {life.tp}"
-                for span in model.absent(broker).within(life.spans(partial(_must_leave, broker))).spans:
+                for span in absent.within(life.spans(partial(_must_leave, broker))).spans:
                     deadlines.check(model.controller, *span, seen, broker=broker, **life.witness)
         return deadlines.verdict()
 

@@ -24,7 +24,11 @@ class DeposedResignInTime(Invariant):
         resigned = {(e["writer"], e["epoch"]): e["t_us"] for e in history.of(ControllerResigned)}
         elected = {(e["session"], e["epoch"]): e for e in history.of(ControllerElected)}
         for term in model.terms:
-            if term.node is None or term.end_us == FOREVER or (event := elected.get((term.session, term.epoch))) is None:
+            if (
+                term.node is None
+                or term.end_us == FOREVER
+                or (event := elected.get((term.session, term.epoch))) is None
+            ):
                 continue
             lives = [(one.start_us, one.end_us) for one in model.processes[term.node] if one.writer == event["writer"]]
             deadlines.check(

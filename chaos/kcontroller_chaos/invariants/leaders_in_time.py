@@ -32,7 +32,7 @@ class LeadersInTime(Invariant):
         for life in partition_lives(history):
             for since_us, until_us in _leaderless(model, life):
                 deadlines.checks += 1
-                until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])  # noqa: PLW2901
+                until_us = min([until_us, *(t_us for t_us in declined if t_us >= since_us)])
                 if model.controller.overdue(since_us, until_us, model.bound_us) is None:
                     continue
                 if default_selector and life.tp.topic not in unclean:
@@ -61,13 +61,17 @@ def _check_candidate(
     def is_in_sync(phase: Phase) -> bool:
         return node in phase.assignment.replicas and (phase.state is None or node in phase.state.isr)
 
+    def is_replica(phase: Phase) -> bool:
+        return node in phase.assignment.replicas
+
     live = offline & model.eligible(node)
-    for span in live.within(life.spans(is_in_sync)).spans:
-        seen = f"{life.tp} has the live in-sync replica {node}, but no live leader"
-        deadlines.check(model.controller, *span, seen, broker=node, **life.witness)
-    # Only a lost leader, a broker's registration or a failover makes the controller try an unclean election.
+    # As in Kafka, a reassignment that adds a live replica starts no election. These events do.
     triggers = [offline.spans[0][0], *(one.start_us for one in (*model.registrations[node], *model.terms))]
-    for start_us, end_us in (live & unclean).within(life.spans(lambda phase: node in phase.assignment.replicas)).spans:
-        since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
-        seen = f"{life.tp} allows unclean election and has the live replica {node}, but no live leader"
-        deadlines.check(model.controller, since_us, end_us, seen, broker=node, **life.witness)
+    for may_lead, reason in (
+        (live.within(life.spans(is_in_sync)), "has the live in-sync replica"),
+        ((live & unclean).within(life.spans(is_replica)), "allows unclean election and has the live replica"),
+    ):
+        for start_us, end_us in may_lead.spans:
+            since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
+            seen = f"{life.tp} {reason} {node}, but no live leader"
+            deadlines.check(model.controller, since_us, end_us, seen, broker=node, **life.witness)

@@ -30,7 +30,9 @@ class RolesInTime(Invariant):
                 if node not in able or node in life.leftovers:
                     continue
                 view = [(one.start_us, None) for one in model.processes[node]] + views.get((node, *life.tp), [])
-                seen = f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
+                seen = (
+                    f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
+                )
                 check_lag(deadlines, able[node], _roles(model, life, node), view, seen, node=node, **life.witness)
         return deadlines.verdict()
 

@@ -167,8 +167,9 @@ class Health:
     def to_broker(self, node: int) -> Stretches:
         """The controller is healthy, and the registered node receives and answers its requests."""
         links = self._per_term(
-            lambda controller: self._working(Part.CONTROL, controller, node)
-            & self._working(Part.TO_BROKER, controller, node)
+            lambda controller: (
+                self._working(Part.CONTROL, controller, node) & self._working(Part.TO_BROKER, controller, node)
+            )
         )
         return links & self._serving(node)
 
@@ -176,8 +177,9 @@ class Health:
     def from_broker(self, node: int) -> Stretches:
         """The controller is healthy, and receives and answers the requests of the registered node."""
         links = self._per_term(
-            lambda controller: self._working(Part.CONTROL, node, controller)
-            & self._working(Part.TO_CONTROLLER, node, controller)
+            lambda controller: (
+                self._working(Part.CONTROL, node, controller) & self._working(Part.TO_CONTROLLER, node, controller)
+            )
         )
         return links & self._serving(node)
 
