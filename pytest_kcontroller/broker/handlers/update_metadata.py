@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from typing import Any
 
 from pytest_kcontroller.broker.metadata import MetadataCache
@@ -9,7 +10,17 @@ from pytest_kcontroller.broker.state import BrokerState
 from pytest_kcontroller.model.cluster import LEADER_DURING_DELETE
 from pytest_kcontroller.model.history import BrokerMetadata
 from pytest_kcontroller.wire.errors import ErrorCode
-from pytest_kcontroller.wire.messages import UpdateMetadataRequest, UpdateMetadataResponse
+from pytest_kcontroller.wire.messages import (
+    UpdateMetadataPartitionState,
+    UpdateMetadataRequest,
+    UpdateMetadataResponse,
+    UpdateMetadataTopicState,
+)
+
+_Columns = dict[str, list[Any]]
+_MAX_SHARED = 128
+_shared: dict[int, tuple[UpdateMetadataTopicState, _Columns]] = {}
+"""Recent topics of requests with their columns, by `id`. Simulated brokers receive the same objects; see wire.codec."""
 
 
 async def handle(state: BrokerState, request: UpdateMetadataRequest) -> UpdateMetadataResponse:
@@ -23,17 +34,30 @@ async def handle(state: BrokerState, request: UpdateMetadataRequest) -> UpdateMe
 
 def _applied(cache: MetadataCache, request: UpdateMetadataRequest) -> BrokerMetadata:
     """Describes what the cache now holds, which a faulty cache may not have taken from the request."""
-    topics: dict[str, dict[str, list[Any]]] = {}
-    for topic in request.topic_states:
-        known = cache.topics.get(topic.topic_name, {})
-        numbers = [entry.partition_index for entry in topic.partition_states]
-        entries = [known.get(number) for number in numbers]
-        topics[topic.topic_name] = {
-            "partition": numbers,
-            "leader": [LEADER_DURING_DELETE if entry is None else entry.leader for entry in entries],
-            "leader_epoch": [-1 if entry is None else entry.leader_epoch for entry in entries],
-            "isr": [[] if entry is None else list(entry.isr) for entry in entries],
-            "partition_epoch": [-1 if entry is None else entry.zk_version for entry in entries],
-        }
+    topics = {
+        topic.topic_name: _cached(topic, cache.topics.get(topic.topic_name, {})) for topic in request.topic_states
+    }
     brokers = sorted(cache.brokers)
     return BrokerMetadata(epoch=cache.controller_epoch, controller=cache.controller, brokers=brokers, topics=topics)
+
+
+def _cached(topic: UpdateMetadataTopicState, known: Mapping[int, UpdateMetadataPartitionState]) -> _Columns:
+    """Returns the columns of the topic's partitions in `known`. Brokers that hold what they were sent share them."""
+    entries = [known.get(entry.partition_index) for entry in topic.partition_states]
+    if entries != topic.partition_states:
+        return _columns(topic, entries)
+    if (found := _shared.get(id(topic))) is None:
+        if len(_shared) >= _MAX_SHARED:
+            _shared.clear()
+        found = _shared[id(topic)] = topic, _columns(topic, entries)
+    return found[1]
+
+
+def _columns(topic: UpdateMetadataTopicState, entries: list[UpdateMetadataPartitionState | None]) -> _Columns:
+    return {
+        "partition": [entry.partition_index for entry in topic.partition_states],
+        "leader": [LEADER_DURING_DELETE if entry is None else entry.leader for entry in entries],
+        "leader_epoch": [-1 if entry is None else entry.leader_epoch for entry in entries],
+        "isr": [[] if entry is None else list(entry.isr) for entry in entries],
+        "partition_epoch": [-1 if entry is None else entry.zk_version for entry in entries],
+    }
