@@ -104,11 +104,13 @@ def measure(trees: Mapping[str, Path], file: Path, seeds: int) -> dict[str, dict
                 if not (line := worker.stdout.readline()):
                     sys.exit(f"the worker of the revision {name} failed at seed {seed}")
                 costs[name].append(json.loads(line))
-    return {name: figures(runs) for name, runs in costs.items()}
+        garbage_s = {name: json.loads(worker.communicate()[0])["cpu_s"] for name, worker in workers.items()}
+    return {name: figures(runs, garbage_s[name]) for name, runs in costs.items()}
 
 
-def figures(runs: Sequence[Mapping[str, Any]]) -> dict[str, float]:
+def figures(runs: Sequence[Mapping[str, Any]], garbage_s: float) -> dict[str, float]:
     cpu_s, simulated_s, callbacks = (sum(one[key] for one in runs) for key in ("cpu_s", "simulated_s", "callbacks"))
+    cpu_s += garbage_s
     return {
         "schedules": len(runs),
         "held": sum(one["verdict"] == "held" for one in runs),

@@ -1,6 +1,7 @@
 """Runs schedules for simulation.py, with the packages of any revision.
 
-Reads one seed per line, runs and evaluates it as a hunt's worker does, and prints its cost as one line of JSON.
+Reads one seed per line, runs and evaluates it as a hunt's worker does, and prints its cost as one line of JSON. At the
+end of the input, prints the cost of freeing the remaining garbage, which a longer hunt would have to pay.
 """
 
 from __future__ import annotations
@@ -57,6 +58,9 @@ def main() -> None:
         verdict, simulated_us, callbacks = run_seed(int(line))
         cost = {"cpu_s": time.process_time() - started, "simulated_s": simulated_us / 1e6, "callbacks": callbacks}
         print(json.dumps({"verdict": verdict, **cost}), flush=True)
+    started = time.process_time()
+    gc.collect()
+    print(json.dumps({"cpu_s": time.process_time() - started}))
 
 
 if __name__ == "__main__":

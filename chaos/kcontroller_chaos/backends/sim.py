@@ -25,6 +25,7 @@ from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
     BrokerBecomeLeader,
+    BrokerMetadata,
     HistoryEvent,
     LeaderAnswered,
     MutantCounts,
@@ -47,8 +48,10 @@ _log = logging.getLogger(__name__)
 START = RunStart(WALL_START_MS * 1_000_000, 0)
 """The fixed start of every simulated run, so that its history does not depend on when it runs."""
 
-_ONLY_JSON_TYPES = frozenset(one.kind for one in (ZkTxn, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered))
-"""The kinds that JSON would not change. They make up three quarters of a history."""
+_ONLY_JSON_TYPES = frozenset(
+    one.kind for one in (ZkTxn, BrokerMetadata, BrokerBecomeLeader, BrokerBecomeFollower, LeaderAnswered)
+)
+"""The kinds that JSON would not change. They make up most of a history."""
 
 
 class EventCursor:

@@ -45,3 +45,18 @@ def test_cancellation_is_not_reported_as_timeout() -> None:
 
     with pytest.raises(asyncio.CancelledError):
         asyncio.run(main())
+
+
+def test_deadline_can_be_moved_only_inside_the_block() -> None:
+    async def main() -> None:
+        limit = within(3600)
+        with pytest.raises(TimeoutError):
+            async with limit:
+                limit.reschedule(asyncio.get_running_loop().time())
+                await asyncio.Event().wait()
+        task = asyncio.current_task()
+        assert limit.expired() and task is not None and not task.cancelling()
+        with pytest.raises(RuntimeError, match="only an active timeout"):
+            limit.reschedule(None)
+
+    asyncio.run(main())
