@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -25,6 +24,7 @@ from pytest_kcontroller.zookeeper.session import (
 from pytest_kcontroller.zookeeper.txn import Op, Txn
 
 if TYPE_CHECKING:
+    from pytest_kcontroller.runtime.scheduler import SimTimer
     from pytest_kcontroller.sim.zookeeper.link import Connection
     from pytest_kcontroller.sim.zookeeper.server import SimZooKeeper
 
@@ -94,7 +94,7 @@ class Follower:
         self._server = server
         self._applied = 0
         self._pending: dict[Connection, _PendingWrite] = {}
-        self._timer: asyncio.TimerHandle | None = None
+        self._timer: SimTimer | None = None
         self.catch_up()
         self.lag_us = lag_us
 

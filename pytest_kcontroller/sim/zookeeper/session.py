@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 
-from pytest_kcontroller.runtime.scheduler import SimLoop
+from pytest_kcontroller.runtime.scheduler import SimLoop, SimTimer
 from pytest_kcontroller.sim.zookeeper.link import Connection, Pipe, ZkLink
 from pytest_kcontroller.sim.zookeeper.server import SimZooKeeper
 from pytest_kcontroller.zookeeper.request_size import MAX_REQUEST_BYTES, path_of, size_of
@@ -73,7 +73,7 @@ class SimSession:
         """When the server last responded, and when the last overdue ping was sent (-1: never)."""
         self._requests: deque[tuple[Request, asyncio.Future[object]]] = deque()
         """The unanswered requests, oldest first: in flight, or queued while there is no connection."""
-        self._ping_timer: asyncio.TimerHandle | None = None
+        self._ping_timer: SimTimer | None = None
         self._first: asyncio.Future[None] = loop.create_future()
         self._end: asyncio.Future[None] = loop.create_future()
         self.inbox = Pipe(loop)
