@@ -50,6 +50,9 @@ async def register_controller(store: Store, node: int, clock: Clock) -> ElectedE
             epoch = await store.get(CONTROLLER_EPOCH)
             if epoch is None:
                 return None
+            # A successor may have been elected between the two reads. The epoch is then the successor's.
+            if epoch.stat.mzxid > znode.stat.czxid and await store.get(CONTROLLER) != znode:
+                continue
             return ElectedEpoch(decode_controller_epoch(epoch.data), epoch.stat.version)
         elected = await _try_register(store, node, clock)
         if elected is not None:
