@@ -98,6 +98,7 @@ nav:
       - Campaign files: campaigns.md
       - Faults: faults.md
       - Invariants: invariants.md
+      - Timed invariants: progress.md
       - Mutants: mutants.md
       - CI workflow: ci.md
       - Reports: report.md
