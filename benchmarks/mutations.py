@@ -6,8 +6,8 @@
 mutations.json lists the mutations, with their fate in the search that they were drawn for (`baseline`). Each survivor of
 that search is model-labelled `real` or `harmless`. `--draw` wrote the list, and never overwrites it.
 
-One hunt of builtin:explore without a mutation comes first. All its schedules must hold. It records the first schedule that
-runs each statement. A simulation is deterministic, so a mutation's hunt can skip the schedules before that one.
+One hunt of builtin:explore without a mutation comes first. All its schedules must hold. It records the schedules that run
+each statement. A simulation is deterministic, so a mutation's hunt skips the other schedules.
 
 The fates:
     found        an invariant was violated
@@ -99,15 +99,15 @@ def measure(mutations: Sequence[Entry], seeds: range, limit_s: int, jobs: int) -
     present = set(all_sites())
     sites = {one["number"]: site for one in mutations if (site := site_of(one)) in present}
     clean, _ = hunt_in_child(sites, seeds, limit_s * len(seeds), mutate=False)
-    if failed := [run for run in clean if run["verdict"] != "held"] or len(clean) < len(seeds):
-        raise SystemExit(f"the schedules must hold without a mutation, but do not: {failed}")
-    first_seeds = {number: run["seed"] for run in reversed(clean) for number in run["reached"]}
+    held = [run["seed"] for run in clean if run["verdict"] == "held"]
+    if (failed := next((seed for seed in seeds if seed not in held), None)) is not None:
+        raise SystemExit(f"seed {failed} does not hold without a mutation: kcontroller hunt --from-seed {failed}")
 
     def result_of(mutation: Entry) -> Entry:
-        if (number := mutation["number"]) not in first_seeds:
+        number = mutation["number"]
+        if not (reaching := [run["seed"] for run in clean if number in run["reached"]]):
             return mutation | {"fate": "not reached" if number in sites else "missing"}
-        remaining = range(first_seeds[number], seeds.stop)
-        return mutation | fate_of(*hunt_in_child({number: sites[number]}, remaining, limit_s, mutate=True))
+        return mutation | fate_of(*hunt_in_child({number: sites[number]}, reaching, limit_s, mutate=True))
 
     with ThreadPoolExecutor(jobs) as threads:
         yield from threads.map(result_of, mutations)
@@ -130,7 +130,7 @@ def fate_of(runs: Sequence[Entry], exit_code: int | None) -> Entry:
 
 
 def hunt_in_child(
-    sites: Mapping[int, Site], seeds: range, limit_s: int, *, mutate: bool
+    sites: Mapping[int, Site], seeds: Sequence[int], limit_s: int, *, mutate: bool
 ) -> tuple[list[Entry], int | None]:
     """Returns an entry for each schedule that finished, and the exit code of the process."""
     context = multiprocessing.get_context("spawn")
@@ -148,7 +148,7 @@ def hunt_in_child(
     return runs, child.exitcode
 
 
-def hunt(sites: Mapping[int, Site], seeds: range, limit_s: int, mutate: bool, results: Connection) -> None:
+def hunt(sites: Mapping[int, Site], seeds: Sequence[int], limit_s: int, mutate: bool, results: Connection) -> None:
     """Runs the seeds until one violates an invariant. The kernel kills the process at the CPU time limit."""
     resource.setrlimit(resource.RLIMIT_CPU, (limit_s, limit_s))
     resource.setrlimit(resource.RLIMIT_AS, (MEMORY_LIMIT, MEMORY_LIMIT))
@@ -167,6 +167,7 @@ def hunt(sites: Mapping[int, Site], seeds: range, limit_s: int, mutate: bool, re
         results.send(
             {"seed": seed, "verdict": verdict, "by": by, "reached": sorted(reached), "cpu_s": time.process_time()}
         )
+        reached.clear()
         if verdict == "violated":
             return
 
