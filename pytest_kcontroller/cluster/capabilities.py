@@ -88,7 +88,12 @@ class NodeStatus:
 
         session = hex(self.session) if self.session else None
         return history.NodeStatus(
-            node=self.node, active=self.active, epoch=self.epoch, session=session, phase=self.phase
+            node=self.node,
+            active=self.active,
+            epoch=self.epoch,
+            session=session,
+            phase=self.phase,
+            stray_logs=self.raw.get("stray_logs", ()),
         )
 
 

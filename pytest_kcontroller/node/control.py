@@ -59,10 +59,12 @@ class NodeReport:
     armed: tuple[str, ...]
     leads: int
     wall_ms: int
+    stray_logs: tuple[str, ...] = ()
+    """The partitions that have a log here, but no hosted replica."""
 
     def to_json(self) -> dict[str, object]:
         record: dict[str, object] = {name: getattr(self, name) for name in self.__slots__}
-        return record | {"waiting": list(self.waiting), "armed": list(self.armed)}
+        return record | {"waiting": list(self.waiting), "armed": list(self.armed), "stray_logs": list(self.stray_logs)}
 
 
 class Reporting(Protocol):

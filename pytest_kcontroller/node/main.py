@@ -381,6 +381,7 @@ class Node:
             armed=self._runtime.holds.armed,
             leads=self._broker.state.replicas.led,
             wall_ms=self._runtime.clock.wall_ms(),
+            stray_logs=tuple(str(tp) for tp in self._log_dirs.logs if self._broker.state.replicas.get(tp) is None),
         )
 
     async def caught_up(self) -> NodeReport:

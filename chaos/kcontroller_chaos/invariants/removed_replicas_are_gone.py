@@ -1,6 +1,7 @@
 """A broker deletes a replica on request, unless the request has an older leader epoch or the log directory has failed.
 
 A reassignment does not retry the request, so a replica that is not deleted stays forever, unknown to the controller.
+At the end, no broker has the log of a replica whose deletion it has confirmed.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ from pytest_kcontroller.model.history import (
     BrokerLogDirFailed,
     BrokerLogDirOffline,
     BrokerStopReplica,
+    NodeStarted,
 )
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -32,7 +34,7 @@ class RemovedReplicasAreGone(Invariant):
         failed: dict[str, int] = {}
         for event in history.of(BrokerLogDirOffline, BrokerLogDirFailed):
             failed.setdefault(str(event["writer"]), int(event["seq"]))
-        checks = 0
+        checks, deleted = 0, dict[tuple[str, str], Event]()
         events = history.rows(BrokerBecomeLeader, BrokerBecomeFollower, BrokerStopReplica)
         for event in sorted(events, key=lambda event: int(event["seq"])):
             replica, epoch = (str(event["writer"]), f"{event['topic']}-{event['partition']}"), event["leader_epoch"]
@@ -44,9 +46,22 @@ class RemovedReplicasAreGone(Invariant):
                 checks += 1
                 if event["refused"] == ErrorCode.NONE:
                     del hosted[replica]
+                    deleted[replica] = event
                 elif epoch >= hosted_epoch or epoch == EPOCH_DURING_DELETE:
                     return _violated(checks, event, hosted_epoch)
-        return Verdict.of(checks)
+        return _check_logs(history, deleted, checks)
+
+
+def _check_logs(history: History, deleted: Mapping[tuple[str, str], Event], checks: int) -> Verdict:
+    """Looks for logs that outlived their deletion. `deleted` has the confirmed deletions by process and partition."""
+    processes = {int(event["node"]): str(event["writer"]) for event in history.of(NodeStarted)}
+    for node, status in sorted(history.statuses.items()):
+        for name in status.get("stray_logs", ()):
+            if (request := deleted.get((processes.get(node, ""), name))) is not None:
+                seen = f"{request['writer']} confirmed the deletion of {name}, but still has its log"
+                witness = {key: request[key] for key in ("topic", "partition", "t_us")} | {"node": request["writer"]}
+                return Verdict.violated(checks, seen=seen, where=f"{request['writer']}, {name}", witness=witness)
+    return Verdict.of(checks)
 
 
 def _is_offline(request: Event, failed: Mapping[str, int]) -> bool:

@@ -67,7 +67,7 @@ def test_event_survives_a_json_round_trip() -> None:
             parameters={},
         ),
         history.AdminInfo(op="a", action="create_topic", arguments={"topic": "t", "partitions": 3}, error="no"),
-        history.NodeStatus(node=1, active=True, epoch=2, session=None, phase="active"),
+        history.NodeStatus(node=1, active=True, epoch=2, session=None, phase="active", stray_logs=["t-0"]),
     ):
         assert parsed(json.loads(json.dumps(history.line_of(value, "engine", 0, 7)))) == value
     assert list(history.AdminInfo(op="a", action="b", arguments={"topic": "t"}, error="no").fields()) == [
