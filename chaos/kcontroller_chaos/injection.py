@@ -73,6 +73,8 @@ class Injection:
     """State that `inject` passes to `observe` and `heal`, such as open connections. The fault object itself is immutable."""
     client: int = NO_NODE
     """With the target `server-of:`, the node whose ZooKeeper server the fault affects."""
+    optional: bool = False
+    """Whether the fault has `if_possible`. It may then overlap with anything, such as a close of its session."""
     others: tuple[int, ...] = field(init=False)
     """The other nodes at the start of the injection. Nodes that join later are not affected."""
 
@@ -179,8 +181,14 @@ class Injection:
         )
 
     async def wait_closed(self, *, by_client: bool) -> Evidence:
-        """Waits until a client closes the session (`by_client`) or it expires, and returns that as evidence."""
-        event = await self.feed.wait(lambda e: self.is_close(e, by_client=by_client), since=self.since)
+        """Waits until a client closes the session (`by_client`) or it expires, and returns that as evidence.
+
+        For an optional fault, a close stands for the expiry that it has made impossible.
+        """
+        event = await self.feed.wait(
+            lambda e: self.is_close(e, by_client=by_client) or (self.optional and self.is_close(e, by_client=True)),
+            since=self.since,
+        )
         return {"zxid": event["zxid"], "session": event["session"], "cxid": event["cxid"], "t_us": event["t_us"]}
 
 

@@ -51,6 +51,8 @@ at_s = 2
         closed = await on.feed.wait(
             lambda e: on.is_close(e, by_client=True) or on.is_close(e, by_client=False), since=on.since
         )
+        if closed["cxid"] and on.optional:  # the close was already on its way, as at the end of a shutdown
+            return exit_evidence(ended)
         if closed["cxid"]:
             raise EnvironmentFailure(f"the old session {on.session:#x} was closed by a client instead of expiring")
         if closed["zxid"] < created["zxid"]:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._links import cut, impair, restore, verify_toxic, zookeeper_streams
+from kcontroller_chaos.faults._links import cut, impair, restore, verify_toxic, wait_zookeeper_silent, zookeeper_streams
 from kcontroller_chaos.injection import SESSION, Evidence, Injection
 from pytest_kcontroller.cluster.capabilities import SESSION_CLOSE
 
@@ -37,7 +37,9 @@ class Natural(SessionExpiry):
         await impair(on, zookeeper_streams(on), cut)
 
     async def observe(self, on: Injection) -> Evidence:
-        return await on.wait_closed(by_client=False)
+        """Waits for the expiry. If a client closes the session first, a probe must show that the link is cut."""
+        closed = await on.wait_closed(by_client=False)
+        return {**await wait_zookeeper_silent(on), **closed} if closed["cxid"] else closed
 
     async def verify_active(self, on: Injection) -> None:
         await verify_toxic(on, zookeeper_streams(on), cut)

@@ -213,6 +213,7 @@ class Admission:
                 duration_s=action.duration_s,
                 target=target,
             )
+        on.optional = action.if_possible
         return on
 
     def _check_connected(self, on: Injection, session: NodeSession | None) -> None:
