@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
+from dataclasses import field
 from typing import Annotated, Any, ClassVar
 
 from pytest_kcontroller.model.history.event import NO_FOCUS, About, Focus, HistoryEvent, Rank, Writer, event
@@ -328,9 +329,9 @@ class NodeStatus(EngineEvent):
     epoch: Epoch
     session: MaybeSession
     phase: Annotated[str, About("connecting, registering, follower, loading, active, expired ...")]
-    stray_logs: Annotated[
-        Sequence[str], About("the partitions that have a log on the node, but no hosted replica")
-    ] = ()
+    stray_logs: Annotated[list[str], About("the partitions with a log but no hosted replica")] = field(
+        default_factory=list
+    )
 
     def describe(self, focus: Focus = NO_FOCUS) -> str:
         role = f"the controller, epoch {self.epoch}" if self.active is True else "not the controller"
