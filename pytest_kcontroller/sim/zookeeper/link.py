@@ -262,7 +262,7 @@ class ZkLink:
     def undelivered_events(self) -> int:
         """The number of watch events in flight, plus the transactions that a lagging follower has not applied."""
         lag_txns = 0 if self.follower is None else self.follower.behind
-        clients = [connection.client for connection in self._connections if connection.attached]
+        clients = [each.client for each in self._connections if each.attached and each.client.alive]
         return lag_txns + sum(client.inbox.count(client.on_watch) for client in clients)
 
     def cut(self, arriving: int | None = None, delivered: int | None = None) -> None:
