@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import json
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, Protocol
@@ -79,6 +79,7 @@ class Feed:
     def __init__(self, tail: EventSource, txns: EventSource) -> None:
         self._tail, self._txns = tail, txns
         self.events: list[Event] = []
+        self._by_kind: dict[str, list[Event]] = {}
         self.ended_sessions: dict[str, None] = {}
         """The hex ids of closed and expired sessions, in order."""
         self.zxid = 0
@@ -104,10 +105,16 @@ class Feed:
         txns = self._txns.poll()
         if new := [*txns, *self._tail.poll()]:
             self.events.extend(new)
+            for event in new:
+                self._by_kind.setdefault(str(event["kind"]), []).append(event)
             self.zxid = int(txns[-1]["zxid"]) if txns else self.zxid
             self.ended_sessions |= {txn["session"]: None for txn in txns if txn["type"] == "close-session"}
             self._changed.set()
             self._changed = asyncio.Event()
+
+    def of(self, kind: str) -> Sequence[Event]:
+        """Returns the events of one kind that have been read so far. Does not poll."""
+        return self._by_kind.get(kind, ())
 
     def find(self, matches: Callable[[Event], bool], *, since: int = 0) -> Event | None:
         """Returns the first matching event at or after position `since`, or None. Does not poll."""
