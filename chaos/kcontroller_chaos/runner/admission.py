@@ -217,7 +217,8 @@ class Admission:
         return on
 
     def _check_connected(self, on: Injection, session: NodeSession | None) -> None:
-        if session is None or not session.connected or reports_disconnected(self.feed.events, on.node, on.session):
+        reports = self.feed.of(ZkState.kind)
+        if session is None or not session.connected or reports_disconnected(reports, on.node, on.session):
             raise EnvironmentFailure(f"node {on.node} is not connected to ZooKeeper")
 
 
