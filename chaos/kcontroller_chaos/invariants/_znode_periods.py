@@ -5,14 +5,21 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from kcontroller_chaos.checking import WRITES, Write, is_request_znode, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
-from pytest_kcontroller.zookeeper.config_znodes import CONFIG, CONFIG_CHANGES, decode_config, parse_bool
+from pytest_kcontroller.zookeeper.config_znodes import (
+    CONFIG,
+    CONFIG_CHANGES,
+    config_path,
+    decode_config,
+    decode_config_change,
+    parse_bool,
+)
 from pytest_kcontroller.zookeeper.znodes import (
     CONTROLLER_EPOCH,
     DELETE_TOPICS,
@@ -52,14 +59,23 @@ class RequestPeriod:
     closed: Write | None = None
 
 
+class UncleanSetting(NamedTuple):
+    """The unclean.leader.election.enable of a config znode when it was written, or when its change was notified."""
+
+    t_us: int
+    path: str
+    value: bool | None
+    """None if it is not set. An unreadable config counts as false."""
+    notified: bool
+
+
 @dataclass(slots=True)
 class Periods:
     """All periods of a run, each list in the order of time."""
 
     partitions: dict[TopicPartition, list[PartitionPeriod]] = field(default_factory=dict)
     requests: list[RequestPeriod] = field(default_factory=list)
-    unclean: list[tuple[int, str, bool | None]] = field(default_factory=list)
-    """(time, config znode, its unclean.leader.election.enable) for each write. An unreadable config counts as false."""
+    unclean: list[UncleanSetting] = field(default_factory=list)
     new_ids: list[str] = field(default_factory=list)
     """The topics whose id was replaced. Brokers reject such a topic from then on, as in Kafka (KAFKA-14190)."""
     orphans: dict[tuple[int, TopicPartition], int] = field(default_factory=dict)
@@ -100,6 +116,7 @@ class _Replay:
         """None for an unreadable state."""
         self._requested: dict[TopicPartition, tuple[int, ...]] = {}
         self._requests: dict[str, RequestPeriod] = {}
+        self._unclean: dict[str, bool | None] = {}
         self._deleting: set[str] = set()
         self._edited: set[str] = set()
         """The topics in which a tool made a change that the controller ignores until the next failover."""
@@ -120,8 +137,13 @@ class _Replay:
             edited, self._edited = sorted(self._edited), set()
             for topic in edited:
                 self._update_topic(topic, t_us)
-        elif path.startswith(f"{CONFIG}/") and not path.startswith(CONFIG_CHANGES):
-            self.periods.unclean.append((t_us, path, _unclean(write)))
+        elif path.startswith(f"{CONFIG_CHANGES}/"):
+            if entity := decoded(write, lambda data: decode_config_change(data, path)):
+                changed = config_path(*entity)
+                self.periods.unclean.append(UncleanSetting(t_us, changed, self._unclean.get(changed), notified=True))
+        elif path.startswith(f"{CONFIG}/"):
+            self._unclean[path] = _unclean(write)
+            self.periods.unclean.append(UncleanSetting(t_us, path, self._unclean[path], notified=False))
 
     def _write_state(self, write: Write, tp: TopicPartition) -> None:
         if write.type in WRITES:

@@ -9,7 +9,8 @@ from __future__ import annotations
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.invariants._duties import DUTIES, Facts
+from kcontroller_chaos.invariants._duties import DUTIES
+from kcontroller_chaos.invariants._duties.facts import Facts
 from kcontroller_chaos.progress.deadlines import Deadlines
 
 

@@ -14,10 +14,11 @@ from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
 
 NOT_ELECTING = (
-    *("add_node", "add_partitions", "cancel_reassignment", "create_topic", "delete_topic"),
-    *("elect_preferred", "elect_unclean", "reassign", "set_config"),
+    *("add_node", "add_partitions", "cancel_reassignment", "create_topic", "delete_topic", "elect_preferred"),
+    *("elect_unclean", "reassign", "set_config", "withdraw_request", "request_add_partitions", "request_create_topic"),
+    *("request_delete_topic", "request_list_reassignments", "request_set_config", "legacy_"),
 )
-"""The admin actions that are known to send no ElectLeaders request for a preferred election."""
+"""The prefixes of the admin actions that send no ElectLeaders request for a preferred election."""
 
 
 class RebalanceOnlyIfEnabled(Invariant):
@@ -37,7 +38,7 @@ class RebalanceOnlyIfEnabled(Invariant):
             t_us = event["t_us"]
             if event["reason"] != ElectionReason.PREFERRED:
                 continue
-            if any(e["t_us"] <= t_us and e["action"] not in NOT_ELECTING for e in history.of(AdminInvoke)):
+            if any(e["t_us"] <= t_us and not e["action"].startswith(NOT_ELECTING) for e in history.of(AdminInvoke)):
                 break
             # A controller may act on a request that it has read until it has deleted that request itself.
             if not any(

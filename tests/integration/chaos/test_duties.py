@@ -100,6 +100,7 @@ class Case:
 
 
 MOVE = "replicas = [3, 2]"
+UNCLEAN = 'setting = "unclean.leader.election.enable"\nvalue = "true"'
 CASES = {
     "new topic": Case(
         "first_leaders", skipped(TopicChange), admin("create_topic", "partitions = 1\nreplication_factor = 2", "new")
@@ -128,12 +129,18 @@ CASES = {
     "preferred election": Case(
         "preferred_elections", skipped(replica_leader_election, "_run_elections"), BOUNCE + admin("elect_preferred")
     ),
+    "preferred request": Case(
+        "preferred_elections",
+        skipped(replica_leader_election, "_run_elections"),
+        BOUNCE + admin("request_elect_preferred"),
+    ),
+    "unclean default": Case("unclean_elections", skipped(ConfigChange), DEAD_ISR + admin("set_config", UNCLEAN, "")),
     "periodic rebalance": Case("rebalances", skipped(AutoPreferredReplicaLeaderElection), BOUNCE, REBALANCE % 1),
     "first rebalance": Case("rebalances", skipped(AutoPreferredReplicaLeaderElection), BOUNCE, REBALANCE % 300),
     "unclean config": Case(
         "unclean_elections",
         skipped(ConfigChange),
-        DEAD_ISR + admin("set_config", 'setting = "unclean.leader.election.enable"\nvalue = "true"'),
+        DEAD_ISR + admin("set_config", UNCLEAN),
     ),
     "unclean request": Case(
         "unclean_elections", skipped(replica_leader_election, "_run_elections"), DEAD_ISR + admin("elect_unclean")
@@ -183,6 +190,14 @@ def test_a_client_that_is_not_served_is_found(tmp_path: Path, monkeypatch: pytes
     assert run(tmp_path, produce) == {}
     monkeypatch.setattr(Leader, "advance_high_watermark", lambda *_: False)
     assert "the produce on other-0" in run(tmp_path, produce)["due-work-is-done"]["seen"]
+
+
+def test_a_lagging_follower_that_stays_in_the_isr_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    actions = fault("partition", "node:0", 2, 5) + 'mode = "data"\n[[workload]]\nkind = "produce"\ntopic = "other"\n'
+    lag = 'config = { "replica.lag.time.max.ms" = 1000 }'
+    assert run(tmp_path, actions, lag) == {}
+    monkeypatch.setattr(Leader, "shrunk_isr", lambda *_: None)
+    assert "replica 0, which cannot fetch" in run(tmp_path, actions, lag)["due-work-is-done"]["seen"]
 
 
 def test_a_replica_that_stays_out_of_the_isr_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,0 +1,83 @@
+"""The duties that the operations of clients reveal."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants._duties.facts import Due, Facts
+from kcontroller_chaos.progress.stretches import Span
+from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
+from pytest_kcontroller.model import kafka_config as settings
+from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
+from pytest_kcontroller.model.history import (
+    FaultAsked,
+    FaultHealed,
+    FaultObserved,
+)
+
+TOO_LARGE = ("MESSAGE_TOO_LARGE", "RECORD_LIST_TOO_LARGE")
+"""The errors with which a healthy leader rejects a record because of the topic's config."""
+
+
+def client_operations(facts: Facts) -> Iterator[Due]:
+    """A produce or fetch succeeds if the whole cluster has been healthy, and its partition fully in sync, for a while.
+
+    One quick failure is allowed, because it may be how the client learns of an earlier loss of records.
+    """
+    for start_us, step, previous in facts.operations:
+        end_us, again = step["t_us"], previous is not None and previous["type"] != OK
+        if (
+            step["type"] == OK
+            or step.get("error") in TOO_LARGE
+            or not (again or end_us - start_us > facts.health.bound_us)
+        ):
+            continue
+        tp, span = TopicPartition(step["topic"], step["partition"]), (start_us - facts.fetch_delay_us, end_us)
+        for period, assignment, state in facts.covering(*span):
+            if period.tp == tp and state.leader in state.isr and sorted(state.isr) == sorted(assignment.replicas):
+                what = f"the {step['f']} on {tp} (operation {step['id']}, {step.get('error')})"
+                if not any((node, tp) in facts.periods.orphans for node in state.isr):
+                    yield Due(what, tp, span, facts.calm, None)
+
+
+def isr_shrinks(facts: Facts) -> Iterator[Due]:
+    """A follower that is cut off from its leader leaves the ISR, once the leader has a record that the follower lacks.
+
+    A produce reaches the leader within the bound if the leader acknowledged the client's previous one.
+    """
+    health, history = facts.health, facts.history
+    lag_us = settings.REPLICA_LAG_TIME_MAX_MS.of(health.config) * 1000
+    for follower, (cut_us, healed_us) in _data_cuts(history):
+        for period, _, state in facts.led:
+            if follower not in state.isr or state.leader in (follower, NO_LEADER):
+                continue
+            sent = (
+                start_us
+                for start_us, step, previous in facts.operations
+                if step["f"] == PRODUCE
+                and step["type"] != FAIL
+                and (step["topic"], step["partition"]) == (period.tp.topic, period.tp.partition)
+                if previous and previous["type"] == OK and previous.get("node") == state.leader
+                if start_us > cut_us and previous["t_us"] > period.start_us
+            )
+            if (sent_us := next(sent, None)) is None:
+                continue
+            checked_us = max(cut_us + lag_us, sent_us + health.bound_us) + lag_us // 2
+            span = (min(sent_us, cut_us), checked_us + MAX_BACKOFF_US + health.bound_us)
+            if period.start_us < span[0] and span[1] < min(period.end_us, healed_us):
+                what = f"the removal of replica {follower}, which cannot fetch, from the ISR of {period.tp}"
+                needs = facts.serving(state.leader).without(facts.faults(state.leader))
+                yield Due(what, period.tp, span, needs, None)
+
+
+def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
+    """Yields each node whose replication links were all cut in both directions, and when."""
+    ends = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultHealed)}
+    starts = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultObserved)}
+    for event in history.of(FaultAsked):
+        key, parameters = (event["fault"], event["node"]), event["parameters"]
+        total = parameters.get("direction") == "both" and parameters.get("peer", -1) < 0
+        if (event["fault_kind"], event["mode"]) == ("partition", "data") and total and key in starts and key in ends:
+            yield event["node"], (starts[key], ends[key])

@@ -1,0 +1,145 @@
+"""The duties to elect preferred leaders, on request or periodically, and unclean leaders."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from kcontroller_chaos.checking import WRITES
+from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of, to_elect
+from kcontroller_chaos.invariants._znode_periods import PartitionPeriod
+from kcontroller_chaos.progress.stretches import FOREVER, Span
+from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
+from pytest_kcontroller.model import kafka_config as settings
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.history import (
+    AdminInvoke,
+    ControllerFailover,
+)
+from pytest_kcontroller.zookeeper.config_znodes import BROKER_CONFIGS, DEFAULT, TOPIC_CONFIGS, config_path
+from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
+
+
+def preferred_elections(facts: Facts) -> Iterator[Due]:
+    """A controller that deletes the request has elected each listed partition's preferred replica, if it is in sync."""
+    if not facts.has_default_selector(ElectionReason.PREFERRED):
+        return
+    health = facts.health
+    for period, assignment, state in facts.led:
+        if (node := _displaced(assignment, state)) is not None:
+            what = f"the requested election of the preferred replica {node} of {period.tp}"
+            yield from _on_request(facts, "request_elect_preferred", period, node, what)
+    for request in facts.periods.requests:
+        closed = request.closed
+        if request.opened.path != PREFERRED_ELECTION or closed is None or closed.own is None or closed.type in WRITES:
+            continue
+        # A disturbed controller may have been about to delete an earlier request when this one replaced it.
+        undisturbed = contains(health.controller, request.start_us - health.bound_us, request.start_us)
+        if request.opened.type == "set" or not (undisturbed or closed.epoch > request.opened.epoch):
+            continue
+        listed = to_elect(request) or ()
+        for period, assignment, state in facts.covering(request.start_us, request.end_us):
+            if period.tp in listed and (node := _displaced(assignment, state)) is not None:
+                what = f"the requested election of the preferred replica {node} of {period.tp}"
+                yield Due(what, period.tp, (request.end_us, period.end_us), facts.electable(node))
+
+
+def _on_request(facts: Facts, action: str, period: PartitionPeriod, node: int, what: str) -> Iterator[Due]:
+    """Yields the election of `node` for each admin action that sends ElectLeaders. The request is sent only once."""
+    health = facts.health
+    for request in facts.history.of(AdminInvoke):
+        if request["action"] != action or request.get("topic", "") not in ("", period.tp.topic):
+            continue
+        span = (request["t_us"] - health.bound_us, request["t_us"] + health.bound_us)
+        for term in health.terms if period.start_us <= span[0] and span[1] <= period.end_us else ():
+            if term.node is not None and term.start_us <= request["t_us"] < term.end_us:
+                yield Due(what, period.tp, span, facts.electable(node) & facts.serving(term.node), None)
+
+
+def _displaced(assignment: Assignment, state: LeaderAndIsr) -> int | None:
+    """Returns the preferred replica if it is in sync while another broker leads."""
+    node = assignment.replicas[0] if assignment.replicas else None
+    return node if node in state.isr and state.leader not in (node, NO_LEADER) else None
+
+
+def rebalances(facts: Facts) -> Iterator[Due]:
+    """Every controller checks the balance INITIAL_DELAY_S after its failover, and then at each interval."""
+    config, bound_us = facts.health.config, facts.health.bound_us
+    if not settings.AUTO_LEADER_REBALANCE.of(config) or not facts.has_default_selector(ElectionReason.PREFERRED):
+        return
+    interval_us = settings.LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS.of(config) * 1_000_000
+    delay_us, failovers = INITIAL_DELAY_S * 1_000_000, [e["t_us"] for e in facts.history.of(ControllerFailover)]
+    too_early = [(t_us - bound_us, t_us + delay_us - interval_us) for t_us in failovers if delay_us > interval_us]
+    first_checks = [(t_us + delay_us - bound_us, t_us + delay_us + bound_us) for t_us in failovers]
+    for period, assignment, state in facts.led:
+        if (node := _displaced(assignment, state)) is None or not facts.could_be_overdue(node, period, 0):
+            continue
+        needs = facts.electable(node).without(_balanced(facts, node, period))
+        what = f"the automatic election of the preferred replica {node} of {period.tp}"
+        yield Due(what, period.tp, span_of(period), needs.without(too_early), interval_us)
+        for t_us, check in zip(failovers, first_checks, strict=True):
+            in_term = any(term.start_us <= t_us and check[1] <= term.end_us for term in facts.health.terms)
+            if in_term and period.start_us <= check[0] and check[1] <= period.end_us:
+                yield Due(what, period.tp, check, needs, None)
+
+
+def _balanced(facts: Facts, node: int, during: PartitionPeriod) -> list[Span]:
+    """The spans in which others lead no more than the allowed share of the node's preferred partitions."""
+    preferred = [
+        period
+        for period in facts.periods.each_partition()
+        if period.end_us > during.start_us and period.start_us < during.end_us
+        if period.assignment and period.assignment.replicas[:1] == (node,)
+    ]
+    max_percent = settings.LEADER_IMBALANCE_PER_BROKER_PERCENTAGE.of(facts.health.config)
+    changes = sorted({t_us for period in preferred for t_us in span_of(period)})
+    spans: list[Span] = []
+    for start_us, end_us in pairwise(changes):
+        now = [period for period in preferred if period.start_us <= start_us < period.end_us]
+        elsewhere = sum(not p.exempt and p.state is not None and p.state.leader != node for p in now)
+        if elsewhere * 100 <= max_percent * len(now):
+            spans.append((start_us, end_us))
+    return spans
+
+
+def unclean_elections(facts: Facts) -> Iterator[Due]:
+    """A leaderless partition gets any live replica as its leader if its config allows that, or on request."""
+    if not facts.has_default_selector(ElectionReason.OFFLINE):
+        return
+    for period, assignment, state in facts.led:
+        if state.leader != NO_LEADER:
+            continue
+        allowed = _unclean_allowed(facts, period)
+        for node in assignment.replicas:
+            what = f"the unclean election of a leader for {period.tp}, whose replica {node} is live,"
+            yield Due(what, period.tp, span_of(period), facts.electable(node).within(allowed))
+            yield from _on_request(facts, "elect_unclean", period, node, what)
+
+
+def _unclean_allowed(facts: Facts, period: PartitionPeriod) -> list[Span]:
+    """The spans in which the configs allow an unclean election, and something has triggered one.
+
+    The trigger is the loss of the leader, or the notification of a `true`. As in Kafka, the removal of a topic's `false`
+    is none. A broker's own config, which counts only while that broker is the controller, is not evaluated.
+    """
+    own_path, default_path = config_path(TOPIC_CONFIGS, period.tp.topic), config_path(BROKER_CONFIGS, DEFAULT)
+    static = settings.UNCLEAN_LEADER_ELECTION.of(facts.health.config)
+    own, default = None, static
+    spans: list[Span] = [(0, FOREVER)] if static else []
+    for t_us, path, value, notified in facts.periods.unclean:
+        if path == own_path:
+            own, triggers = value, notified and value is True
+        elif path == default_path:  # the controller caches it until the notification
+            enabled = static if value is None else value
+            default, triggers = enabled and (default or notified), enabled and notified and not default and own is None
+        elif path.startswith(config_path(BROKER_CONFIGS, "")) and value is not None:
+            return []
+        else:
+            continue
+        allowed, is_open = default if own is None else own, bool(spans) and spans[-1][1] == FOREVER
+        if is_open and not allowed:
+            spans[-1] = (spans[-1][0], t_us)
+        elif allowed and not is_open and (triggers or t_us < period.start_us - facts.health.bound_us):
+            spans.append((t_us, FOREVER))
+    return spans

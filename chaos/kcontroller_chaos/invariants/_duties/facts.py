@@ -1,0 +1,136 @@
+"""`Due`, which describes one piece of work, and the `Facts` from which the duties derive it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property, reduce
+from operator import and_
+
+from kcontroller_chaos.history.operations import CONSUME, INVOKE, PRODUCE, Operation
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants._znode_periods import PartitionPeriod, RequestPeriod, decoded, periods
+from kcontroller_chaos.progress.health import health
+from kcontroller_chaos.progress.stretches import FOREVER, Span, Stretches
+from pytest_kcontroller.model import kafka_config as settings
+from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
+from pytest_kcontroller.model.election import ElectionReason
+from pytest_kcontroller.model.history import (
+    FaultAsked,
+    FaultHealed,
+    FaultNotApplied,
+    FaultSkipped,
+    PluginChosen,
+    WorkloadStarted,
+)
+from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
+
+Led = tuple[PartitionPeriod, Assignment, LeaderAndIsr]
+
+
+@dataclass(frozen=True, slots=True)
+class Due:
+    """Work that was due throughout `span`. It gets the bound plus `wait_us` within one stretch of `needs`."""
+
+    what: str
+    subject: TopicPartition | str
+    """A partition or the path of a znode."""
+    span: Span
+    needs: Stretches
+    wait_us: int | None = 0
+    """None for work that is attempted only once, which is overdue if the whole span lies in one stretch."""
+
+
+class Facts:
+    """What the duties of one run share."""
+
+    def __init__(self, history: History) -> None:
+        self.history, self.health, self.periods = history, health(history), periods(history)
+        self.lasting = [p for p in self.periods.each_partition() if not p.exempt and self.lasts(p)]
+        self.led: list[Led] = [(p, p.assignment, p.state) for p in self.lasting if p.assignment and p.state]
+        """The lasting periods of partitions that have a state."""
+        self._serving: dict[int, Stretches] = {}
+        self._electable: dict[int, Stretches] = {}
+
+    def lasts(self, period: PartitionPeriod | RequestPeriod) -> bool:
+        """Whether a period is long enough for anything to be overdue. Most are not."""
+        return min(period.end_us, self.health.end_us) - period.start_us >= self.health.bound_us
+
+    def serving(self, *nodes: int) -> Stretches:
+        """The stretches in which the controller is healthy, and these nodes are eligible and in touch with it."""
+        health = self.health
+        for node in nodes:
+            if node not in self._serving:
+                self._serving[node] = self.electable(node) & health.to_broker(node) & health.from_broker(node)
+        return reduce(and_, (self._serving[node] for node in nodes), health.controller)
+
+    def electable(self, node: int) -> Stretches:
+        """The stretches in which the controller is healthy and may elect the node."""
+        if node not in self.health.nodes:
+            return Stretches()
+        if node not in self._electable:
+            self._electable[node] = self.health.controller & self.health.eligible(node)
+        return self._electable[node]
+
+    def could_be_overdue(self, node: int, period: PartitionPeriod, wait_us: int) -> bool:
+        """A cheap test for work that needs at least an electable node. It rules out most work."""
+        return self.electable(node).overdue(*span_of(period), self.health.bound_us + wait_us) is not None
+
+    def has_default_selector(self, reason: ElectionReason) -> bool:
+        """Whether the default selector decides. Another one may decline, or choose another leader."""
+        return all(event["reason"] != reason for event in self.history.of(PluginChosen))
+
+    def covering(self, start_us: int, end_us: int) -> list[Led]:
+        """The partitions that did not change between two times."""
+        return [led for led in self.led if led[0].start_us < start_us and led[0].end_us >= end_us]
+
+    @cached_property
+    def operations(self) -> list[tuple[int, Operation, Operation | None]]:
+        """For each produce and fetch that expects a response: its start, its result and its client's previous result."""
+        started: dict[int, int] = {}
+        last: dict[tuple[str, int], Operation] = {}
+        completed: list[tuple[int, Operation, Operation | None]] = []
+        for step in self.history.operations() if self.history.of(WorkloadStarted) else ():
+            if step["f"] not in (PRODUCE, CONSUME) or step.get("acks") == 0:
+                continue
+            if step["type"] == INVOKE:
+                started[step["id"]] = step["t_us"]
+            else:
+                client = (step["workload"], step["process"])
+                completed.append((started.pop(step["id"], step["t_us"]), step, last.get(client)))
+                last[client] = step
+        return completed
+
+    @cached_property
+    def calm(self) -> Stretches:
+        """The stretches without any fault, in which every node is serving."""
+        return self.serving(*self.health.nodes).without(self.faults())
+
+    def faults(self, node: int | None = None) -> list[Span]:
+        """The spans of all faults, or of those on one node."""
+        kinds = (FaultHealed, FaultSkipped, FaultNotApplied)
+        ended = {(e["fault"], e["node"]): e["t_us"] for kind in kinds for e in self.history.of(kind)}
+        return [
+            (event["t_us"], ended.get((event["fault"], event["node"]), FOREVER))
+            for event in self.history.of(FaultAsked)
+            if node is None or node in event["nodes"]
+        ]
+
+    @cached_property
+    def fetch_delay_us(self) -> int:
+        """How long a follower may take to fetch again: a fetch that is waiting, a back-off, and the next fetch."""
+        config = self.health.config
+        return 1000 * (settings.REPLICA_FETCH_BACKOFF_MS.of(config) + 2 * settings.REPLICA_FETCH_WAIT_MAX_MS.of(config))
+
+
+def span_of(period: PartitionPeriod | RequestPeriod) -> Span:
+    return period.start_us, period.end_us
+
+
+def contains(stretches: Stretches, start_us: int, end_us: int) -> bool:
+    return any(start <= start_us and end_us <= end for start, end in stretches.spans)
+
+
+def to_elect(request: RequestPeriod) -> Sequence[TopicPartition] | None:
+    """Returns the partitions in a preferred election's znode, or None if the controller cannot read it."""
+    return decoded(request.opened, lambda data: decode_partitions(data, PREFERRED_ELECTION))

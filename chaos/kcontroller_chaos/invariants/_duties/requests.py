@@ -1,0 +1,67 @@
+"""The duties that follow from notifications, and from requests to delete or reassign."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import reduce
+from operator import and_
+
+from kcontroller_chaos.checking import node_of
+from kcontroller_chaos.invariants._duties.facts import Due, Facts, span_of, to_elect
+from kcontroller_chaos.invariants._znode_periods import RequestPeriod
+from pytest_kcontroller.model.cluster import TopicPartition
+from pytest_kcontroller.model.history import (
+    ReassignmentFailed,
+    ReassignmentRequested,
+)
+from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION
+from pytest_kcontroller.zookeeper.znodes import DELETE_TOPICS, REASSIGN_PARTITIONS
+
+
+def request_znodes(facts: Facts) -> Iterator[Due]:
+    """The controller deletes notifications and election requests. It deletes a marked topic once its brokers are live."""
+    for request in filter(facts.lasts, facts.periods.requests):
+        path = request.opened.path
+        if path.startswith(DELETE_TOPICS):
+            topic = path.rpartition("/")[2]
+            needs = facts.serving(*_replicas(facts, topic, request))
+            yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs)
+        elif path != REASSIGN_PARTITIONS and (path != PREFERRED_ELECTION or to_elect(request) is not None):
+            yield Due(f"the removal of {path}", path, span_of(request), facts.health.controller)
+
+
+def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
+    """The brokers that had a replica of the topic while it was marked for deletion."""
+    return sorted(
+        {
+            node
+            for period in facts.periods.each_partition()
+            if period.tp.topic == topic and period.end_us >= request.start_us and period.start_us <= request.end_us
+            for node in (period.assignment.replicas if period.assignment else ())
+        }
+    )
+
+
+def reassignments(facts: Facts) -> Iterator[Due]:
+    """An entry of the znode is started or removed, and a reassignment completes once its target is in sync."""
+    for period in facts.lasting:
+        tp, assignment, state = period.tp, period.assignment, period.state
+        target = assignment.target if assignment and assignment.reassigning else None
+        if period.requested not in (None, target):
+            what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
+            yield Due(what, tp, span_of(period), facts.health.controller)
+        if target and state and all(node in state.isr for node in target):
+            what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
+            yield Due(what, tp, span_of(period), reduce(and_, map(facts.electable, target)))
+
+
+def accepted_reassignments(facts: Facts) -> Iterator[Due]:
+    """A reassignment or cancellation that a controller has accepted from a client is written in that term."""
+    failed = [(e["topic"], e["partition"], e["target"]) for e in facts.history.of(ReassignmentFailed)]
+    for event in facts.history.of(ReassignmentRequested):
+        t_us, tp, target = event["t_us"], TopicPartition(event["topic"], event["partition"]), event["target"]
+        terms = [(t_us, t.end_us) for t in facts.health.terms if t.node == node_of(event) and t.start_us <= t_us]
+        for period, assignment, _ in facts.covering(t_us, t_us):
+            if period.tp == tp and list(assignment.target) != target and (tp.topic, tp.partition, target) not in failed:
+                needs = facts.health.controller.within([term for term in terms if term[1] > t_us])
+                yield Due(f"the accepted request to move {tp} to {target}", tp, span_of(period), needs)
