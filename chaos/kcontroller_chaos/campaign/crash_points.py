@@ -10,6 +10,7 @@ from kcontroller_chaos.campaign.actions import Action
 from kcontroller_chaos.campaign.targets import is_group
 from kcontroller_chaos.catalogue.placement import RECOVERING, SAME
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._stopping import fits_stopping_node
 from kcontroller_chaos.faults.drop_reply import DropReply
 from kcontroller_chaos.faults.hold_request import HoldRequest
 from kcontroller_chaos.faults.session_expiry import SessionExpiry
@@ -82,7 +83,7 @@ def follow_up(
         phases = []
     elif fault.targets_controller_only:
         phases = [phase for phase in phases if phase == "failover"]
-    elif fault.keeps_session and not fault.ends_process:  # its evidence needs a node that keeps running
+    elif not fits_stopping_node(fault):
         phases = [phase for phase in phases if phase != "shutdown"]
     if phases and crash_points and fits_crash_point(fault) and draw.random() < AT_PHASE_SHARE:
         early = replace(action, target=ANY, at_us=max(0, (action.at_us or 0) - EARLY_US))

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from typing import TypeVar
 
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.faults._processes import SignalFault, exit_evidence
+from kcontroller_chaos.faults._processes import exit_evidence
+from kcontroller_chaos.faults._stopping import fits_stopping_node
 from kcontroller_chaos.feed import Event
 from kcontroller_chaos.injection import Evidence, Injection
 from pytest_kcontroller.infra.timing import scaled
@@ -48,9 +49,7 @@ class Interruptible:
             return False
         if not self.fault.ends_process or member.on.has_ended():
             return True
-        # The node is about to exit, so the later fault must not need it to react.
-        is_immediate = isinstance(later, SignalFault) or not (later.keeps_session or later.ends_process)
-        return 0 in self.fault.exit_statuses and is_immediate
+        return 0 in self.fault.exit_statuses and fits_stopping_node(later)
 
     def interrupt(self, node: int, by: str, later: Fault) -> bool:
         """Stops waiting for a recovery that `later` may prevent. Returns whether `later` takes the node over."""

@@ -1,0 +1,16 @@
+"""The faults that can hit a node in its shutdown."""
+
+from __future__ import annotations
+
+from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._hold_points import HoldPointFault
+from kcontroller_chaos.faults._processes import SignalFault
+from kcontroller_chaos.faults.latency import Latency
+from kcontroller_chaos.faults.partition import Partition
+from kcontroller_chaos.faults.reset import ResetControl
+from kcontroller_chaos.faults.session_expiry import SessionExpiry
+
+
+def fits_stopping_node(fault: Fault) -> bool:
+    """Whether the fault can be observed even if the node exits at once."""
+    return isinstance(fault, SignalFault | Partition | Latency | ResetControl | SessionExpiry | HoldPointFault)
