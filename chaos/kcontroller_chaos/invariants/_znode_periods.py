@@ -113,7 +113,7 @@ class _Replay:
         self._assignments: dict[str, dict[int, Assignment]] = {}
         self._ids: dict[str, str] = {}
         self._states: dict[TopicPartition, LeaderAndIsr | None] = {}
-        """None for an unreadable state."""
+        """None for a state that is unreadable, or that another client has changed: no controller watches states."""
         self._requested: dict[TopicPartition, tuple[int, ...]] = {}
         self._requests: dict[str, RequestPeriod] = {}
         self._unclean: dict[str, bool | None] = {}
@@ -146,7 +146,9 @@ class _Replay:
             self.periods.unclean.append(UncleanSetting(t_us, path, self._unclean[path], notified=False))
 
     def _write_state(self, write: Write, tp: TopicPartition) -> None:
-        if write.type in WRITES:
+        if write.own is None:
+            self._states[tp] = None
+        elif write.type in WRITES:
             self._states[tp] = decoded(write, lambda data: decode_state(tp, data, write.version or 0))
         else:
             self._states.pop(tp, None)
@@ -192,14 +194,14 @@ class _Replay:
     def _update(self, tp: TopicPartition, t_us: int) -> None:
         """Starts a new period if the partition has changed."""
         topic, state = tp.topic, self._states.get(tp)
-        unreadable = state is None and tp in self._states
+        unknown = state is None and tp in self._states
         now = PartitionPeriod(
             tp=tp,
             start_us=t_us,
             assignment=self._assignments.get(topic, {}).get(tp.partition),
             state=state,
             requested=self._requested.get(tp),
-            exempt=unreadable or topic in self._deleting or topic in self._edited or topic in self.periods.new_ids,
+            exempt=unknown or topic in self._deleting or topic in self._edited or topic in self.periods.new_ids,
         )
         earlier = self.periods.partitions.setdefault(tp, [])
         if earlier:

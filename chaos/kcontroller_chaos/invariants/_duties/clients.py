@@ -12,6 +12,7 @@ from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import (
+    FaultApplied,
     FaultAsked,
     FaultHealed,
     FaultObserved,
@@ -75,9 +76,10 @@ def isr_shrinks(facts: Facts) -> Iterator[Due]:
 def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
     """Yields each node whose replication links were all cut in both directions, and when."""
     ends = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultHealed)}
-    starts = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultObserved)}
+    observed = [(event["fault"], event["node"]) for event in history.of(FaultObserved)]
+    starts = {(event["fault"], event["node"]): event["t_us"] for event in history.of(FaultApplied)}
     for event in history.of(FaultAsked):
         key, parameters = (event["fault"], event["node"]), event["parameters"]
         total = parameters.get("direction") == "both" and parameters.get("peer", -1) < 0
-        if (event["fault_kind"], event["mode"]) == ("partition", "data") and total and key in starts and key in ends:
+        if (event["fault_kind"], event["mode"]) == ("partition", "data") and total and key in observed and key in ends:
             yield event["node"], (starts[key], ends[key])

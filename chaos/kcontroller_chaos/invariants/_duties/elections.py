@@ -113,7 +113,9 @@ def unclean_elections(facts: Facts) -> Iterator[Due]:
         allowed = _unclean_allowed(facts, period)
         for node in assignment.replicas:
             what = f"the unclean election of a leader for {period.tp}, whose replica {node} is live,"
-            yield Due(what, period.tp, span_of(period), facts.electable(node).within(allowed))
+            # As in Kafka, a reassignment that adds a replica triggers no election.
+            spans = [span for span in allowed if node not in assignment.adding or span[0] > period.start_us]
+            yield Due(what, period.tp, span_of(period), facts.electable(node).within(spans))
             yield from _on_request(facts, "elect_unclean", period, node, what)
 
 
