@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import math
 import re
-import tomllib
 from collections.abc import Iterator, Mapping
 from dataclasses import fields, replace
 from typing import Any
@@ -53,12 +52,16 @@ def file_name(stem: str) -> str:
 
 
 def sources(spec: RunSpec, invariant: str) -> Iterator[str]:
-    """Yields test files for a spec with a stored schedule, shortest first: without the unused `[generator]`, and with it."""
-    document = tomllib.loads(spec.campaign.removeprefix("\ufeff"))
+    """Yields test files for a spec with a stored schedule, shortest first.
+
+    The first has the seed's options of `[vary]` merged in, and no `[generator]`. The last has the campaign unchanged.
+    """
+    campaign = spec.load_campaign()
+    document = campaign.variations.document(campaign.choices)
     if document.pop("generator", None) is not None:
         document["thresholds"] = document.get("thresholds", {}) | _MINIMUMS
-        yield _source(replace(spec, campaign="\n".join(document_lines(document)).strip()), invariant)
-    yield _source(spec, invariant)
+        yield source_of(replace(spec, campaign="\n".join(document_lines(document)).strip()), invariant)
+    yield source_of(spec, invariant)
 
 
 def spec_in(source: str) -> RunSpec:
@@ -69,7 +72,8 @@ def spec_in(source: str) -> RunSpec:
     return spec
 
 
-def _source(spec: RunSpec, invariant: str) -> str:
+def source_of(spec: RunSpec, invariant: str) -> str:
+    """Returns a test file that runs the spec, and is named after the invariant."""
     assert spec.schedule is not None
     limits = {name: value for name, value in (spec.thresholds or {}).items() if value is not None}
     options = {"seed": spec.seed, "backend": spec.backend, "thresholds": limits | _MINIMUMS}

@@ -27,17 +27,18 @@ def test_user_text_stays_text(text: str) -> None:
         plugins=(text,),
         selectors={"offline": {"name": text}},
     )
-    (source,) = regression.sources(spec, text)
+    source = regression.source_of(spec, text)
     assert replace(regression.spec_in(source), thresholds=None) == spec
     assert regression.file_name(text).removesuffix(".py").isidentifier()
 
 
 def test_generated_schedule_is_kept_exactly_without_its_generator() -> None:
-    spec = RunSpec(campaign=f'{CAMPAIGN.replace("= 1", "= 20")}[generator]\nfaults = ["pause"]\n', backend="sim")
+    spec = RunSpec.from_file("builtin:explore", backend="sim", seed=5)
     actions = build_schedule(spec.load_campaign(), 5).actions
     spec = replace(spec, schedule=StoredSchedule(5, tuple(action.entry for action in actions)))
     short, full = map(regression.spec_in, regression.sources(spec, "a-rule"))
-    assert "[generator]" not in short.campaign and full.campaign == spec.campaign
+    assert "[generator]" not in short.campaign and "[vary" not in short.campaign and full.campaign == spec.campaign
+    assert short.load_campaign().cluster == spec.load_campaign().cluster
     assert len(actions) > 1 and schedule_of(short, short.load_campaign()).actions == actions
 
 
