@@ -103,7 +103,9 @@ def measure(trees: Mapping[str, Path], file: Path, seeds: int) -> dict[str, dict
                 worker.stdin.flush()
                 if not (line := worker.stdout.readline()):
                     sys.exit(f"the worker of the revision {name} failed at seed {seed}")
-                costs[name].append(json.loads(line))
+                costs[name].append(cost := json.loads(line))
+                if cost["verdict"] != "held":
+                    print(f"{name}, seed {seed}: {cost['verdict']}", file=sys.stderr)
         garbage_s = {name: json.loads(worker.communicate()[0])["cpu_s"] for name, worker in workers.items()}
     return {name: figures(runs, garbage_s[name]) for name, runs in costs.items()}
 
@@ -113,7 +115,6 @@ def figures(runs: Sequence[Mapping[str, Any]], garbage_s: float) -> dict[str, fl
     cpu_s += garbage_s
     return {
         "schedules": len(runs),
-        "held": sum(one["verdict"] == "held" for one in runs),
         "schedules_per_s": len(runs) / cpu_s,
         "virtual_s_per_s": simulated_s / cpu_s,
         "virtual_s_per_schedule": simulated_s / len(runs),

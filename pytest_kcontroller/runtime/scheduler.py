@@ -172,7 +172,8 @@ class SimLoop(asyncio.AbstractEventLoop):
     def is_closed(self) -> bool:
         return not self.alive
 
-    get_debug = False.__bool__  # every new future calls it, and this avoids a Python frame
+    # Every new future calls this, and a built-in method avoids a Python frame.
+    get_debug = False.__bool__  # pyright: ignore[reportAssignmentType]
 
     def set_debug(self, enabled: bool) -> None:
         """Ignored: asyncio's debug mode measures wall time."""
