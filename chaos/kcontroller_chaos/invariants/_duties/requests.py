@@ -31,13 +31,15 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
 
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
-    """The brokers that had a replica of the topic while it was marked for deletion."""
+    """The brokers that had a replica of the topic while it was marked, or ever if a tool may have hidden one."""
+    periods = [period for period in facts.periods.each_partition() if period.tp.topic == topic]
+    hidden = any(period.exempt and period.start_us < request.start_us <= period.end_us for period in periods)
     return sorted(
         {
             node
-            for period in facts.periods.each_partition()
-            if period.tp.topic == topic and period.end_us >= request.start_us and period.start_us <= request.end_us
-            for node in (period.assignment.replicas if period.assignment else ())
+            for period in periods
+            if period.assignment and (hidden or period.end_us >= request.start_us) and period.start_us <= request.end_us
+            for node in period.assignment.replicas
         }
     )
 
