@@ -19,6 +19,12 @@ from pytest_kcontroller.model.history.event import rows
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
+def last_processes(history: History) -> dict[int, str]:
+    """Maps each node to the writer of its last process. Of two that start at once, `node-1.10` follows `node-1.9`."""
+    starts = sorted(history.of(NodeStarted), key=lambda event: (event["t_us"], len(event["writer"])))
+    return {int(event["node"]): str(event["writer"]) for event in starts}
+
+
 @lru_cache(maxsize=1)  # several invariants need it
 def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     """Maps (node, partition) to the last role that the node's last process took, unless it has deleted the replica
@@ -29,7 +35,7 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
     """
     end_us = None if history.tree is None else int(history.tree["t_us"])
     processes = {str(event["writer"]): int(event["node"]) for event in history.of(NodeStarted)}
-    last = {node: writer for writer, node in processes.items()}
+    last = last_processes(history)
     roles: dict[tuple[int, str], Event] = {}
     current = [
         batch
@@ -47,7 +53,7 @@ def hosted(history: History) -> Mapping[tuple[int, str], Event]:
 
 def with_failed_log_dirs(history: History) -> list[int]:
     """Returns the nodes whose last process reported a failed log directory, whose replicas are then offline."""
-    last = {int(event["node"]): str(event["writer"]) for event in history.of(NodeStarted)}
+    last = last_processes(history)
     failed = [str(event["writer"]) for event in history.of(BrokerLogDirOffline)]
     return [node for node, writer in last.items() if writer in failed]
 

@@ -11,6 +11,7 @@ from collections.abc import Mapping
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._hosting import last_processes
 from pytest_kcontroller.model.cluster import EPOCH_DURING_DELETE
 from pytest_kcontroller.model.history import (
     BrokerBecomeFollower,
@@ -18,7 +19,6 @@ from pytest_kcontroller.model.history import (
     BrokerLogDirFailed,
     BrokerLogDirOffline,
     BrokerStopReplica,
-    NodeStarted,
 )
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -54,7 +54,7 @@ class RemovedReplicasAreGone(Invariant):
 
 def _check_logs(history: History, deleted: Mapping[tuple[str, str], Event], checks: int) -> Verdict:
     """Looks for logs that outlived their deletion. `deleted` has the confirmed deletions by process and partition."""
-    processes = {int(event["node"]): str(event["writer"]) for event in history.of(NodeStarted)}
+    processes = last_processes(history)
     for node, status in sorted(history.statuses.items()):
         for name in status.get("stray_logs", ()):
             if (request := deleted.get((processes.get(node, ""), name))) is not None:
