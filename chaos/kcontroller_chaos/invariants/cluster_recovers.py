@@ -13,8 +13,8 @@ from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
 from kcontroller_chaos.invariants._znode_periods import periods
 from kcontroller_chaos.progress.health import health
-from pytest_kcontroller.model.cluster import TopicPartition
-from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery
+from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
+from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery, SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
 
@@ -93,7 +93,8 @@ def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, str]
 def _unrecoverable(history: History) -> list[str]:
     """The partitions with a replica that its broker rejects, because of a failed log directory or of its topic id.
 
-    A topic's first partition also stands for the topic's deletion, which waits for such a replica.
+    A topic's first partition also stands for the topic's deletion, which waits for such a replica. A partition that
+    a selector has left offline is listed too, because `offline-selector-elects` reports that.
     """
     replayed, failed, tree = periods(history), with_failed_log_dirs(history), history.tree
     names: list[str] = []
@@ -101,4 +102,6 @@ def _unrecoverable(history: History) -> list[str]:
         tp = TopicPartition(info["topic"], info["partition"])
         if tp.topic in replayed.new_ids or any(n in failed or (n, tp) in replayed.orphans for n in info["replicas"]):
             names += [str(tp), *([f"{tp.topic}-0"] if tree and tp.topic in tree["deleting"] else [])]
+        elif info["leader"] == NO_LEADER and history.of(SelectorNoLeader):
+            names.append(str(tp))
     return names
