@@ -30,6 +30,7 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import EnvironmentFailure, KControllerError, NotOnThisBackend, UsageError
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.plugin import manager
+from tests.tools.rare_bug import FIRST_FAILING_SEED, MUTANT, write_rare_bug
 
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
 HEAD = '[campaign]\nname = "tiny"\nduration_s = 1\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
@@ -123,9 +124,8 @@ def test_results_and_directories_equal_local_ones(spark: SparkSession) -> None:
 
 @pytest.mark.slow
 def test_campaign_run_packs_what_held_and_keeps_failures_that_replay(command: Any) -> None:
-    status, document = command(
-        "campaign run builtin:explore --backend sim --mutant KAFKA-6082 --seeds 1..4 --executor spark"
-    )
+    file, seeds = write_rare_bug(Path("rare.toml")), f"{FIRST_FAILING_SEED - 3}..{FIRST_FAILING_SEED}"
+    status, document = command(f"campaign run {file} --backend sim --mutant {MUTANT} --seeds {seeds} --executor spark")
     held = [run for run in document["runs"] if run["verdict"] == "held"]
     failed = [run for run in document["runs"] if run["verdict"] != "held"]
     assert status == 1 and held and failed

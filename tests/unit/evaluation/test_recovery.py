@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import json
+from pathlib import Path
+
 import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
+from kcontroller_chaos.search.spec import StoredSchedule
 
+DATA = Path(__file__).parents[2] / "data"
 HEAD = """
 [campaign]
 name = "c"
@@ -72,7 +77,10 @@ def test_each_fault_has_the_states_just_before_its_injection(outage):
 
 
 def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered():
-    spec = RunSpec.from_file("builtin:explore", seed=4, backend="sim", keep=False)
+    entries = map(json.loads, (DATA / "campaigns" / "explore_4.jsonl").read_text().splitlines())
+    schedule = StoredSchedule(4, tuple({key: entry[key] for key in entry if key != "seed"} for entry in entries))
+    file = DATA / "compat" / "first_release" / "explore.toml"
+    spec = RunSpec.from_file(file, seed=4, backend="sim", keep=False, schedule=schedule)
     (run,) = InProcessExecutor().run([spec])
     stops = [entry for entry in run.details["recovery"] if entry["kind"] == "graceful_stop"]
     assert stops

@@ -97,7 +97,7 @@ def test_result_still_violates_at_the_run_limit() -> None:
 def test_export_lowers_thresholds_to_the_remaining_actions(faults: int, operations: int, tmp_path: Path) -> None:
     """The thresholds of a generated campaign can exceed what remains after shrinking."""
     section = "\n[thresholds]\nfaults_applied = 5\noperations_ok = 2\ninvariants_exercised = 0\n"
-    (tmp_path / "asking.toml").write_text((CAMPAIGNS / "explore.toml").read_text() + section)
+    (tmp_path / "asking.toml").write_text((CAMPAIGNS / "everything.toml").read_text() + section)
     campaign = load_campaign(tmp_path / "asking.toml")
     generated = build_schedule(campaign, 1).actions
     some = [action for action in generated if action.what == "fault"][:faults]
