@@ -16,9 +16,10 @@ from kcontroller_chaos import search
 from kcontroller_chaos.history.shard_summary import SUFFIX, read_summary
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.rare_bug import FIRST_FAILING_SEED, MUTANT, write_rare_bug
 from tests.tools.spark_cluster import standalone_cluster
 
-MUTANT, FIRST_SEED = "KAFKA-6082", 4
+FIRST_SEED = FIRST_FAILING_SEED - 5
 """The first five seeds hold, so the other worker is still far from the violation when one is killed."""
 GATE = """
 import os, threading
@@ -44,7 +45,8 @@ def kcontroller_faults():
 def test_hunt_finds_a_mutant_although_a_worker_is_killed_during_a_task(tmp_path: Path) -> None:
     (tmp_path / "kct_gate.py").write_text(GATE.format(folder=str(tmp_path)))
     os.mkfifo(tmp_path / "gate")
-    hunt = ["hunt", "builtin:explore", "--mutant", MUTANT, "--from-seed", str(FIRST_SEED), "--max-seconds", "600"]
+    campaign = str(write_rare_bug(tmp_path / "rare.toml"))
+    hunt = ["hunt", campaign, "--mutant", MUTANT, "--from-seed", str(FIRST_SEED), "--max-seconds", "600"]
     options = ["--plugin", "kct_gate", "--json", "--no-shrink", "--executor", "spark"]
     command = [str(Path(sys.executable).with_name("kcontroller")), *hunt, *options]
     with (
@@ -72,7 +74,7 @@ def test_hunt_finds_a_mutant_although_a_worker_is_killed_during_a_task(tmp_path:
     seeds = [seed for seed, _ in results]
     assert len(seeds) == len(set(seeds)) == document["schedules"]
     assert {FIRST_SEED, FIRST_SEED + 1} <= set(seeds)  # the killed task had one of them
-    spec = RunSpec.from_file("builtin:explore", backend="sim", mutant=MUTANT, keep=False)
+    spec = RunSpec.from_file(campaign, backend="sim", mutant=MUTANT, keep=False)
     assert dict(results) == {
         run.spec.seed: run.details for run in search.run(spec, seeds, executor=InProcessExecutor())
     }
