@@ -1,6 +1,7 @@
 """What timed invariants share: when work could be done, and whether it was done in time (docs/progress.md).
 
-`stretches` is the arithmetic of time spans. `faults` and `actions` translate what was injected into `impairments`.
+`stretches` is the arithmetic of time spans. `faults` and `actions` translate what was injected into `impairments`,
+and `backlogs` finds when work had to queue.
 `tenures`, `partitions` and `unclean` replay ZooKeeper's log. `health` combines them, `lag` compares a broker's view with
 ZooKeeper's, and `deadlines` builds a verdict. `timing` has the switch and the bound.
 """

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple, TypeVar, cast
 from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.progress.actions import action_impairments
+from kcontroller_chaos.progress.backlogs import backlogs
 from kcontroller_chaos.progress.faults import STOPPING, fault_impairments
 from kcontroller_chaos.progress.impairments import Impairment, Part
 from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER, Slowdown, Span, Stretches
@@ -81,9 +82,8 @@ class Health:
         self.registrations = {n: [one for one in owned.brokers.get(n, ()) if one.node == n] for n in self.nodes}
         self.processes = {node: list(_processes(history, node)) for node in self.nodes}
         self._impairments: dict[Part, list[Impairment]] = {part: [] for part in Part}
-        faults = fault_impairments(
-            history, session_timeout_us=self.session_timeout_ms * 1000, message_bytes=self._message_bytes()
-        )
+        size = MESSAGE_BYTES + BYTES_PER_PARTITION * self._partitions
+        faults = fault_impairments(history, session_timeout_us=self.session_timeout_ms * 1000, message_bytes=size)
         for impairment in (*faults, *action_impairments(history)):
             self._impairments[impairment.part].append(impairment)
 
@@ -98,7 +98,8 @@ class Health:
     @_cached
     def connected(self, node: int) -> Stretches:
         """The node runs, can reach ZooKeeper, and its event thread is not held."""
-        return self.running(node) & self._working(Part.ZOOKEEPER, node) & self._working(Part.EVENTS, node)
+        working = self._working(Part.ZOOKEEPER, node) & self._working(Part.EVENTS, node)
+        return self.running(node) & working & self._backlogs
 
     @_cached
     def registered(self, node: int) -> Stretches:
@@ -225,10 +226,14 @@ class Health:
     def _txn_times(self) -> list[int]:
         return [txn["t_us"] for txn in self._history.txns]
 
-    def _message_bytes(self) -> int:
+    @cached_property
+    def _backlogs(self) -> Stretches:
+        return Stretches(ALWAYS.spans, tuple(backlogs(self._txn_times, self.bound_us, self._partitions)))
+
+    @cached_property
+    def _partitions(self) -> int:
         ops = (op for txn in self._history.txns for op in txn.get("ops", ()))
-        partitions = sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
-        return MESSAGE_BYTES + BYTES_PER_PARTITION * partitions
+        return sum(op["type"].startswith("create") and op["path"].endswith("/state") for op in ops)
 
 
 @lru_cache(maxsize=1)  # every timed invariant reads the same history

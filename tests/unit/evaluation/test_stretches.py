@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from kcontroller_chaos.history.read import build_history
+from kcontroller_chaos.progress.backlogs import backlogs
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import ALWAYS, Slowdown, Stretches
 
@@ -35,3 +36,8 @@ def test_unknown_fault_suspends_every_node_until_a_session_timeout_after_healing
     ]
     history = build_history({"writer": "engine", "seq": seq, **event} for seq, event in enumerate(events))
     assert health(history).connected(0).spans == ((0, 100), (1200, 5000))
+
+
+def test_burst_of_transactions_pauses_the_clock_for_a_limited_time():
+    times = [0, 5, *range(1000, 1201, 10), *range(5000, 50_000, 10)]
+    assert [pause[:2] for pause in backlogs(times, 1000, 100)] == [(1000, 1600), (5000, 9000)]
