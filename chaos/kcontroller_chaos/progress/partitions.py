@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from kcontroller_chaos.checking import WRITES, accepted, is_topic, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
@@ -64,7 +64,7 @@ class Life:
         return sorted({broker for phase in self.phases for broker in phase.assignment.replicas})
 
     @property
-    def witness(self) -> dict[str, object]:
+    def witness(self) -> dict[str, Any]:
         return {"topic": self.tp.topic, "partition": self.tp.partition}
 
 
