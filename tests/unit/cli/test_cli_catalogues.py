@@ -136,7 +136,7 @@ def test_invariant_example_runs(
     assert isinstance(verdict, Verdict)
     checked = BUILTIN.invariant(name).evaluate(namespace["read_history"](history))
     assert verdict.entry(name, checked["kind"], checked["expected"]) == checked
-    assert verdict.verdict in (("violated",) if name == "dead-leave-isr-at-failover" else ("held", "never exercised"))
+    assert verdict.verdict in (("violated",) if name.startswith("dead-leave-isr-") else ("held", "never exercised"))
 
 
 def test_fault_lists_all_modes_and_keys(capsys: pytest.CaptureFixture[str]) -> None:
