@@ -150,7 +150,7 @@ class Campaign:
     @cached_property
     def fault_names(self) -> frozenset[str]:
         """KIND and KIND:MODE of all scheduled and generated faults, of any seed."""
-        own = (name for cls in self.fault_classes for name in {cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")})
+        own = (name for cls in self.fault_classes for name in (cls.kind, f"{cls.kind}:{cls.mode or ''}".rstrip(":")))
         return frozenset(own).union(*(other.fault_names for other in self.alternatives))
 
     @property

@@ -170,7 +170,7 @@ class Causes:
 
     def __init__(self, history: History, topics: frozenset[str]) -> None:
         self.isr_shrinks = 0
-        self.deleted: set[str] = set()
+        self.deleted_topics: set[str] = set()
         """The topics whose deletion was requested. Their records are meant to disappear."""
         self._topics = topics
         self._partitions = defaultdict[TopicPartition, _Replicas](_Replicas)
@@ -193,7 +193,7 @@ class Causes:
         if parent == BROKER_IDS and written and op["type"] != "set":
             self._register(broker_of(name), txn)
         elif (parent == DELETE_TOPICS and written) or (is_topic(path) and not written):
-            self.deleted.add(name)
+            self.deleted_topics.add(name)
         elif is_topic(path) and name in self._topics:
             for number, replicas in assigned_replicas(op["data"]).items():
                 self._partitions[TopicPartition(name, number)].assign(replicas)
