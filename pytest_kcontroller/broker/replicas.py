@@ -56,6 +56,8 @@ class Replica:
     """The controller rejected an ISR change as stale. Only a new LeaderAndIsr clears this."""
     unconfirmed: tuple[int, ...] = ()
     """The ISR of that stale change. An earlier attempt may have been applied, with its response lost."""
+    refused: tuple[int, ...] = ()
+    """The followers of the expansions that the controller rejected as ineligible, the latest last."""
 
     @property
     def maximal_isr(self) -> tuple[int, ...]:
@@ -263,7 +265,9 @@ class Replicas:
         if error in OUTDATED_ERRORS:
             self._host(replace(replica, pending=None, outdated=True, unconfirmed=pending.isr))
         elif error in WITHDRAWN_ERRORS:
-            self._host(replace(replica, pending=None))
+            joining = tuple(r for r in pending.isr if r not in replica.isr)
+            refused = tuple(r for r in replica.refused if r not in joining) + joining
+            self._host(replace(replica, pending=None, refused=refused))
 
     def _waiting_for(self, pending: PendingIsr) -> Replica | None:
         """Returns the replica that is still waiting for the result of `pending`, if any."""
@@ -318,6 +322,9 @@ def _next_isr_change(replica: Replica, live: Callable[[int], bool], online: Onli
     joining = tuple(
         r for r in replica.replicas if r not in replica.isr and live(r) and (online is None or online(replica, r))
     )
+    if joining and replica.refused:
+        # One ineligible follower fails a whole change. So take turns, as in Kafka, where each fetch adds one follower.
+        joining = tuple(r for r in joining if r not in replica.refused) or (min(joining, key=replica.refused.index),)
     leaving = (
         ()
         if online is None
