@@ -116,6 +116,8 @@ class Admission:
     def conflict(self, action: Action, fault: Fault, members: Sequence[Injection]) -> str | None:
         """Returns a message naming an active fault that holds one of this fault's claims, or None."""
         holders = self._firm_holders(fault, members) if interrupts(action.when) else self._holders(fault, members)
+        if SESSION in fault.claims and action.if_possible:
+            holders += [other for on in members for other in self._session_holders(on.node)]
         if not holders:
             return None
         target = "ZooKeeper" if members[0].node == NO_NODE else f"node {members[0].node}"
@@ -123,6 +125,14 @@ class Admission:
 
     def _holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
         return self.claims.holders(self.claims.of(fault.claims, members, self.cluster.running))
+
+    def _session_holders(self, node: int) -> list[str]:
+        """Returns the active faults that claim a node and its session. A `session_flap` hits its later sessions too."""
+        return [
+            other
+            for other in self.claims.holders([(PROCESS, node)])
+            if other not in self.interruptible and any(name == SESSION for name, _ in self.claims.taken[other])
+        ]
 
     def _firm_holders(self, fault: Fault, members: Sequence[Injection]) -> list[str]:
         """Returns the conflicting faults that this one cannot interrupt."""
