@@ -65,7 +65,7 @@ class Analysis:
         self.order, self.high_watermark = ledger.order, ledger.high_watermark
         self.survival, self.duplicates, self.values, self.origin, self.replicas = (Tally() for _ in range(5))
         self._lost, self._rewritten, self._duplicated = Counter[str](), Counter[str](), 0
-        kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted}
+        kept = {tp: ledger.partitions[tp] for tp in sorted(ledger.partitions) if tp.topic not in causes.deleted_topics}
         written = {tp.topic for tp, partition in kept.items() if partition.produced}
         replicas = _live_replicas(history)
         for tp, partition in kept.items():
