@@ -33,6 +33,7 @@ at_s = 1
 
 def check(monkeypatch: pytest.MonkeyPatch, owner: type, method: str, error: Exception) -> InvariantEntry:
     def fail(*_: object) -> None:
+        monkeypatch.undo()  # only once: a request that always fails is retried until the run ends
         raise error
 
     monkeypatch.setattr(owner, method, fail)

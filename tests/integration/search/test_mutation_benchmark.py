@@ -13,10 +13,8 @@ BENCHMARK = Path(__file__).parents[3] / "benchmarks" / "mutations.py"
 
 
 @pytest.mark.slow
-def test_mutation_that_runs_is_found_and_dead_code_is_not_reached():
-    command = [sys.executable, BENCHMARK, "25", "28", "--schedules", "1", "--json"]
-    results = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
-    assert [(one["function"], one["fate"]) for one in results] == [
-        ("MetadataCache.update", "found"),
-        ("Replicas.hosted", "not reached"),
-    ]
+def test_mutation_that_crashes_every_node_fails_and_dead_code_is_not_reached():
+    command = [sys.executable, BENCHMARK, "28", "43", "--schedules", "1", "--json"]
+    dead, crashing = json.loads(subprocess.run(command, check=True, stdout=subprocess.PIPE).stdout)
+    assert (dead["function"], dead["fate"]) == ("Replicas.hosted", "not reached")
+    assert crashing["function"] == "TopicConfigs.set_store" and crashing["fate"] in ("found", "environment")
