@@ -48,8 +48,6 @@ class SimNode:
         """True while the ZooKeeper link holds back the write at which the node was frozen."""
         self._in_flight = 0
         """The number of ZooKeeper requests that were in flight before the write at which the node was frozen."""
-        self._grants_before = 0
-        """The number of session grants on the link that belong to earlier processes."""
 
     @property
     def alive(self) -> bool:
@@ -69,10 +67,13 @@ class SimNode:
 
     @property
     def session(self) -> NodeSession | None:
-        grants, rejected = self.zookeeper_link.grants, self.zookeeper_link.rejected
-        if not self.alive or len(grants) <= self._grants_before or rejected:
-            return None
-        return _granted(grants[-1], len(grants))
+        """The current process's latest session. A killed process's handshake may reach the server after its own."""
+        link = self.zookeeper_link
+        if self.alive and not link.rejected:
+            for number in range(len(link.grants), 0, -1):
+                if link.grants[number - 1].client.alive:
+                    return _granted(link.grants[number - 1], number)
+        return None
 
     @property
     def sessions(self) -> tuple[NodeSession, ...]:
@@ -83,7 +84,6 @@ class SimNode:
         self.thaw()  # discards what a process that was killed at a crash point was about to send
         self._starts += 1
         self._paused = self.stopping = False
-        self._grants_before = len(self.zookeeper_link.grants)
         name = self.machine if self._starts == 1 else f"{self.machine}.{self._starts}"
         self.status = None
         self._loop = loop = self._world.scheduler.process(name)

@@ -233,11 +233,12 @@ class ZkLink:
         self.grants: list[Connection] = []
         """The connections on which the server granted or resumed a session, oldest first."""
         self.rejected = False
-        """Whether the server rejected the last handshake because the session had ended."""
+        """Whether the server rejected a running process's last handshake because the session had ended."""
 
     def record_handshake(self, connection: Connection, *, rejected: bool) -> None:
         """Records the server's response to a handshake."""
-        self.rejected = rejected
+        if connection.client.alive:
+            self.rejected = rejected
         if not rejected:
             self.grants.append(connection)
 
