@@ -185,6 +185,12 @@ def test_work_that_stops_after_a_failover_is_found(tmp_path: Path, monkeypatch: 
     assert (violated["due-work-is-done"]["witness"] or {})["duty"] == case.duty
 
 
+def test_a_replica_added_to_an_offline_partition_need_not_be_elected(tmp_path: Path) -> None:
+    all_dead = fault("kill", "node:1", 1, 9) + fault("kill", "node:2", 3, 7)
+    unclean = 'config = { "unclean.leader.election.enable" = true }'
+    assert run(tmp_path, all_dead + admin("reassign", MOVE), unclean) == {}
+
+
 def test_a_client_that_is_not_served_is_found(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     produce = FAILOVERS + '[[workload]]\nkind = "produce"\ntopic = "other"\nrate = 1\n'
     assert run(tmp_path, produce) == {}
