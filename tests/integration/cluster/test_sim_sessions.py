@@ -28,8 +28,11 @@ def test_ignores_a_killed_process_whose_handshake_arrives_after_the_restart(tmp_
             await cluster.expire_session_server(1)
         else:
             link.reset()
-        while not link.in_flight:  # until the node has sent its handshake
-            await asyncio.sleep(0.01)
+
+        async def sent() -> str | None:
+            return None if link.in_flight else "nothing is in flight"
+
+        await cluster.wait_until("node 1 sends its handshake", sent, timeout_s=10)
         await cluster.restore("1", ZOOKEEPER, "zk", toxic)
         await cluster.kill(1)
         await cluster.launch(1)
