@@ -41,7 +41,13 @@ OTHER_MEANINGS = {
     ),
     **{
         (f"chaos/kcontroller_chaos/{name}.py", "process"): "Jepsen's term for one client of a workload"
-        for name in ("history/operations", "records/availability", "records/ledger", "workloads/process")
+        for name in (
+            "history/operations",
+            "invariants/_duties/facts",
+            "records/availability",
+            "records/ledger",
+            "workloads/process",
+        )
     },
     ("chaos/kcontroller_chaos/backends/kafka.py", "kafka"): "a version key",
 }

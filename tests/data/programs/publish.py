@@ -18,12 +18,13 @@ from kazoo.client import KazooClient
 
 zookeeper, me, *rest = sys.argv[1:]
 PORTS = {"main": rest[:2], "api": rest[2:]}
+TIMEOUT_S = 2 * float(os.environ.get("KC_TIMEOUT_SCALE") or 1)
 
 
 def responds(address: str, expected: str) -> bool:
     host, port = address.split(":")
     try:
-        with socket.create_connection((host, int(port)), timeout=1) as link, link.makefile("r") as lines:
+        with socket.create_connection((host, int(port)), timeout=TIMEOUT_S) as link, link.makefile("r") as lines:
             if lines.readline() != f"{expected}\n":
                 return False
             link.sendall(me.encode())

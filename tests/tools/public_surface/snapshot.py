@@ -8,6 +8,7 @@ The command never removes a line, and refuses to run while one is broken. Only a
 from __future__ import annotations
 
 import sys
+from collections import Counter
 from collections.abc import Iterable
 from pathlib import Path
 
@@ -30,10 +31,19 @@ def broken(pinned: Iterable[str]) -> list[str]:
         if line.startswith(PYTHON):
             problem = python_api.problem(line.removeprefix(PYTHON))
         else:
-            problem = None if line in current else "removed or changed"
+            problem = None if line in current or _requires_less(line, current) else "removed or changed"
         if problem:
             found.append(f"{line}: {problem}")
     return found
+
+
+def _requires_less(line: str, current: Iterable[str]) -> bool:
+    """Whether the line lists required arguments or keys, and some of them have become optional. That is no break."""
+    subject, separator, required = line.partition(" requires [")
+    now = [
+        fact.removeprefix(subject + separator) for fact in current if separator and fact.startswith(subject + separator)
+    ]
+    return any(Counter(names[:-1].split()) <= Counter(required[:-1].split()) for names in now)
 
 
 def extend(path: Path = SNAPSHOT) -> int:
