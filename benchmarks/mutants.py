@@ -113,10 +113,10 @@ def new_hunter(mutant: str) -> Any:
 
 
 def lines(name: str, now: Hunts, revision: str | None, before: Hunts | None) -> Iterator[str]:
-    yield f"{name:<22}{summary(now)}"
+    yield f"{name:<26}{summary(now)}"
     if before:
         ratio = median(now, "cpu_s") / median(before, "cpu_s")
-        yield f"{f'  at {revision}':<22}{summary(before)}; now {ratio:.2f} times as long"
+        yield f"{f'  at {revision}':<26}{summary(before)}; now {ratio:.2f} times as long"
 
 
 def summary(hunts: Hunts) -> str:
