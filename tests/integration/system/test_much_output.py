@@ -50,11 +50,12 @@ def test_check_sees_a_message_behind_a_burst(kc_system: KSystems) -> None:
 
 PRINTS = """
 import signal, sys, kazoo.client as k
+if sys.argv[2] == "end":
+    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])  # before kazoo's threads start, so that they inherit it
 kazoo = k.KazooClient(sys.argv[1])
 kazoo.start()
 kazoo.create("/ready", ephemeral=True)
 if sys.argv[2] == "end":
-    signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
     signal.sigwait([signal.SIGTERM])
 print('{"n": 1}\\n' * 20, flush=True)
 if sys.argv[2] == "begin":

@@ -195,3 +195,21 @@ def test_the_main_process_of_a_container_cannot_be_chosen(tmp_path: Path) -> Non
     )
     with pytest.raises(UsageError, match=r"`faults\.processes`.*not supported with `image`"):
         load_campaign(file)
+
+
+TWO_CLIENTS = """
+import sys, threading, kazoo.client as k
+lasting, brief = k.KazooClient(sys.argv[1]), k.KazooClient(sys.argv[1])
+lasting.start()
+brief.start()
+brief.stop()
+print("the newer client has stopped", flush=True)
+threading.Event().wait()
+"""
+
+
+@slow
+def test_a_node_is_ready_while_any_of_its_clients_is_connected(kc_system: KSystems) -> None:
+    system = kc_system([sys.executable, "-c", TWO_CLIENTS, "{zk}"], nodes=1, ready="log:has stopped")
+    system.check()
+    assert len(system.history.of("session.granted")) == 2

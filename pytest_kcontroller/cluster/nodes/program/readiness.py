@@ -42,7 +42,7 @@ class Readiness:
     async def not_ready_reason(self, process: ProgramNode) -> str | None:
         if (session := self._cluster.session(process.node)) is None:
             return "it has no ZooKeeper session yet"
-        if not session.connected:
+        if not session.connected and not self._host.relays.link(process.node).open:  # the newest client may have exited
             return "it is not connected to ZooKeeper"
         ready = self._program.ready
         argument = process.substitute(ready.argument)
