@@ -68,7 +68,10 @@ def format_choices(choices: Choices) -> str:
 
 def _option_problem(option: object) -> tuple[str, str] | None:
     if not isinstance(option, dict):
-        return "this option is not a table", "write the keys that it sets, as in { cluster.nodes = 3 }, or {} for none"
+        return (
+            "this option is not a table",
+            f"write [{VARY}.GROUP.OPTION] and the keys that it sets, such as cluster.nodes = 3",
+        )
     known = (WEIGHT.name, *VARIED_SECTIONS)
     if unknown := [key for key in option if key not in known]:
         return f"an option cannot set `{unknown[0]}`", nearest(unknown[0], known)

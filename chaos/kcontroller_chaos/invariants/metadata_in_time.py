@@ -37,7 +37,7 @@ class MetadataInTime(Invariant):
                 check_lag(deadlines, able, truth, starts + views.get((node, what, -1), []), seen, node=node, what=what)
             for life, steps in states:
                 seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
-                view = starts + views.get((node, *life.tp), [])
+                view = starts + views.get((node, life.tp.topic, life.tp.partition), [])
                 check_lag(deadlines, able, steps, view, seen, node=node, **life.witness)
         return deadlines.verdict()
 

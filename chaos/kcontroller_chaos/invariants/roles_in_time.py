@@ -29,7 +29,9 @@ class RolesInTime(Invariant):
             for node in life.brokers:
                 if node not in able or node in life.leftovers:
                     continue
-                view = [(one.start_us, None) for one in model.processes[node]] + views.get((node, *life.tp), [])
+                view = [(one.start_us, None) for one in model.processes[node]] + views.get(
+                    (node, life.tp.topic, life.tp.partition), []
+                )
                 seen = (
                     f"node {node} has {{view}} as the (leader, leader epoch) of {life.tp}, but ZooKeeper has {{truth}}"
                 )

@@ -19,7 +19,7 @@ CATCH_UP_US = 1_000_000
 """How long a broker counts as catching up after its registration."""
 AFTERMATH_US = 100_000
 """How long a failover or a resignation lasts after its event. The requests that it has queued are sent meanwhile."""
-_BEGINS = {
+_BEGINS: dict[str, tuple[str, float]] = {
     NodeStarted.kind: (STARTUP, inf),
     ControllerElected.kind: (FAILOVER, inf),
     ControllerFailover.kind: (FAILOVER, AFTERMATH_US),
@@ -53,7 +53,7 @@ class Phases:
         for event in events[self._events_read :]:
             ended = event["kind"] == ZkState.kind and event["state"] in (SessionState.EXPIRED, SessionState.CLOSED)
             if begins := (RECONNECTION, inf) if ended else _BEGINS.get(event["kind"]):
-                phases.append((event["t_us"], event["writer"].partition(".")[0], *begins))
+                phases.append((event["t_us"], event["writer"].partition(".")[0], begins[0], begins[1]))
         for t_us, txn in txns[self._txns_read :]:
             for op in () if txn.rejected else txn.ops:
                 if op.type.startswith("create") and op.path and op.path.startswith(_REGISTRATION):

@@ -95,6 +95,7 @@ class Command(Workload):
         launch = self._launch(on, "`command`", self.command, f"{on.workload}-{on.number}")
         parser = _parser(on)
         pairing = self._pairing(on, parser, final=False)
+        status = 0
         async with running(launch, on.clock, parser) as client, Nursery() as tasks:
 
             async def stop() -> None:
