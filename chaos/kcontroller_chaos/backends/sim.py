@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.backends.livelock import LivelockGuard
 from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
 from kcontroller_chaos.feed import Event, Feed
@@ -36,7 +37,7 @@ from pytest_kcontroller.model.history import (
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import ThreadedCall, run_in_thread, run_uninterrupted, threadsafe_setter
 from pytest_kcontroller.runtime.real import RunStart
-from pytest_kcontroller.runtime.scheduler import Scheduler, SimLoop
+from pytest_kcontroller.runtime.scheduler import InterruptedRunError, Scheduler, SimLoop
 from pytest_kcontroller.runtime.simulated import WALL_START_MS
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.seams import Mutant, counts, installed
@@ -166,12 +167,20 @@ class Simulation:
         self._run: SimRun | None = None
 
     def execute(self) -> RunStats:
-        """Runs the simulation. Raises EnvironmentFailure as a real cluster does."""
+        """Runs the simulation. Raises EnvironmentFailure as a real cluster does, and on a livelock."""
         with self.scheduler as scheduler, unscaled(), installed(self._mutant, self._compat_mutants):
             world = World(scheduler, self._settings.seed)
             loop = scheduler.process(ENGINE)
             self._run = SimRun(world, loop, self._settings, self._directory, self._plugins)
-            scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
+            guard = LivelockGuard(world, loop)
+            guard.check()
+            try:
+                scheduler.run_until_complete(loop.create_task(perform(self._run, self._work), name=ENGINE))
+            except InterruptedRunError:
+                if guard.failure is None:
+                    raise
+                self._run.record(RunFailed(error=str(guard.failure)))
+                raise guard.failure from None
             return RunStats(scheduler.now_us, scheduler.ran)
 
     def history(self, timeout: EnvironmentFailure | None = None) -> list[Event]:
