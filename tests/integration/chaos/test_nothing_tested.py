@@ -116,7 +116,8 @@ FIRST, *CONSEQUENCES = ("no-stale-epoch-write", "metadata-agrees-after-healing",
 
 
 def zombie(folder: Path, more: str, *options: str) -> tuple[int, list[str]]:
-    (folder / "c.toml").write_text(ZOMBIE + more)
+    untimed = ZOMBIE.replace("[cluster]\n", "[cluster]\ntimed_invariants = false\n")  # fewer CONSEQUENCES
+    (folder / "c.toml").write_text(untimed + more)
     status, output = run(folder, "--seeds", "1", *options)
     return status, output.splitlines()
 
