@@ -1,4 +1,4 @@
-"""Each campaign in this directory reproduces a bug that a hunt found in the controller or broker. All must hold."""
+"""Each campaign in this directory reproduces a bug or a false alarm that a hunt found. All must hold."""
 
 from __future__ import annotations
 

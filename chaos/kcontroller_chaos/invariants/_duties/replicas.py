@@ -48,7 +48,10 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:
-    """A replica in a failed log directory stops leading and leaves the ISR, unless it is the last member."""
+    """A replica in a failed log directory stops leading and leaves the ISR, unless it is the last member.
+
+    As in Kafka, the controller does not query a replica that a reassignment is still adding (state NewReplica).
+    """
     health = facts.health
     for event in facts.history.of(BrokerLogDirOffline):
         if (node := node_of(event)) is None:
@@ -58,7 +61,8 @@ def failed_log_dirs(facts: Facts) -> Iterator[Due]:
         needs = needs.within([(event["t_us"], next(starts, FOREVER))])
         for period, assignment, state in facts.led:
             counts = state.leader == node or (node in state.isr and len(state.isr) > 1)
-            if counts and node in assignment.replicas and str(period.tp) in event["partitions"]:
+            settled = node in assignment.replicas and node not in assignment.adding
+            if counts and settled and str(period.tp) in event["partitions"]:
                 what = f"the removal of replica {node}, whose log directory has failed, from {period.tp}"
                 yield Due(what, period.tp, span_of(period), needs)
 
