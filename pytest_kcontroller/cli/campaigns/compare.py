@@ -45,7 +45,6 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         examples=[
             "kcontroller compare builtin:smoke --a selectors.offline=offline --b selectors.offline=least-loaded",
             "kcontroller compare builtin:smoke --b config.controlled.shutdown.enable=false --seeds 1..20 --out compared",
-            "kcontroller compare service.toml --b env.SYNCHRONOUS=on --seeds 1..10",
         ],
         statuses="0 compared, whichever variant is better; 1 a run violated an invariant, 2 invalid file or option,\n"
         "4 a run could not be evaluated or no pair tested anything, 6 environment error, 130 Ctrl-C",
