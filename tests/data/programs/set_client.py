@@ -18,7 +18,7 @@ if mode == "read" and not (tried := Path(argument, "tried")).exists():  # as if 
     tried.touch()
     step("ok", "read", value=["partial"])
     sys.exit("no leader yet")
-zk = KazooClient(hosts, timeout=0.5)
+zk = KazooClient(hosts, timeout=30)  # a short timeout would lose the connection on a busy machine
 zk.start()
 if mode == "read":
     step("ok", "read", value=zk.get_children("/set"))
