@@ -28,7 +28,7 @@ from kcontroller_chaos.campaign.specs import (
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
-from kcontroller_chaos.campaign.variations import Choices, Variations, format_choices, option_error
+from kcontroller_chaos.campaign.variations import Choices, Variations, format_choices
 from kcontroller_chaos.campaign.workloads import check_commands, workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
@@ -209,7 +209,7 @@ def _alternatives(variations: Variations, build: Callable[[Mapping[str, Any]], C
                 if option.keys() - {keys.WEIGHT.name}:
                     yield build(variations.document({group: name}))
             except InvalidEntryError as error:
-                raise option_error(group, name, f"`{error.place}`: {error.what}", error.hint) from error.__cause__
+                raise variations.relocated(error, group, name) from error.__cause__
 
 
 def _build(

@@ -31,8 +31,17 @@ class Lines:
         return lines
 
     def find(self, section: str, index: int, key: str, inner: str = "") -> int:
-        """Returns the line of the key (or of `inner` in `[section.key]`), else that of the section, else 1."""
+        """Returns the line of the key (or of `inner` in `[section.key]`), else that of the nearest table, else 1."""
         table = f"{section}.{key}"
         at = self.keys.get((table, 0, inner)) or self.headers.get((table, 0))
-        at = at or self.keys.get((section, index, key)) or self.headers.get((section, index))
-        return at or self.keys.get(("", 0, section)) or 1
+        return at or self.keys.get((section, index, key)) or self.headers.get((section, index)) or self._nearest(table)
+
+    def _nearest(self, path: str) -> int:
+        """Returns the first line that defines the dotted `path` or a part of it. Without one, tries the parent."""
+        names = [(section, line) for (section, _), line in self.headers.items()]
+        names += [(f"{section}.{key}".lstrip("."), line) for (section, _, key), line in self.keys.items()]
+        while path:
+            if lines := [line for name, line in names if f"{name}.".startswith(f"{path}.")]:
+                return min(lines)
+            path = path.rpartition(".")[0]
+        return 1

@@ -37,7 +37,7 @@ class Variations:
                 raise InvalidEntryError(VARY, 0, group, "this group has no options", f"write [{VARY}.{group}.OPTION]")
             for name, option in options.items():
                 if (problem := _option_problem(option)) is not None:
-                    raise option_error(group, name, *problem)
+                    raise _option_error(group, name, *problem)
         return cls({name: value for name, value in document.items() if name != VARY}, groups)
 
     def choices(self, seed: int) -> dict[str, str]:
@@ -57,8 +57,22 @@ class Variations:
             document = _merged(document, {key: value for key, value in option.items() if key != WEIGHT.name})
         return document
 
+    def relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
+        """Returns an error in the campaign with one option as an error in that option, at its key if it sets the key."""
+        own, index = self.groups[group][name].get(error.section), 0
+        if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions
+            merged = self.document({group: name})[error.section][error.index]
+            positions = (
+                n for n, one in enumerate(own) if one is merged or (_name(one) and _name(one) == _name(merged))
+            )
+            own = None if (index := next(positions, -1)) < 0 else own[index]
+        if not isinstance(own, dict) or error.key not in own:
+            return _option_error(group, name, f"`{error.place}`: {error.what}", error.hint)
+        section = f"{VARY}.{group}.{name}.{error.section}"
+        return InvalidEntryError(section, index, error.key, error.what, error.hint, inner=error.inner)
 
-def option_error(group: str, option: str, what: str, hint: str) -> InvalidEntryError:
+
+def _option_error(group: str, option: str, what: str, hint: str) -> InvalidEntryError:
     return InvalidEntryError(f"{VARY}.{group}", 0, option, what, hint)
 
 

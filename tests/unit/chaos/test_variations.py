@@ -137,6 +137,24 @@ def test_plan_shows_the_options(tmp_path: Path, capsys: pytest.CaptureFixture[st
         ('[vary.size.one]\ncampaign.name = "x"', "an option cannot set `campaign.name`"),
         ("[vary.size.one]\ncluster.kafka_compat = []", "an option cannot set `cluster.kafka_compat`"),
         ("[vary.size.one]\ncluster.nodes = 1", ":15: `vary.size.one`: `topics.replication_factor`: 3 replicas do not"),
+        ("[vary.size.one]\nweight = 2\ncluster.node = 3", ":17: `vary.size.one.cluster.node`: unknown key"),
+        ("[vary.size.one]\nweight = 2\ncluster = { nodes = 0 }", ":17: `vary.size.one.cluster.nodes`: "),
+        (
+            "[vary.size.a]\n[vary.size.b.cluster]\nsession_timeout_ms = 900\nnodes = 0",
+            ":18: `vary.size.b.cluster.nodes`",
+        ),
+        ("[vary.size.a]\n[vary.size.b.cluster]\nnodes = 1", ":16: `vary.size.b`: `topics.replication_factor`"),
+        ("[vary.size]\na = {}\nb.cluster.nodes = 0", ":17: `vary.size.b.cluster.nodes`: "),
+        (
+            '[[vary.t.a.topics]]\nname = "x"\npartitions = 1\n[[vary.t.a.topics]]\nname = "orders"\npartitions = 0',
+            ":20: `vary.t.a.topics.partitions`: ",
+        ),
+        (
+            '[[vary.f.a.faults]]\nkind = "kill"\nat_s = 1\n[[vary.f.a.faults]]\nkind = "kil"',
+            ":19: `vary.f.a.faults.kind`",
+        ),
+        ("[vary.t.a]\ntopics = [1]", "`vary.t.a`: `topics`: "),
+        ("[vary.t.a]\ncluster = []", "`vary.t.a`: `cluster`: "),
         (
             '[vary.ids.high]\ncluster.nodes = [5, 6, 7]\n[vary.racks.a]\ncluster.racks = { 0 = "a", 1 = "a", 2 = "a" }',
             "`vary`: seed 1 combines ids=high, racks=a: `cluster.racks`",
