@@ -101,6 +101,15 @@ def test_an_equal_replay_has_no_difference(stored: StoredRun) -> None:
     assert differences(stored) == []
 
 
+def test_a_replay_after_a_fix_says_that_the_violation_is_gone(tmp_path: Path) -> None:
+    spec = RunSpec.from_file("builtin:zombie", seed=1, backend="sim", out=tmp_path, mutant="KAFKA-6082")
+    stored = StoredRun.load(run(spec).directory, out=tmp_path)
+    assert "the bug is fixed" not in "".join(stored.comparison_lines([run(stored.spec)]))
+    verdict, meaning, *_ = stored.comparison_lines([run(replace(stored.spec, mutant=None))])
+    assert verdict.startswith("the verdict reproduced 0 of 1 times: violated")
+    assert "the bug is fixed" in meaning
+
+
 def test_another_leader_is_reported_with_its_selector(stored: StoredRun, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys.modules[MODULE], "pick", max)
     difference, cause = differences(stored)
