@@ -122,10 +122,11 @@ class Shrink:
         comment = f"{self.spec.name}, minimised by `kcontroller shrink`. It violates {self.invariant}."
         template = replace(self._standalone_spec(), file=file, schedule=None, thresholds=None)
         others = [seed for seed in range(1, EXPORT_SEEDS + 1) if seed != self.spec.seed and self.spec.simulated]
-        tried, limit = list[int](), ""
+        tried, cut_short = list[int](), ""
         try:
             for seed in (seed for seed in (self.spec.seed, *others) for _ in range(self.tries)):
-                if tried and (limit := self._limit_reached()):
+                if tried and self._limit_reached():
+                    cut_short = "; shrinking had reached its limit on runs or time"
                     break
                 tried.append(seed)
                 candidate = replace(template, campaign=campaign_text(campaign, actions, seed, comment), seed=seed)
@@ -139,7 +140,7 @@ class Shrink:
         count, unit = (len(set(tried)), "seed") if self.spec.simulated else (len(tried), "run")
         self.export_error = (
             f"no campaign file was written: seeds shift its times, and {self.invariant} was not violated "
-            f"in {count} {unit}{'' if count == 1 else 's'}{f' ({limit})' if limit else ''}"
+            f"in {count} {unit}{'' if count == 1 else 's'}{cut_short}"
         )
 
     def export_test(self, executor: Executor) -> None:

@@ -85,7 +85,7 @@ class Finding:
             self.test = write_test(shrink, directory / regression.file_name(spec.name), screen)
             shrink.export(executor, str(file := directory / CAMPAIGN_FILE))
         if shrink.exported is None:
-            screen.print(printable_lines(shrink.export_error.replace("--max-seconds", "--shrink-seconds")))
+            screen.print(printable_lines(shrink.export_error))
             return
         write_new(file, shrink.exported.campaign, "choose another directory with --out")
         self.campaign = file
