@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import ast
 import inspect
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from pathlib import Path
 
 from kcontroller_chaos.backends import NAMES, with_capabilities
 from kcontroller_chaos.campaign.reference import parameters_table
@@ -84,6 +86,7 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
     yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
     for invariant in catalogue.invariants:
         yield "invariants", f"rule-{invariant.name}", partial(_rule, invariant)
+    yield "mutants", "seams", _seams
 
 
 def _table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -213,3 +216,17 @@ def _invariant_index(invariants: Iterable[Invariant]) -> str:
 
 def _rule(invariant: Invariant) -> str:
     return f"*{invariant.kind.capitalize()}.* Expected: {invariant.expected}.\nSource: {invariant.source}."
+
+
+def _seams() -> str:
+    package, rows = Path(errors.__file__).parent, []
+    for file in package.rglob("*.py"):
+        if "@seam(" not in (source := file.read_text(encoding="utf-8")):
+            continue
+        module = ".".join(file.relative_to(package).with_suffix("").parts).removesuffix(".__init__")
+        for node in ast.walk(ast.parse(source)):
+            for decorator in getattr(node, "decorator_list", ()):
+                if isinstance(decorator, ast.Call) and ast.unparse(decorator.func) == "seam":
+                    prefix = "async " if isinstance(node, ast.AsyncFunctionDef) else ""
+                    rows.append((f"`{ast.literal_eval(decorator.args[0])}`", f"`{module}`", f"`{prefix}{node.name}`"))
+    return _table(("Seam", "Module", "Function"), sorted(rows))
