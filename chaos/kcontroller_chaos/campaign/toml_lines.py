@@ -33,15 +33,14 @@ class Lines:
     def find(self, section: str, index: int, key: str, inner: str = "") -> int:
         """Returns the line of the key (or of `inner` in `[section.key]`), else that of the nearest table, else 1."""
         table = f"{section}.{key}"
-        at = self.keys.get((table, 0, inner)) or self.headers.get((table, 0))
-        return at or self.keys.get((section, index, key)) or self.headers.get((section, index)) or self._nearest(table)
+        at = (self._first(f"{table}.{inner}") if inner and not index else None) or self.headers.get((table, 0))
+        at = at or self.keys.get((section, index, key)) or self.headers.get((section, index))
+        while table and not at:
+            at, table = self._first(table), table.rpartition(".")[0]
+        return at or 1
 
-    def _nearest(self, path: str) -> int:
-        """Returns the first line that defines the dotted `path` or a part of it. Without one, tries the parent."""
+    def _first(self, path: str) -> int | None:
+        """Returns the first line that defines the dotted `path`, or something inside it."""
         names = [(section, line) for (section, _), line in self.headers.items()]
         names += [(f"{section}.{key}".lstrip("."), line) for (section, _, key), line in self.keys.items()]
-        while path:
-            if lines := [line for name, line in names if f"{name}.".startswith(f"{path}.")]:
-                return min(lines)
-            path = path.rpartition(".")[0]
-        return 1
+        return min((line for name, line in names if f"{name}.".startswith(f"{path}.")), default=None)

@@ -6,16 +6,18 @@ import hashlib
 from bisect import bisect_right
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import accumulate
 from typing import Any
 
-from kcontroller_chaos.campaign.keys import VARIED_SECTIONS, VARY, WEIGHT
+from kcontroller_chaos.campaign.keys import CLUSTER, VARIED_SECTIONS, VARY, WEIGHT
 from kcontroller_chaos.campaign.tables import InvalidEntryError
 from pytest_kcontroller.model.suggestions import nearest
 
 Document = Mapping[str, Any]
 Choices = Mapping[str, str]
 """The name of the chosen option, by group."""
+_ARRAYS = ("topics", "workload", "faults")
 _RUN_WIDE = ("layout", "kafka_compat")
 """The keys of `[cluster]` that are resolved once for all seeds."""
 
@@ -36,8 +38,7 @@ class Variations:
             if not isinstance(options, dict) or not options:
                 raise InvalidEntryError(VARY, 0, group, "this group has no options", f"write [{VARY}.{group}.OPTION]")
             for name, option in options.items():
-                if (problem := _option_problem(option)) is not None:
-                    raise _option_error(group, name, *problem)
+                _check_option(group, name, option)
         return cls({name: value for name, value in document.items() if name != VARY}, groups)
 
     def choices(self, seed: int) -> dict[str, str]:
@@ -72,28 +73,37 @@ class Variations:
         return InvalidEntryError(section, index, error.key, error.what, error.hint, inner=error.inner)
 
 
-def _option_error(group: str, option: str, what: str, hint: str) -> InvalidEntryError:
-    return InvalidEntryError(f"{VARY}.{group}", 0, option, what, hint)
-
-
 def format_choices(choices: Choices) -> str:
     return ", ".join(f"{group}={option}" for group, option in choices.items())
 
 
-def _option_problem(option: object) -> tuple[str, str] | None:
+def _option_error(group: str, option: str, what: str, hint: str, key: str = "") -> InvalidEntryError:
+    return InvalidEntryError(f"{VARY}.{group}", 0, option, what, hint, inner=key)
+
+
+def _check_option(group: str, name: str, option: object) -> None:
+    error, header = partial(_option_error, group, name), f"[{VARY}.{group}.OPTION]"
     if not isinstance(option, dict):
-        return (
-            "this option is not a table",
-            f"write [{VARY}.GROUP.OPTION] and the keys that it sets, such as cluster.nodes = 3",
+        raise error(
+            "this option is not a table", f"write {header} and the keys that it sets, such as cluster.nodes = 3"
         )
     known = (WEIGHT.name, *VARIED_SECTIONS)
-    if unknown := [key for key in option if key not in known]:
-        return f"an option cannot set `{unknown[0]}`", nearest(unknown[0], known)
+    for key, value in option.items():
+        if key not in known and name in VARIED_SECTIONS:
+            raise error("the option's name is missing", f"write {header}, and {name}.{key} below it")
+        if key not in known:
+            hint = f"write cluster.{key}" if any(one.name == key for one in CLUSTER.keys) else nearest(key, known)
+            raise error(f"an option cannot set `{key}`", hint, key)
+        if key in _ARRAYS and isinstance(value, dict):
+            raise error(f"`{key}` is not an array of tables", f"write [[{VARY}.{group}.{name}.{key}]]", key)
     if isinstance(cluster := option.get("cluster"), dict) and (fixed := [key for key in _RUN_WIDE if key in cluster]):
-        return f"an option cannot set `cluster.{fixed[0]}`", "set it in [cluster], for all seeds"
+        key = f"cluster.{fixed[0]}"
+        raise error(f"an option cannot set `{key}`", "set it in [cluster], for all seeds", key)
     if isinstance(head := option.get("campaign"), dict) and (fixed := [key for key in head if key != "duration_s"]):
-        return f"an option cannot set `campaign.{fixed[0]}`", "in [campaign], only `duration_s` can vary"
-    return WEIGHT.check(option.get(WEIGHT.name, WEIGHT.default))
+        key = f"campaign.{fixed[0]}"
+        raise error(f"an option cannot set `{key}`", "in [campaign], only `duration_s` can vary", key)
+    if (problem := WEIGHT.check(option.get(WEIGHT.name, WEIGHT.default))) is not None:
+        raise error(*problem, WEIGHT.name)
 
 
 def _merged(base: Any, change: Any) -> Any:

@@ -132,7 +132,7 @@ def test_plan_shows_the_options(tmp_path: Path, capsys: pytest.CaptureFixture[st
     [
         ("[vary.size]", ":15: `vary.size`: this group has no options"),
         ("[vary.size]\none = 1", ":16: `vary.size.one`: this option is not a table"),
-        ("[vary.size.one]\nweight = 0", ":15: `vary.size.one`: 0 is less than 1"),
+        ("[vary.size.one]\nweight = 0", ":16: `vary.size.one`: 0 is less than 1"),
         ("[vary.size.one]\nclusters.nodes = 1", "an option cannot set `clusters`"),
         ('[vary.size.one]\ncampaign.name = "x"', "an option cannot set `campaign.name`"),
         ("[vary.size.one]\ncluster.kafka_compat = []", "an option cannot set `cluster.kafka_compat`"),
@@ -152,6 +152,18 @@ def test_plan_shows_the_options(tmp_path: Path, capsys: pytest.CaptureFixture[st
         (
             '[[vary.f.a.faults]]\nkind = "kill"\nat_s = 1\n[[vary.f.a.faults]]\nkind = "kil"',
             ":19: `vary.f.a.faults.kind`",
+        ),
+        (
+            "[vary.size.a]\nweight = 1\nnodes = 5",
+            ":17: `vary.size.a`: an option cannot set `nodes`\n  -> write cluster.nodes",
+        ),
+        (
+            "[vary.size]\ncluster.nodes = 5",
+            "the option's name is missing\n  -> write [vary.size.OPTION], and cluster.nodes",
+        ),
+        (
+            '[vary.t.a]\n[vary.t.a.topics]\nname = "x"',
+            ":16: `vary.t.a`: `topics` is not an array of tables\n  -> write [[vary.t.a",
         ),
         ("[vary.t.a]\ntopics = [1]", "`vary.t.a`: `topics`: "),
         ("[vary.t.a]\ncluster = []", "`vary.t.a`: `cluster`: "),
