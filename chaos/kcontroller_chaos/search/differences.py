@@ -129,7 +129,7 @@ def _event(event: Event) -> str:
 def _unexplained(run: Mapping[str, Any]) -> str:
     """Explains a difference between runs with equal inputs. run.json misses edits that keep the version and the commit."""
     if not run["plugin_versions"]:
-        return "a simulation repeats exactly: this is expected if kcontroller's code has changed, and a bug otherwise"
+        return "a simulation repeats exactly: unless kcontroller's code or the run's files have changed, please report this"
     text = "a simulation repeats exactly: unless code has changed since the run, a plugin is not deterministic"
     choices = [*run["selectors"].values(), *([] if run["assignment"] == "striped" else [run["assignment"]])]
     commands = dict.fromkeys(_check_command(choice, run["plugins"]) for choice in choices)

@@ -144,7 +144,7 @@ class StoredRun:
             count, original = sum(map(self.reproduced_by, replays)), " ".join([self.verdict, *self.violated])
             yield f"the verdict reproduced {count} of {len(replays)} times: {original}"
             if self.violated and replays and all(one.verdict == Outcome.HELD for one in replays):
-                yield "    no replay violates anything: the bug is fixed, or this schedule did not trigger it this time"
+                yield "    every replay held: the bug is fixed, or the replays did not trigger it"
         for one in replays:
             if lines := self._difference(one):
                 yield f"    {one.directory}: {lines[0]}"
