@@ -8,12 +8,14 @@ it lives outside the production packages. Calls of each replacement are counted,
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterator, Sequence
+import inspect
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, ParamSpec, TypeVar
 
 from pytest_kcontroller.compat.plugins import with_current_parameters, with_former_parameters
+from pytest_kcontroller.model.suggestions import nearest
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -43,11 +45,14 @@ class Mutant:
 
 
 class MutantDoesNotApplyError(Exception):
-    """A mutant names a seam that does not exist. The run must fail, or the mutant would appear to survive."""
+    """A mutant's seam does not exist, or has other parameters. Otherwise it would appear to survive, or to be found."""
 
     def __init__(self, mutant: str, seam: str) -> None:
-        known = ", ".join(sorted(_originals)) or "none"
-        super().__init__(f"mutant {mutant} replaces the seam {seam!r}, which does not exist; available: {known}")
+        if seam in _originals:
+            problem = f"but its function does not accept the parameters ({', '.join(_parameters(seam))})"
+        else:
+            problem = f"which does not exist; {nearest(seam, _originals)}"
+        super().__init__(f"mutant {mutant} replaces the seam {seam!r}, {problem}")
 
 
 def seam(name: str) -> Callable[[Callable[P, R]], Callable[P, R]]:
@@ -88,12 +93,28 @@ def unchanged(name: str) -> None:
 
 
 def check_applies(mutant: Mutant | None) -> None:
-    """Raises MutantDoesNotApplyError if a seam is missing. The modules that define the seams must be imported first."""
+    """Raises MutantDoesNotApplyError for a wrong seam or parameters. Import the modules that define the seams first."""
     if mutant is None:
         return
-    for name, _ in mutant.replacements:
-        if name not in _originals:
+    for name, replacement in mutant.replacements:
+        if name not in _originals or not _accepts_arguments(name, with_current_parameters(name, replacement)):
             raise MutantDoesNotApplyError(mutant.name, name)
+
+
+def _parameters(name: str) -> Mapping[str, inspect.Parameter]:
+    return inspect.signature(_originals[name]).parameters
+
+
+def _accepts_arguments(name: str, replacement: Callable[..., Any]) -> bool:
+    parameters = _parameters(name)
+    keywords = {key: None for key, one in parameters.items() if one.kind is one.KEYWORD_ONLY}
+    try:
+        inspect.signature(replacement).bind(*(key for key in parameters if key not in keywords), **keywords)
+    except TypeError:
+        return False
+    except ValueError:  # some built-in functions have no signature
+        pass
+    return True
 
 
 @contextmanager
@@ -119,5 +140,5 @@ def installed(mutant: Mutant | None, kafkas: Sequence[Mutant] = ()) -> Iterator[
 
 
 def counts() -> dict[str, int]:
-    """Returns, by seam, how often the installed mutant's replacement ran and changed the behaviour."""
+    """Returns, by seam, how often the installed mutant's replacement ran, without the calls marked `unchanged`."""
     return {name: count for name, count in sorted(_counts.items()) if count and name in _mutants}

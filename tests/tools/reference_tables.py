@@ -219,14 +219,14 @@ def _rule(invariant: Invariant) -> str:
 
 
 def _seams() -> str:
-    package, rows = Path(errors.__file__).parent, []
-    for file in package.rglob("*.py"):
-        if "@seam(" not in (source := file.read_text(encoding="utf-8")):
-            continue
-        module = ".".join(file.relative_to(package).with_suffix("").parts).removesuffix(".__init__")
-        for node in ast.walk(ast.parse(source)):
+    rows = []
+    for file in Path(errors.__file__).parent.rglob("*.py"):
+        source = file.read_text(encoding="utf-8")
+        for node in ast.walk(ast.parse(source if "@seam(" in source else "")):
             for decorator in getattr(node, "decorator_list", ()):
                 if isinstance(decorator, ast.Call) and ast.unparse(decorator.func) == "seam":
                     prefix = "async " if isinstance(node, ast.AsyncFunctionDef) else ""
-                    rows.append((f"`{ast.literal_eval(decorator.args[0])}`", f"`{module}`", f"`{prefix}{node.name}`"))
-    return _table(("Seam", "Module", "Function"), sorted(rows))
+                    names = ", ".join(one.arg for one in (*node.args.args, *node.args.kwonlyargs))
+                    name = ast.literal_eval(decorator.args[0])
+                    rows.append((f"`{name}`", f"`{prefix}({names})`", _first_sentence(ast.get_docstring(node))))
+    return _table(("Seam", "Parameters", "Original behaviour"), sorted(rows))

@@ -76,11 +76,20 @@ def test_kafka_compat_is_not_counted_and_yields_to_the_mutant() -> None:
 
 def test_rejects_mutant_with_unknown_seam() -> None:
     with (
-        pytest.raises(MutantDoesNotApplyError, match=r"test-seams\.gone.*test-seams\.double"),
-        installed(mutant("test-seams.double", "test-seams.gone")),
+        pytest.raises(MutantDoesNotApplyError, match=r"test-seams\.duble.*did you mean `test-seams\.double`"),
+        installed(mutant("test-seams.double", "test-seams.duble")),
     ):
         pass
     assert double(2) == 4
+
+
+@pytest.mark.parametrize("replacement", [lambda: 0, lambda number, other: 0, 7])
+def test_rejects_replacement_with_other_parameters(replacement) -> None:
+    with (
+        pytest.raises(MutantDoesNotApplyError, match=r"does not accept the parameters \(number\)"),
+        installed(Mutant("WRONG", "", "", (("test-seams.double", replacement),))),
+    ):
+        pass
 
 
 def test_rejects_duplicate_seam_name() -> None:

@@ -145,7 +145,7 @@ def _check_program_options(options: Options, source: str) -> None:
 
 
 def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
-    """Raises UsageError unless the functions that the mutant replaces exist. Checked early, as nodes may run elsewhere."""
+    """Raises UsageError unless the mutant fits the functions that it replaces. Checked early, as nodes may run elsewhere."""
     mutant = plugins.mutant(name, where=where)
     if mutant is None:
         return
@@ -153,7 +153,7 @@ def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
     try:
         check_applies(mutant)
     except MutantDoesNotApplyError as error:
-        raise UsageError(str(error), where=where, hint="update the mutant to match the current code") from None
+        raise UsageError(str(error), where=where, hint="docs/mutants.md lists the seams") from None
 
 
 def _check_noop(campaign: Campaign, noops: str, where: str) -> None:

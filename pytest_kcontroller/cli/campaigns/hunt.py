@@ -122,6 +122,7 @@ def _speed(hunt: Hunt, seconds: float) -> str:
 
 def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> None:
     from kcontroller_chaos.catalogue.loading import MUTANTS
+    from kcontroller_chaos.invariants.no_internal_errors import NoInternalErrors
     from kcontroller_chaos.search.describe import ALL_RUNS, plugin_lines
     from kcontroller_chaos.search.hunting import MAX_FAILURES
     from pytest_kcontroller.plugin.manager import load_plugins
@@ -146,6 +147,8 @@ def _print_conclusion(hunt: Hunt, args: argparse.Namespace, screen: Screen) -> N
             "not reached": "not reached: its code never ran",
         }
         screen.print(f"mutant {mutant.name}: {fates[str(hunt.mutant_fate)]} (calls in all runs: {calls})")
+        if hunt.mutant_fate == "found" and NoInternalErrors.name in set(hunt.failures[0].violated) - set(mutant.breaks):
+            screen.print("  -> a node raised an exception: check that the cause is not a mistake in the mutant")
     if not hunt.counts["violated"]:
         others = ", ".join(f"{count} {verdict}" for verdict, count in sorted(hunt.counts.items()) if verdict != "held")
         nothing_ran = "" if hunt.runs else f": no run finished within {args.max_seconds:g} s; raise --max-seconds"

@@ -30,5 +30,6 @@ class Expire(Event):
 
 @seam("controller.end-session")
 def end_session(controller: Controller) -> None:
+    """Resigns, and stops using the expired session."""
     controller.resign("the session expired")
     controller.leave_session()

@@ -1,4 +1,4 @@
-"""The defaults of `kcontroller hunt`, and its command for more seeds."""
+"""The defaults of `kcontroller hunt`, and its last lines."""
 
 from __future__ import annotations
 
@@ -30,3 +30,24 @@ def test_more_seeds_stay_on_spark_without_its_settings(
     spark = ["--executor", "spark", "--master", "local"]
     assert main(["hunt", "--max-seconds", "0", *spark, "--conf", "spark.password=secret"]) == 5
     assert capsys.readouterr().out.endswith(f" --from-seed 1 {' '.join(spark)}\n")
+
+
+TYPO = """
+from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.seams import Mutant
+
+@hookimpl
+def kcontroller_mutants():
+    return [Mutant("TYPO", "Raises NameError.", "custom", (("controller.isr-without", lambda *_: undefined),))]
+"""
+
+
+def test_a_mutant_that_raises_is_found_with_a_warning(tmp_path, capsys, monkeypatch) -> None:
+    (tmp_path / "typo_mutant.py").write_text(TYPO)
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    options = ["--jobs", "1", "--no-shrink", "--max-runs", "3", "--out", str(tmp_path), "--mutant"]
+    assert main(["hunt", *options, "TYPO", "--plugin", "typo_mutant"]) == 1
+    assert "not a mistake in the mutant" in capsys.readouterr().out
+    assert main(["hunt", *options, "KAFKA-3143"]) == 1
+    assert "not a mistake in the mutant" not in capsys.readouterr().out
