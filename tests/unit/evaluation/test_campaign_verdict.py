@@ -68,7 +68,7 @@ HEAD = '[campaign]\nname = "x"\nduration_s = 5\n'
             5,
             "move leadership away before a node stops",
         ),
-        (HEAD + "[cluster.config]\n\nunclean.leader.election.enable = true\n", 4, "a name with dots needs quotes"),
+        (HEAD + "[cluster.config]\n\nunclean.leader.election.enable = true\n", 6, "a name with dots needs quotes"),
         (HEAD + "seeds = [-1]\n", 4, "-1 is not a valid seed: use 0 to"),
         (HEAD + f"seeds = [{2**63}]\n", 4, "is not a valid seed: use 0 to"),
         (HEAD + f"seeds = '1..{'9' * 30}'\n", 4, "is not a seed list"),
