@@ -223,7 +223,7 @@ def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: 
     (run,) = (tmp_path / "runs").glob("*/*")
     status, output = kcontroller("shrink", run, "--max-runs", max_runs)
     assert status == 0 and expected in output, output
-    assert (f" (--max-runs {max_runs})" in output.splitlines()[-2]) == (max_runs < 500), output
+    assert ("had reached its limit" in output.splitlines()[-2]) == (max_runs < 500), output
     assert "no regression test was written" in output and not list(tmp_path.glob("test_*"))
     assert (tmp_path / "fading.count").stat().st_size == runs
 
