@@ -17,7 +17,6 @@ import sys
 import tempfile
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from functools import cache
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -29,20 +28,21 @@ from tests.tools.program_server import HEADER, exactly
 SERVER = Path(__file__).with_name("program_server.py")
 TIMEOUT_S, POLL_S = 60.0, 0.05
 T = TypeVar("T")
+_idle: dict[str, list[_Server]] = {"kcontroller": [], "pytest": []}
 
 
 def run_kcontroller(
     *arguments: object, cwd: Path | None = None, env: Mapping[str, str] | None = None, timeout: float | None = None
 ) -> subprocess.CompletedProcess[str]:
     """Runs `kcontroller ARGUMENTS`. `env` replaces the whole environment, as in subprocess.run."""
-    return _server("kcontroller").run(arguments, cwd, env, timeout)
+    return _run("kcontroller", arguments, cwd, env, timeout)
 
 
 def run_pytest(
     *arguments: object, cwd: Path | None = None, env: Mapping[str, str] | None = None, timeout: float | None = None
 ) -> subprocess.CompletedProcess[str]:
     """Runs `python -m pytest ARGUMENTS`."""
-    return _server("pytest").run(arguments, cwd, env, timeout)
+    return _run("pytest", arguments, cwd, env, timeout)
 
 
 def run_in(pytester: pytest.Pytester, *arguments: object) -> pytest.RunResult:
@@ -64,9 +64,17 @@ def poll_while_running(process: subprocess.Popen[Any], poll: Callable[[], T | No
     pytest.fail(f"condition not met within {scaled(TIMEOUT_S):g} s")
 
 
-@cache
-def _server(program: str) -> _Server:
-    return _Server(program)
+def _run(
+    program: str, arguments: tuple[object, ...], cwd: Path | None, env: Mapping[str, str] | None, timeout: float | None
+) -> subprocess.CompletedProcess[str]:
+    """A server runs one program at a time, so each concurrent call takes its own. One that raised is not reused."""
+    try:
+        server = _idle[program].pop()
+    except IndexError:
+        server = _Server(program)
+    result = server.run(arguments, cwd, env, timeout)
+    _idle[program].append(server)
+    return result
 
 
 class _Server:
