@@ -28,5 +28,5 @@ def without_numbers(text: str) -> str:
 
 
 def without_times(text: str) -> str:
-    """Masks durations and timestamps."""
+    """Masks durations and timestamps, and the suffix of a run that starts in the same second as another."""
     return re.sub(r"\d{8}T\d{6}(-seed-\d+)?(-\d+)?", r"WHEN\1", re.sub(r"in [\d.]+ s", "in N s", text))

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from examples import OF_TESTS, of, passed
+from examples import OF_TESTS, of, passed, without_times
 from pages import ROOT, blocks
 
 
@@ -49,5 +49,5 @@ def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], p
 
 def _stable(line: str) -> str:
     """Masks elapsed times and timestamps, and the padding that depends on the terminal's width."""
-    line = re.sub(r"\d{8}T\d{6}", "WHEN", re.sub(r"in [\d.]+ ?s( \([\d:]+\))?", "in N s", line))
+    line = without_times(re.sub(r"in [\d.]+ ?s( \([\d:]+\))?", "in N s", line))
     return re.sub(r"([ =_-])\1+", r"\1", line).strip()

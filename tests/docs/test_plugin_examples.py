@@ -7,7 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from examples import EXTENDING, passed
+from examples import EXTENDING, passed, without_times
 from pages import ROOT, Block, blocks, commands
 
 from tests.integration.cli.test_cli_plugins_new import install
@@ -42,7 +42,7 @@ def run_as_shown(project: Any, console: Block, status: int = 0) -> None:
 
 
 def without_duration(line: str) -> str:
-    return re.sub(r" in [\d.]+ ?s( \(.*\))?|\d{8}T\d{6}", "", line)
+    return without_times(re.sub(r" in [\d.]+ ?s( \(.*\))?", "", line))
 
 
 def without_figures(text: str) -> str:
