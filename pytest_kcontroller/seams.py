@@ -45,7 +45,7 @@ class Mutant:
 
 
 class MutantDoesNotApplyError(Exception):
-    """A mutant's seam does not exist, or has other parameters. Otherwise it would appear to survive, or to be found."""
+    """A mutant names a seam that does not exist, or its replacement does not accept the seam's parameters."""
 
     def __init__(self, mutant: str, seam: str) -> None:
         if seam in _originals:
@@ -109,7 +109,8 @@ def _accepts_arguments(name: str, replacement: Callable[..., Any]) -> bool:
     parameters = _parameters(name)
     keywords = {key: None for key, one in parameters.items() if one.kind is one.KEYWORD_ONLY}
     try:
-        inspect.signature(replacement).bind(*(key for key in parameters if key not in keywords), **keywords)
+        signature = inspect.signature(replacement, follow_wrapped=False)  # a decorator may supply arguments
+        signature.bind(*(key for key in parameters if key not in keywords), **keywords)
     except TypeError:
         return False
     except ValueError:  # some built-in functions have no signature

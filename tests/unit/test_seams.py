@@ -1,5 +1,6 @@
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable
 
 import pytest
@@ -90,6 +91,18 @@ def test_rejects_replacement_with_other_parameters(replacement) -> None:
         installed(Mutant("WRONG", "", "", (("test-seams.double", replacement),))),
     ):
         pass
+
+
+def test_accepts_replacement_whose_decorator_supplies_an_argument() -> None:
+    def scale(number, factor):
+        return number * factor
+
+    @functools.wraps(scale)
+    def triple(number):
+        return scale(number, 3)
+
+    with installed(Mutant("WRAPPED", "", "", (("test-seams.double", triple),))):
+        assert double(2) == 6
 
 
 def test_rejects_duplicate_seam_name() -> None:

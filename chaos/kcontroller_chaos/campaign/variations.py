@@ -18,6 +18,7 @@ Document = Mapping[str, Any]
 Choices = Mapping[str, str]
 """The name of the chosen option, by group."""
 _ARRAYS = ("topics", "workload", "faults")
+"""The sections that are arrays of tables."""
 _RUN_WIDE = ("layout", "kafka_compat")
 """The keys of `[cluster]` that are resolved once for all seeds."""
 
@@ -59,7 +60,7 @@ class Variations:
         return document
 
     def relocated(self, error: InvalidEntryError, group: str, name: str) -> InvalidEntryError:
-        """Returns an error in the campaign with one option as an error in that option, at its key if it sets the key."""
+        """Moves an error from the merged campaign to the option `name`, or to the faulty key if the option sets it."""
         own, index = self.groups[group][name].get(error.section), 0
         if own and isinstance(own, list):  # merging gives the entries of an array of tables other positions
             merged = self.document({group: name})[error.section][error.index]
