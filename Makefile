@@ -14,8 +14,8 @@ PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
 SIM_TESTS := tests/unit/sim tests/integration/broker tests/integration/node/test_kafka_settings.py \
-  tests/integration/chaos/test_simulated_runs.py tests/integration/chaos/test_hunt.py \
-  tests/integration/fixtures/test_kcluster_sim.py tests/integration/cluster/test_converging.py \
+  tests/integration/chaos/runs/test_simulated_runs.py tests/integration/search/test_hunt.py \
+  tests/integration/fixtures/cluster/test_kcluster_sim.py tests/integration/cluster/test_converging.py \
   tests/integration/sim/test_slow_zookeeper.py
 TOX := $(VENV)/.kcontroller-tox
 

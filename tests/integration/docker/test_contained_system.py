@@ -27,7 +27,7 @@ from pytest_kcontroller.infra.docker import container_supervisor
 from pytest_kcontroller.infra.docker.containers import SESSION_LABEL, Container, ContainerSpec, engine
 from pytest_kcontroller.infra.supervision.processes import session_id
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
-from tests.integration.chaos.test_campaign_run import campaign, only_run, verdicts
+from tests.integration.chaos.runs.test_campaign_run import campaign, only_run, verdicts
 from tests.integration.infra.test_container_zookeeper import NO_IMAGE
 from tests.integration.system.test_peers import TALK, assert_link_faults_are_observed
 from tests.integration.system.test_system_campaign import ELECT, dual_leadership_us

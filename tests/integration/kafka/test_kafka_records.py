@@ -12,8 +12,8 @@ from tests.integration.kafka.test_kafka_backend import run_on_kafka
 TESTS = """
 import pytest
 
-pytest.register_assert_rewrite("tests.integration.fixtures.records_scenarios")
-from tests.integration.fixtures import records_scenarios as scenarios
+pytest.register_assert_rewrite("tests.integration.fixtures.cluster.records_scenarios")
+from tests.integration.fixtures.cluster import records_scenarios as scenarios
 
 
 @pytest.mark.kcontroller(nodes=3, session_timeout_ms=18_000)

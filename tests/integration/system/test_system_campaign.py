@@ -12,7 +12,7 @@ import pytest
 
 from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.model.history import FaultAsked, ProgramSaid, SessionGranted
-from tests.integration.chaos.test_campaign_run import campaign, only_run, verdicts
+from tests.integration.chaos.runs.test_campaign_run import campaign, only_run, verdicts
 
 pytestmark = pytest.mark.slow
 

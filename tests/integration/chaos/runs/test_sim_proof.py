@@ -14,8 +14,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 
 pytest.importorskip("coverage")
-TOOL = Path(__file__).parents[2] / "tools" / "sim_proof.py"
-SMOKE = Path(__file__).parents[3] / "chaos" / "campaigns" / "smoke.toml"
+TOOL = Path(__file__).parents[3] / "tools" / "sim_proof.py"
+SMOKE = Path(__file__).parents[4] / "chaos" / "campaigns" / "smoke.toml"
 
 
 @pytest.fixture

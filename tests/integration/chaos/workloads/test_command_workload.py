@@ -14,7 +14,7 @@ from kcontroller_chaos.runner.run import Options, RunResult, run_once
 
 pytestmark = pytest.mark.slow
 
-PROGRAMS = Path(__file__).parents[2] / "data" / "programs"
+PROGRAMS = Path(__file__).parents[3] / "data" / "programs"
 SYSTEM = f"""
 [campaign]
 name = "set"

@@ -9,7 +9,7 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
-ZOMBIE = (Path(__file__).parents[3] / "chaos/campaigns/zombie.toml").read_text()
+ZOMBIE = (Path(__file__).parents[4] / "chaos/campaigns/zombie.toml").read_text()
 
 
 def kcontroller(*arguments: object, folder: Path) -> tuple[int, str]:

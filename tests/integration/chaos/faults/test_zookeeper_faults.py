@@ -19,7 +19,7 @@ from pytest_kcontroller.infra.timing import scaled
 
 pytestmark = pytest.mark.kcontroller(zookeeper=3, nodes=2, backends=["process"])
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
+CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 KINDS = [
     kind.classes[0]
     for kind in load_catalogue(installed=False).kinds.values()

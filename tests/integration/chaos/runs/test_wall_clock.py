@@ -16,7 +16,7 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import poll_while_running
 
-SHIFT = Path(__file__).parents[2] / "data" / "wall_clock" / "shift.c"
+SHIFT = Path(__file__).parents[3] / "data" / "wall_clock" / "shift.c"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 CAMPAIGN = """
 [campaign]

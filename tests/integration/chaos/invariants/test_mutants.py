@@ -21,7 +21,7 @@ from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
+CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 MUTANTS = {mutant.name: mutant for mutant in kcontroller_mutants()}
 WITHOUT_CAMPAIGN = ("KAFKA-9539",)
 """No fault redelivers a completed request; a dedicated test in tests/integration/fixtures does."""

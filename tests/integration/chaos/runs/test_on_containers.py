@@ -17,7 +17,7 @@ from pytest_kcontroller.infra.docker.leftovers import leftover_containers
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
+CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 
 
 @pytest.fixture(autouse=True)

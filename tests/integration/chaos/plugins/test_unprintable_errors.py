@@ -15,7 +15,7 @@ from pytest_kcontroller.model.text import MAX_LENGTH
 
 pytestmark = pytest.mark.slow
 
-HERE = Path(__file__).parents[2] / "data" / "text_of_others"
+HERE = Path(__file__).parents[3] / "data" / "text_of_others"
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"
 
 

@@ -17,7 +17,7 @@ from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import poll_while_running, run_kcontroller
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
+CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
 
 

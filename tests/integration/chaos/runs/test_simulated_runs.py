@@ -24,8 +24,8 @@ from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
-CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
-DATA = Path(__file__).parents[2] / "data" / "campaigns"
+CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
+DATA = Path(__file__).parents[3] / "data" / "campaigns"
 """Stored schedules of seeds that found bugs. Adding a fault to a generator changes what those seeds generate."""
 
 

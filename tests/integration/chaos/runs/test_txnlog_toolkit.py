@@ -14,7 +14,7 @@ from kcontroller_chaos.history.committed import read_all
 from pytest_kcontroller.infra.jvm.java import find_java
 from pytest_kcontroller.infra.timing import scaled
 
-ROOT = Path(__file__).parents[3]
+ROOT = Path(__file__).parents[4]
 LOG = ROOT / "tests/data/zookeeper_log"
 
 
