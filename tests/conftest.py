@@ -12,6 +12,7 @@ from hypothesis import settings
 
 from kcontroller_chaos.backends import Backend
 from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools.required import skip_or_fail
 
 pytest_plugins = ["pytester"]
@@ -28,6 +29,12 @@ CACHE_DIRECTORY = str(cache_directory() or "")
 BROWSERS = ("chromium", "chromium-browser", "google-chrome")
 SLOW_FIXTURES = frozenset({"browser", "in_containers", "kafka_release", "zookeeper_image"})
 """Fixtures that need more than Python and Java."""
+
+
+@pytest.hookimpl(tryfirst=True)  # before pytest-timeout reads its option
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.timeout is None:
+        config.option.timeout = scaled(float(config.getini("timeout")))
 
 
 @pytest.hookimpl(tryfirst=True)  # before `-m` selects

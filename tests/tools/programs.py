@@ -15,10 +15,9 @@ import socket
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Mapping
-from contextlib import suppress
+from collections.abc import Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -26,8 +25,6 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.program_server import HEADER, exactly
 
 SERVER = Path(__file__).with_name("program_server.py")
-TIMEOUT_S, POLL_S = 60.0, 0.05
-T = TypeVar("T")
 _idle: dict[str, list[_Server]] = {"kcontroller": [], "pytest": []}
 
 
@@ -51,17 +48,6 @@ def run_in(pytester: pytest.Pytester, *arguments: object) -> pytest.RunResult:
     result = run_pytest(f"--basetemp={base}", *arguments, cwd=pytester.path, timeout=scaled(300))
     print(result.stdout, result.stderr, sep="\n")  # shown if the test fails
     return pytest.RunResult(result.returncode, result.stdout.splitlines(), result.stderr.splitlines(), 0)
-
-
-def poll_while_running(process: subprocess.Popen[Any], poll: Callable[[], T | None]) -> T:
-    """Polls until `poll` returns a truthy value, and returns that value. Fails if the process exits first."""
-    for _ in range(round(scaled(TIMEOUT_S) / POLL_S)):
-        if found := poll():
-            return found
-        with suppress(subprocess.TimeoutExpired):
-            process.wait(POLL_S)
-            pytest.fail(f"the process exited early: {process.communicate()}")
-    pytest.fail(f"condition not met within {scaled(TIMEOUT_S):g} s")
 
 
 def _run(

@@ -14,10 +14,9 @@ from pathlib import Path
 import psutil
 
 from pytest_kcontroller.infra.supervision.processes import SUPERVISOR
-from pytest_kcontroller.infra.timing import scaled
+from tests.tools.waiting import wait_until
 
 START_TIMEOUT_S = 180.0
-POLL_S = 0.1
 SMALL_JVM = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.net.preferIPv4Stack=true")
 
 
@@ -29,13 +28,12 @@ class Server:
 
     def wait_for(self, pattern: str) -> re.Match[str]:
         """Waits until the log matches `pattern`."""
-        for _ in range(int(scaled(START_TIMEOUT_S) / POLL_S)):
-            if found := re.search(pattern, self.log.read_text(errors="replace")):
-                return found
-            with suppress(subprocess.TimeoutExpired):
-                self.supervisor.wait(POLL_S)
-                break
-        raise AssertionError(f"{pattern!r} is not in {self.log}:\n{self.log.read_text(errors='replace')[-4000:]}")
+        return wait_until(
+            lambda: re.search(pattern, self.log.read_text(errors="replace")),
+            lambda: f"{pattern!r} is not in {self.log}:\n{self.log.read_text(errors='replace')[-4000:]}",
+            process=self.supervisor,
+            timeout_s=START_TIMEOUT_S,
+        )
 
     def kill(self) -> None:
         """Sends SIGKILL to the server and its descendants, and waits until they are gone."""

@@ -18,7 +18,7 @@ import requests
 from pytest_kcontroller.infra.proxy.client import ToxiproxyClient
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.ports import ReservedPort
-from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.waiting import wait_until
 
 REAL = os.environ.get("KCONTROLLER_TOXIPROXY_SERVER")
 LIMIT_S = 10.0
@@ -56,20 +56,12 @@ def _real(binary: str) -> tuple[subprocess.Popen[bytes], int]:
     port = held.number
     process = subprocess.Popen([binary, "-host", "127.0.0.1", "-port", str(port)], stdout=subprocess.DEVNULL)
 
-    async def ready() -> None:
-        async with within(scaled(LIMIT_S)):
-            while True:
-                try:
-                    _, writer = await asyncio.open_connection("127.0.0.1", port)
-                except OSError:
-                    assert process.poll() is None
-                    await asyncio.sleep(0.02)
-                else:
-                    writer.close()
-                    return
+    def listens() -> bool:
+        with socket.socket() as probe:
+            return probe.connect_ex(("127.0.0.1", port)) == 0
 
     try:
-        asyncio.run(ready())
+        wait_until(listens, process=process)
     finally:
         held.release()
     return process, port

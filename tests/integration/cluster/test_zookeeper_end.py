@@ -8,7 +8,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 import psutil
@@ -18,6 +17,7 @@ from pytest_kcontroller.cluster.admin import session
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
+from tests.tools.waiting import wait_until
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -130,10 +130,9 @@ def test_infrastructure_failure_in_a_campaign_is_an_environment_error(
 ) -> None:
     command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
     running = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
-    deadline = time.monotonic() + scaled(60)  # noqa: TID251  # the time of the test itself
-    while not any(moment in path.read_text() for path in tmp_path.glob("*/*/history/*.jsonl")):
-        assert time.monotonic() < deadline  # noqa: TID251
-        time.sleep(0.1)  # noqa: TID251
+    wait_until(
+        lambda: any(moment in path.read_text() for path in tmp_path.glob("*/*/history/*.jsonl")), process=running
+    )
     (server,) = [
         process.pid
         for process in psutil.Process(running.pid).children(recursive=True)

@@ -8,8 +8,7 @@ import os
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -20,6 +19,7 @@ from pytest_kcontroller.cluster.hosts.docker import BASE_VARIABLE
 from pytest_kcontroller.infra.docker.containers import engine
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers, leftover_networks, leftover_volumes
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.waiting import wait_until
 
 CAMPAIGN = """
 [campaign]
@@ -125,14 +125,6 @@ def owned_by(owner: int) -> list[str]:
     return [left.name for left in found if left.session.startswith(f"{owner}-")]
 
 
-def wait(what: str, owner: int, enough: Callable[[list[str]], bool]) -> None:
-    deadline = time.monotonic() + scaled(60)  # noqa: TID251  # the time of the test itself
-    while not enough(found := owned_by(owner)):
-        if time.monotonic() > deadline:  # noqa: TID251
-            pytest.fail(f"not within {scaled(60):g} s: {what}: {found}")
-        time.sleep(0.2)  # noqa: TID251
-
-
 @pytest.fixture
 def campaign(tmp_path: Path, in_containers: str) -> list[str]:
     file = tmp_path / "contained.toml"
@@ -159,12 +151,12 @@ def test_campaign_passes_and_writes_the_usual_files(campaign: list[str], tmp_pat
 def test_kill_9_leaves_nothing_in_the_engine(campaign: list[str]) -> None:
     running = subprocess.Popen(campaign, stdout=subprocess.DEVNULL)
     try:
-        wait("a node runs", running.pid, lambda found: any("kcontroller-node-" in name for name in found))
+        wait_until(lambda: any("kcontroller-node-" in name for name in owned_by(running.pid)), process=running)
         assert any(name.endswith("-disk-0") for name in owned_by(running.pid))
     finally:
         running.send_signal(signal.SIGKILL)
         running.wait()
-    wait("containers, network and volumes are gone", running.pid, lambda found: not found)
+    wait_until(lambda: not owned_by(running.pid), lambda: owned_by(running.pid))
 
 
 @pytest.fixture

@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -31,6 +30,7 @@ from pytest_kcontroller.infra.supervision.processes import VARIABLE, session_id
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.infra.zookeeper.container import ContainerZooKeeper
 from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.waiting import wait_until, wait_until_async
 
 NO_IMAGE = "127.0.0.1:1/no-such-image:1"
 """An image in a registry on a closed loopback port, so pulling it fails without using the network."""
@@ -49,14 +49,6 @@ async def main():
 
 asyncio.run(main())
 """
-
-
-def wait(what: str, check: Callable[[], object], timeout_s: float = 30) -> None:
-    deadline = time.monotonic() + scaled(timeout_s)  # noqa: TID251  # real time, not the runtime's
-    while not check():
-        if time.monotonic() > deadline:  # noqa: TID251
-            pytest.fail(f"not within {scaled(timeout_s):g} s: {what}")
-        time.sleep(0.05)  # noqa: TID251
 
 
 def names(**filters: Any) -> list[str]:
@@ -142,8 +134,7 @@ def test_a_start_that_is_cancelled_leaves_nothing(zookeeper_image: str, tmp_path
         starting = asyncio.ensure_future(
             ContainerZooKeeper.start(zookeeper_image, tmp_path / "zk", log=tmp_path / "log")
         )
-        while not own_containers() and not starting.done():  # noqa: ASYNC110  # there is no event to await
-            await asyncio.sleep(0.01)
+        await wait_until_async(lambda: own_containers() or starting.done())
         starting.cancel()
         with pytest.raises(asyncio.CancelledError):
             await starting
@@ -190,8 +181,8 @@ def test_sigkill_of_the_owner_leaves_only_the_transaction_log(
     assert name in names()
     process.kill()
     process.wait()
-    wait("the container is gone", lambda: name not in names())
-    wait("its directory is gone", lambda: not (tmp_path / "work").exists())
+    wait_until(lambda: name not in names(), "the container is gone")
+    wait_until(lambda: not (tmp_path / "work").exists(), "its directory is gone")
     assert (tmp_path / "kept" / "version-2").is_dir()
 
 

@@ -5,8 +5,6 @@ from __future__ import annotations
 import signal
 import subprocess
 import sys
-import time
-from collections.abc import Callable
 from pathlib import Path
 
 import psutil
@@ -16,6 +14,7 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.directories import new_directory, owner_of_temporary, session_directory
 from pytest_kcontroller.infra.supervision.processes import leftovers, session_id
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.waiting import wait_until
 
 LIMIT_S = 15
 
@@ -56,10 +55,10 @@ def test_removed_however_the_owner_exits(tmp_path: Path, ends: str) -> None:
     if ends == "normally":  # a normal exit waits for the guard
         assert list(tmp_path.iterdir()) == []
     assert status == (0 if ends in ("normally", "by os._exit") else -signal.SIGKILL)
-    until("the directories are gone", lambda: not list(tmp_path.iterdir()))
-    until(
-        "the guard is gone",
+    wait_until(lambda: not list(tmp_path.iterdir()), "the directories are gone")
+    wait_until(
         lambda: not [leftover for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")],
+        "the guard is gone",
     )
 
 
@@ -89,7 +88,7 @@ def test_removed_if_a_child_recreates_it_after_the_guard_finished(tmp_path: Path
             its.mkdir(parents=True)
         finally:
             owner.kill()
-    until("the directory is gone", lambda: not list(tmp_path.iterdir()))
+    wait_until(lambda: not list(tmp_path.iterdir()), "the directory is gone")
 
 
 def test_session_directory_is_removed_after_its_block() -> None:
@@ -105,7 +104,7 @@ def test_session_directory_is_removed_after_its_block() -> None:
 
 def test_guard_is_shared_and_replaced_if_killed(tmp_path: Path) -> None:
     new_directory(tmp_path)
-    until("a guard runs", lambda: bool(guards()))
+    wait_until(lambda: bool(guards()), "a guard runs")
     (guard,) = guards()
     new_directory(tmp_path)
     assert guards() == [guard]
@@ -113,7 +112,7 @@ def test_guard_is_shared_and_replaced_if_killed(tmp_path: Path) -> None:
     psutil.wait_procs([guard], timeout=scaled(LIMIT_S))
     third = new_directory(tmp_path)
     assert third.is_dir()
-    until("another runs", lambda: bool(guards()))
+    wait_until(lambda: bool(guards()), "another runs")
     (second,) = guards()
     assert second != guard
 
@@ -130,10 +129,3 @@ def guards() -> list[psutil.Process]:
         leftover for leftover in leftovers() if leftover.session == session_id() and leftover.command.endswith(" -1 --")
     ]
     return [psutil.Process(leftover.pid) for leftover in found]
-
-
-def until(what: str, check: Callable[[], object]) -> None:
-    deadline = time.monotonic() + scaled(LIMIT_S)  # noqa: TID251  # real time, not the runtime's
-    while not check():
-        assert time.monotonic() < deadline, f"not within {scaled(LIMIT_S):g} s: {what}"  # noqa: TID251
-        time.sleep(0.02)  # noqa: TID251

@@ -23,7 +23,7 @@ from pytest_kcontroller.infra.supervision import processes
 from pytest_kcontroller.infra.supervision.processes import VARIABLE, Supervised, leftovers, session_id
 from pytest_kcontroller.infra.supervision.supervisor import ready
 from pytest_kcontroller.infra.timing import scaled
-from pytest_kcontroller.runtime.timeouts import within
+from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 15
 
@@ -78,15 +78,6 @@ def asyncio_run(test: Callable[..., Coroutine[Any, Any, None]]) -> Callable[...,
     return run
 
 
-async def until(what: str, check: Callable[[], object]) -> None:
-    try:
-        async with within(scaled(LIMIT_S)):
-            while not check():  # noqa: ASYNC110  # another process changes it
-                await asyncio.sleep(0.02)
-    except TimeoutError:
-        pytest.fail(f"not within {scaled(LIMIT_S):g} s: {what}")
-
-
 def status(pid: int) -> str:
     """Returns the process's status, or an empty string if it has exited or is a zombie."""
     try:
@@ -105,10 +96,10 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
     owner = subprocess.Popen([sys.executable, "-c", OWNER, str(tmp_path)])  # noqa: ASYNC220
     try:
         for name in ("pids", "grandchild"):
-            await until(f"the owner's children run: {name}", lambda name=name: filled(tmp_path / name))
-        await until("the deaf child runs", (tmp_path / "deaf").exists)
+            await wait_until_async(lambda name=name: filled(tmp_path / name), f"the owner's children run: {name}")
+        await wait_until_async((tmp_path / "deaf").exists, "the deaf child runs")
         pids = json.loads((tmp_path / "pids").read_text())
-        await until("the last child is stopped", lambda: status(pids[-1]) == psutil.STATUS_STOPPED)
+        await wait_until_async(lambda: status(pids[-1]) == psutil.STATUS_STOPPED, "the last child is stopped")
         pids.append(int((tmp_path / "grandchild").read_text()))
         supervisors = [child.pid for child in psutil.Process(owner.pid).children()]
         assert len(supervisors) == 4
@@ -121,8 +112,8 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
         owner.kill()
         owner.wait()
     for pid in pids + supervisors:
-        await until(f"{pid} of {pids} and {supervisors} is gone", lambda pid=pid: not status(pid))
-    await until("the directory is gone", lambda: not (tmp_path / "trash").exists())
+        await wait_until_async(lambda pid=pid: not status(pid), f"{pid} of {pids} and {supervisors} is gone")
+    await wait_until_async(lambda: not (tmp_path / "trash").exists(), "the directory is gone")
     assert not [leftover for leftover in leftovers() if leftover.session.startswith(f"{owner.pid}-")]
 
 
@@ -131,17 +122,19 @@ async def test_sigkill_of_the_owner_ends_every_child_and_removes_its_directory(t
 async def test_sigkill_of_the_owner_while_it_starts_children_leaves_nothing(tmp_path: Path, started: int) -> None:
     owner = subprocess.Popen([sys.executable, "-c", STARTING, str(tmp_path)])  # noqa: ASYNC220
     try:
-        await until("the directory is made", lambda: filled(tmp_path / "directory"))
+        await wait_until_async(lambda: filled(tmp_path / "directory"), "the directory is made")
         directory = Path((tmp_path / "directory").read_text().strip())
         assert directory.is_dir()
         # One of the children is the directory guard.
-        await until("some run", lambda: len(psutil.Process(owner.pid).children()) > started)
+        await wait_until_async(lambda: len(psutil.Process(owner.pid).children()) > started, "some run")
     finally:
         owner.kill()
         owner.wait()
     mine = f"{owner.pid}-"
-    await until("every process is gone", lambda: not [one for one in leftovers() if one.session.startswith(mine)])
-    await until("the directory is gone", lambda: not directory.exists())
+    await wait_until_async(
+        lambda: not [one for one in leftovers() if one.session.startswith(mine)], "every process is gone"
+    )
+    await wait_until_async(lambda: not directory.exists(), "the directory is gone")
     log = tmp_path / "log"
     assert not log.exists() or "Traceback" not in log.read_text(), "a supervisor broke"
 
@@ -188,7 +181,7 @@ async def test_the_child_dies_with_its_supervisor(tmp_path: Path) -> None:
     child = await Supervised.start("sleeper", ["sleep", "600"], log=tmp_path / "log")
     os.kill(psutil.Process(child.pid).ppid(), signal.SIGKILL)
     assert await child.wait() == -signal.SIGKILL
-    await until("the child is gone", lambda: not status(child.pid))
+    await wait_until_async(lambda: not status(child.pid), "the child is gone")
 
 
 @pytest.mark.parametrize(("script", "code"), [("exit 3", 3), ("exit 0", 0), ("kill -9 $$", -9), ("kill -15 $$", -15)])
@@ -215,7 +208,7 @@ async def test_stop_is_sigterm_even_for_a_stopped_process(tmp_path: Path) -> Non
     child = await Supervised.start("sleeper", ["sleep", "600"], log=tmp_path / "log")
     child.signal(signal.SIGSTOP)
     os.kill(child._supervisor, signal.SIGSTOP)  # a SIGSTOP by command line matches both
-    await until("it is stopped", lambda: status(child.pid) == psutil.STATUS_STOPPED)
+    await wait_until_async(lambda: status(child.pid) == psutil.STATUS_STOPPED, "it is stopped")
     assert child.returncode is None
     assert await child.stop(scaled(LIMIT_S)) == -signal.SIGTERM
 
@@ -232,9 +225,9 @@ async def test_owner_with_many_open_files(tmp_path: Path) -> None:
 async def test_stop_kills_the_group_of_a_process_that_ignores_sigterm(tmp_path: Path) -> None:
     script = f"trap '' TERM; sleep 600 & echo $! > {tmp_path}/grandchild; wait; wait"
     child = await Supervised.start("deaf", ["sh", "-c", script], log=tmp_path / "log")
-    await until("it runs", lambda: filled(tmp_path / "grandchild"))
+    await wait_until_async(lambda: filled(tmp_path / "grandchild"), "it runs")
     assert await child.stop(0.2) == -signal.SIGKILL
-    await until("the grandchild is gone", lambda: not status(int((tmp_path / "grandchild").read_text())))
+    await wait_until_async(lambda: not status(int((tmp_path / "grandchild").read_text())), "the grandchild is gone")
 
 
 @asyncio_run
@@ -242,7 +235,7 @@ async def test_child_exit_kills_its_group(tmp_path: Path) -> None:
     script = f"sleep 600 & echo $! > {tmp_path}/grandchild"
     child = await Supervised.start("parent", ["sh", "-c", script], log=tmp_path / "log")
     assert await child.wait() == 0
-    await until("the grandchild is gone", lambda: not status(int((tmp_path / "grandchild").read_text())))
+    await wait_until_async(lambda: not status(int((tmp_path / "grandchild").read_text())), "the grandchild is gone")
 
 
 @asyncio_run
@@ -261,7 +254,7 @@ async def test_cancelled_start_kills_the_child_and_keeps_shared_directories(tmp_
     """The cleanup directories are removed only when the owner dies."""
     turns = count()
     while await cancel_start(tmp_path, next(turns)):
-        await until("all processes have exited", lambda: not cancelled_child_runs())
+        await wait_until_async(lambda: not cancelled_child_runs(), "all processes have exited")
         await asyncio.gather(*processes._aborts)
         assert (tmp_path / "used").exists()
 
@@ -306,7 +299,7 @@ async def cancel_start(folder: Path, turns: int) -> bool:
     if not starting.cancel():
         assert turns, "no start was cancelled"
         await starting.result().kill()
-        await until("all processes have exited", lambda: not cancelled_child_runs())
+        await wait_until_async(lambda: not cancelled_child_runs(), "all processes have exited")
         return False
     with pytest.raises(asyncio.CancelledError):
         await starting

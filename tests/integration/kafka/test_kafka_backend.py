@@ -16,7 +16,6 @@ from tests.integration.cluster.topology_scenario import FAILOVER
 HERE = Path(__file__).parents[3]
 TESTS = """
 import json
-import time
 
 import pytest
 
@@ -27,6 +26,7 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.errors import NotOnThisBackend
 from pytest_kcontroller.model.cluster import TopicPartition
 from tests.tools.noop_faults import observed_without_injection
+from tests.tools.waiting import wait_until
 
 LACKS = {*backends.backend("kafka").lacks}
 BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
@@ -35,17 +35,12 @@ HERE = [one for one in BUILTIN if not LACKS & {*one.needs} and not one.on_zookee
 
 def wait_until_hosted(log, partition):
     # Kafka does not notice the failure of a disk that holds no partition yet.
-    deadline = time.monotonic() + scaled(60)
-    while f"Leader {partition} with topic id" not in log.read_text():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    wait_until(lambda: f"Leader {partition} with topic id" in log.read_text())
 
 
 def wait_until_connected(kcluster, node, prefix):
-    pid, deadline = kcluster.backend.run.cluster.process(node).pid, time.monotonic() + scaled(60)
-    while not any(prefix in remote.host for _, remote in established(pid)):
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
+    pid = kcluster.backend.run.cluster.process(node).pid
+    wait_until(lambda: any(prefix in remote.host for _, remote in established(pid)))
 
 
 @pytest.mark.kcontroller(nodes=3, config={"replica.lag.time.max.ms": 2000})

@@ -12,12 +12,11 @@ import pytest
 from kazoo.exceptions import NoNodeError
 
 from pytest_kcontroller import KafkaRelease, KafkaReleases, KCluster, ReleaseBroker
-from pytest_kcontroller.infra.timing import scaled
+from tests.tools.waiting import wait_until
 
 BUILTIN, KAFKA = (0, 1, 2), 3
 SESSION_MS = 3000
 TOPICS = {"ours": {0: (0, 1, 2), 1: (1, 2, 0), 2: (2, 0, 1)}, "theirs": {0: (KAFKA,)}}
-WAIT_S = 60.0
 
 
 class Mixed:
@@ -56,20 +55,11 @@ class Mixed:
                     found.append(f"{topic}-{number}: {state}")
         return found
 
-    def until(self, wanted: Callable[[], bool], what: Callable[[], object]) -> None:
-        """Polls `wanted`. On a timeout, fails the test with the result of `what`."""
-        pause = self.zk.handler.event_object()
-        for _ in range(int(scaled(WAIT_S) / 0.05)):
-            if wanted():
-                return
-            pause.wait(0.05)
-        pytest.fail(f"not within {WAIT_S:g} s; seen last: {what()}")
-
     # --- moving the controller
 
     def delete(self) -> None:
         """Deletes /controller once Kafka watches it again. Kafka would miss an earlier deletion (UNWATCHED-CONTROLLER)."""
-        self.until(self.kafka_watches, lambda: self.zk.command(b"wchp"))
+        wait_until(self.kafka_watches, lambda: self.zk.command(b"wchp"))
         self.zk.delete("/controller")
 
     def kafka_watches(self) -> bool:
@@ -86,7 +76,7 @@ class Mixed:
         else:
             assert controller is not None
             self.kcluster.kill(controller)
-        self.until(lambda: controller not in self.live(), self.live)
+        wait_until(lambda: controller not in self.live(), self.live)
         if controller == KAFKA:
             self.kafka.start()
         else:
@@ -97,12 +87,12 @@ class Mixed:
         controller = self.controller()
         if controller == KAFKA:
             self.kafka.pause()
-            self.until(lambda: KAFKA not in self.live(), self.live)
+            wait_until(lambda: KAFKA not in self.live(), self.live)
             self.kafka.resume()
         else:
             assert controller is not None
             self.kcluster.expire_session(controller, "natural")
-        self.until(lambda: controller in self.live(), self.live)
+        wait_until(lambda: controller in self.live(), self.live)
 
     def pass_to(self, to_kafka: bool, how: Callable[[], None]) -> None:
         """Deposes the controller with `how`, and pauses the other side so that the chosen side wins the election."""
@@ -111,8 +101,8 @@ class Mixed:
             while (now := self.controller()) is None or (now == KAFKA) is not to_kafka:
                 if now is not None:
                     self.delete() if to_kafka else self.zk.delete("/controller")  # a paused broker sets no new watch
-                self.until(lambda: self.controller() is not None, self.live)
-        self.until(lambda: not self.leaderless(), self.leaderless)
+                wait_until(lambda: self.controller() is not None, self.live)
+        wait_until(lambda: not self.leaderless(), self.leaderless)
 
     @contextmanager
     def paused(self, *, kafka: bool) -> Iterator[None]:
@@ -134,20 +124,20 @@ class Mixed:
         """Creates the topic by writing its znode, which works with either controller."""
         partitions = {str(number): list(replicas) for number, replicas in assignment.items()}
         self.zk.create(f"/brokers/topics/{topic}", json.dumps({"version": 1, "partitions": partitions}).encode())
-        self.until(lambda: not self.leaderless(), self.leaderless)
+        wait_until(lambda: not self.leaderless(), self.leaderless)
 
     # --- checking what the brokers received
 
     def kafka_leads(self, topic: str, partition: int) -> None:
         """Waits until Kafka logs that it leads the partition."""
         said = f"Leader {topic}-{partition} with topic id "
-        self.until(lambda: said in self.kafka.log.read_text(errors="replace"), self.kafka.last_lines)
+        wait_until(lambda: said in self.kafka.log.read_text(errors="replace"), self.kafka.last_lines)
 
     def builtin_leads(self, topic: str) -> None:
         def said() -> bool:
             return any(topic in event["topics"] for event in self.kcluster.khistory.of("broker.become-leader"))
 
-        self.until(said, lambda: f"nobody leads {topic}")
+        wait_until(said, lambda: f"nobody leads {topic}")
 
 
 @pytest.mark.kcontroller(session_timeout_ms=SESSION_MS, backends=["process"])
@@ -200,8 +190,8 @@ def check_kafka_tools(mixed: Mixed, release: KafkaRelease, tmp_path: Path) -> No
 def check_kafka_leader_shrinks_isr(mixed: Mixed) -> None:
     """A built-in node fetches no records, so the Kafka leader drops it from the ISR. It is then reassigned away."""
     mixed.create("half", {0: (KAFKA, 0)})
-    mixed.until(lambda: (mixed.state("half", 0) or {})["isr"] == [KAFKA], lambda: mixed.state("half", 0))
+    wait_until(lambda: (mixed.state("half", 0) or {})["isr"] == [KAFKA], lambda: mixed.state("half", 0))
     moved = {"version": 1, "partitions": [{"topic": "half", "partition": 0, "replicas": [KAFKA]}]}
     mixed.zk.create("/admin/reassign_partitions", json.dumps(moved).encode())
-    mixed.until(lambda: not mixed.zk.exists("/admin/reassign_partitions"), lambda: mixed.state("half", 0))
+    wait_until(lambda: not mixed.zk.exists("/admin/reassign_partitions"), lambda: mixed.state("half", 0))
     assert json.loads(mixed.zk.get("/brokers/topics/half")[0])["partitions"] == {"0": [KAFKA]}

@@ -28,6 +28,7 @@ from pytest_kcontroller.node.settings import NodeSettings
 from pytest_kcontroller.runtime.rng import NamedRng
 from pytest_kcontroller.runtime.timeouts import within
 from pytest_kcontroller.zookeeper.session import Children, GetChildren, GetData, Node
+from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 20
 
@@ -65,19 +66,17 @@ class World:
         assert isinstance(found, Node)
         return found
 
-    async def until(self, what: str, check: Callable[[Tree], Awaitable[bool] | bool]) -> Tree:
+    async def wait_for_tree(self, what: str, check: Callable[[Tree], Awaitable[bool] | bool]) -> Tree:
         """Polls ZooKeeper and returns the first tree that passes `check`. Fails with the last tree on timeout."""
-        tree: Tree | None = None
-        try:
-            async with within(scaled(LIMIT_S)):
-                while True:
-                    tree = await read_tree(self.admin.session)
-                    passed = check(tree)
-                    if passed if isinstance(passed, bool) else await passed:
-                        return tree
-                    await asyncio.sleep(0.02)
-        except TimeoutError:
-            pytest.fail(f"not within {LIMIT_S} s: {what}; there is {tree}")
+        trees: list[Tree] = []
+
+        async def passes() -> bool:
+            trees[:] = [await read_tree(self.admin.session)]
+            passed = check(trees[0])
+            return passed if isinstance(passed, bool) else await passed
+
+        await wait_until_async(passes, lambda: f"{what}; the last tree was {trees[0]}")
+        return trees[0]
 
     def history(self, node: int) -> list[dict[str, Any]]:
         lines = (self._directory / "history" / f"node-{node}.jsonl").read_text().splitlines()
@@ -116,7 +115,7 @@ def _led_by(tree: Tree, tp: TopicPartition, *nodes: int) -> bool:
 def test_one_node_from_start_to_end(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         node = await w.start(0, rack="r1")
-        await w.until("it elects itself", lambda tree: tree.controller == 0)
+        await w.wait_for_tree("it elects itself", lambda tree: tree.controller == 0)
         status = await w.status(0)
         assert status is not None
         registered = await w.registration(0)
@@ -137,8 +136,10 @@ def test_one_node_from_start_to_end(tmp_path: Path) -> None:
         assert registered.stat.czxid == status["broker_epoch"]
         assert hex(registered.stat.ephemeral_owner) == status["session"]
         await write_topic(w.admin.session, "orders", {0: [0], 1: [0]}, NamedRng(1).stream("topic").randrange)
-        await w.until("it leads", lambda tree: all(_led_by(tree, TopicPartition("orders", p), 0) for p in (0, 1)))
-        await w.until("the broker knows", lambda _: _leads(w, 0, 2))
+        await w.wait_for_tree(
+            "it leads", lambda tree: all(_led_by(tree, TopicPartition("orders", p), 0) for p in (0, 1))
+        )
+        await w.wait_for_tree("the broker knows", lambda _: _leads(w, 0, 2))
         assert await node.terminate(scaled(10)) == 0
         for path in ("/brokers/ids", "/"):
             children = await w.admin.session.submit(GetChildren(path))
@@ -164,13 +165,15 @@ async def _leads(w: World, node: int, count: int) -> bool:
 def test_node_reconnects_after_its_session_is_closed_externally(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         await w.start(0)
-        first = await w.until("it elects itself", lambda tree: tree.controller == 0)
+        first = await w.wait_for_tree("it elects itself", lambda tree: tree.controller == 0)
         before, status = await w.registration(0), await w.status(0)
         assert status is not None
         await close_session(
             w.zookeeper.address, int(status["session"], 16), bytes.fromhex(status["password"]), timeout_s=scaled(5)
         )
-        await w.until("it is elected again", lambda tree: tree.controller == 0 and tree.epoch == first.epoch + 1)
+        await w.wait_for_tree(
+            "it is elected again", lambda tree: tree.controller == 0 and tree.epoch == first.epoch + 1
+        )
         after = await w.registration(0)
         assert after.stat.czxid > before.stat.czxid
         assert after.stat.ephemeral_owner != before.stat.ephemeral_owner
@@ -192,18 +195,18 @@ def test_killed_leader_is_replaced_and_rejoins_isr(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         for node in (0, 1, 2):
             await w.start(node)
-        await w.until("all are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
+        await w.wait_for_tree("all are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
         await write_topic(w.admin.session, "orders", {0: [2, 1, 0]}, NamedRng(1).stream("topic").randrange)
-        await w.until("2 leads", lambda tree: _led_by(tree, tp, 2))
+        await w.wait_for_tree("2 leads", lambda tree: _led_by(tree, tp, 2))
         assert await w.nodes[2].kill(scaled(10)) == -9
-        tree = await w.until("1 leads", lambda tree: _led_by(tree, tp, 1) and 2 not in tree.brokers)
-        await w.until("2 is out of the ISR", lambda tree: _isr(tree, tp) == [0, 1])
+        tree = await w.wait_for_tree("1 leads", lambda tree: _led_by(tree, tp, 1) and 2 not in tree.brokers)
+        await w.wait_for_tree("2 is out of the ISR", lambda tree: _isr(tree, tp) == [0, 1])
         await w.nodes[2].launch()
         await w.nodes[2].wait_ready(w._registered)
-        tree = await w.until("2 is back in the ISR", lambda tree: _isr(tree, tp) == [0, 1, 2])
+        tree = await w.wait_for_tree("2 is back in the ISR", lambda tree: _isr(tree, tp) == [0, 1, 2])
         assert _led_by(tree, tp, 1)
         caches = [await w.nodes[n].send_command("metadata", timeout_s=scaled(2)) for n in (0, 1, 2)]
-        await w.until("all have the same metadata", lambda _: _same_metadata(w, caches))
+        await w.wait_for_tree("all have the same metadata", lambda _: _same_metadata(w, caches))
 
     run_script(tmp_path, script)
 
@@ -225,16 +228,16 @@ def test_controller_fails_over_when_killed(tmp_path: Path) -> None:
     async def script(w: World) -> None:
         for node in (0, 1, 2):
             await w.start(node)
-        first = await w.until("a controller", lambda tree: tree.controller is not None)
+        first = await w.wait_for_tree("a controller", lambda tree: tree.controller is not None)
         assert first.controller is not None
         others = [node for node in (0, 1, 2) if node != first.controller]
         await write_topic(
             w.admin.session, "orders", {0: [first.controller, *others]}, NamedRng(1).stream("topic").randrange
         )
-        await w.until("it leads", lambda tree: _led_by(tree, tp, first.controller or 0))
+        await w.wait_for_tree("it leads", lambda tree: _led_by(tree, tp, first.controller or 0))
         await w.nodes[first.controller].kill(scaled(10))
         # Check both together, because the tree is read in several requests, starting with the controller.
-        over = await w.until("others do", lambda tree: _led_by(tree, tp, *others) and tree.controller in others)
+        over = await w.wait_for_tree("others do", lambda tree: _led_by(tree, tp, *others) and tree.controller in others)
         assert over.epoch > first.epoch
 
     run_script(tmp_path, script)
@@ -246,7 +249,7 @@ def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
 
     async def script(w: World) -> None:
         node = await w.start(0)
-        await w.until("it elects itself", lambda tree: tree.controller == 0)
+        await w.wait_for_tree("it elects itself", lambda tree: tree.controller == 0)
         assert await node.send_command("hold", point="no.such-point", timeout_s=scaled(2)) is None
         await node.send_command("hold", point=point, timeout_s=scaled(2))
         await write_topic(w.admin.session, "orders", {0: [0]}, NamedRng(1).stream("topic").randrange)
@@ -255,10 +258,10 @@ def test_hold_and_release_through_control_socket(tmp_path: Path) -> None:
             status = await w.status(0)
             return status is not None and status["waiting"] == [point]
 
-        tree = await w.until("it waits there", waits)
+        tree = await w.wait_for_tree("it waits there", waits)
         assert tree.partitions[TopicPartition("orders", 0)].state is None
         await node.send_command("release", point=point, timeout_s=scaled(2))
-        await w.until("it goes on", lambda tree: _led_by(tree, TopicPartition("orders", 0), 0))
+        await w.wait_for_tree("it goes on", lambda tree: _led_by(tree, TopicPartition("orders", 0), 0))
 
     run_script(tmp_path, script)
 
@@ -366,7 +369,7 @@ def test_cli_nodes_use_separate_directories_and_clean_up(tmp_path: Path) -> None
             return await asyncio.create_subprocess_exec(sys.executable, "-c", program, *words, cwd=folder)
 
         nodes = [await start(0), await start(1), await start(2, "--directory", "two")]
-        await env.until("three nodes are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
+        await env.wait_for_tree("three nodes are registered", lambda tree: sorted(tree.brokers) == [0, 1, 2])
         for process in nodes:
             process.terminate()
         assert [await process.wait() for process in nodes] == [0, 0, 0]

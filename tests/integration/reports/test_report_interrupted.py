@@ -18,7 +18,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.supervision.processes import VARIABLE
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.programs import poll_while_running
+from tests.tools.waiting import wait_until
 
 CAMPAIGN = """
 [campaign]
@@ -73,7 +73,7 @@ def test_signal_leaves_nothing_behind(number: signal.Signals, tmp_path: Path) ->
         report_command(tmp_path), env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE
     ) as reporting:
         process = psutil.Process(reporting.pid)
-        jvm = poll_while_running(reporting, lambda: jvm_of(process))
+        jvm = wait_until(lambda: jvm_of(process), process=reporting)
         assert VARIABLE in jvm.environ(), "`kcontroller gc` must be able to find it"
         children = process.children(recursive=True)
         reporting.send_signal(number)

@@ -13,7 +13,8 @@ import psutil
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.programs import poll_while_running, run_in
+from tests.tools.programs import run_in
+from tests.tools.waiting import wait_until
 
 ROOT = Path(__file__).parents[3]
 SIM = "--kc-backend=sim"
@@ -386,7 +387,7 @@ def test_simulated_items_share_one_worker_that_exits_with_pytest(pytester: pytes
 def test_no_worker_outlives_an_interrupted_pytest(pytester: pytest.Pytester, number: signal.Signals) -> None:
     command = [sys.executable, "-m", "pytest", *write_campaigns(pytester, hangs=scripted("hang"))]
     with subprocess.Popen(command, cwd=pytester.path, stdout=subprocess.PIPE, text=True) as process:
-        poll_while_running(process, lambda: bool(worker_pids(pytester)))
+        wait_until(lambda: bool(worker_pids(pytester)), process=process)
         worker = psutil.Process(worker_pids(pytester)[0])
         process.send_signal(number)
         process.communicate(timeout=scaled(60))

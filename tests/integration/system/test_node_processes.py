@@ -6,7 +6,6 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +17,7 @@ from pytest_kcontroller import KSystem, KSystems
 from pytest_kcontroller.errors import EnvironmentFailure, InvariantError, UsageError
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.timing import scaled
+from tests.tools.waiting import wait_until
 
 FAMILY = Path(__file__).parents[2] / "data" / "programs" / "family.py"
 slow = pytest.mark.slow
@@ -29,20 +29,13 @@ def start(kc_system: KSystems, mode: str, **more: Any) -> KSystem:
     return kc_system(command, nodes=1, ready="znode:/my/members/{id}", session_timeout_ms=1000, **more)
 
 
-def until(system: KSystem, condition: Callable[[], object]) -> None:
-    async def check() -> str | None:
-        return None if condition() else "it does not hold"
-
-    system.backend.wait_until("the condition holds", check)
-
-
 def pids(system: KSystem, role: str, count: int = 0) -> list[int]:
     """Returns the pids that node 0 has printed under this key, once there are `count` of them."""
 
     def printed() -> list[int]:
         return [message[role] for message in system.messages(0) if role in message]
 
-    until(system, lambda: len(printed()) >= count)
+    wait_until(lambda: len(printed()) >= count)
     return printed()
 
 
@@ -120,7 +113,7 @@ def test_faults_on_the_main_process_spare_the_others_and_a_crash_does_not(kc_sys
     workers = pids(system, "worker", 4)
     assert set(states(*workers)) == {"S"}
     os.kill(pids(system, "main", 4)[-1], signal.SIGUSR1)  # it exits with status 0
-    until(system, lambda: not system.running)
+    wait_until(lambda: not system.running)
     assert set(states(*workers)) == {None}
     assert [event["status"] for event in system.history.of("process.exited")] == [-9, -15, -15, 0]
 
@@ -139,7 +132,7 @@ def test_a_command_that_daemonizes_runs_until_its_last_process_exits(kc_system: 
     system = start(kc_system, mode)
     if mode == "launcher":
         (launcher,) = pids(system, "launched", 1)
-        until(system, lambda: not psutil.pid_exists(launcher))
+        wait_until(lambda: not psutil.pid_exists(launcher))
     system.check()
     with pytest.raises(UsageError, match="node 0 has no main process, because its command daemonizes"):
         system.kill(0, processes="main")
@@ -152,7 +145,7 @@ def test_a_command_that_daemonizes_runs_until_its_last_process_exits(kc_system: 
     system.wait_for_message(0, saved=worker)
     system.check()
     os.kill(main, signal.SIGUSR1)
-    until(system, lambda: not system.running)
+    wait_until(lambda: not system.running)
     with pytest.raises(InvariantError, match="nodes-stay-up"):
         system.check()
 

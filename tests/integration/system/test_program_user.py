@@ -20,8 +20,8 @@ from pytest_kcontroller.cluster.program import InvalidProgramError, Program, acc
 from pytest_kcontroller.infra.supervision.processes import state_of
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.real import RunStart
-from pytest_kcontroller.runtime.timeouts import within
 from tests.tools.required import skip_or_fail
+from tests.tools.waiting import wait_until_async
 
 SCRIPT = 'echo "$(id -u) $(id -G) $HOME $USER $LOGNAME" >>/dev/stdout; echo ready; exec sleep 600'
 
@@ -64,9 +64,7 @@ def test_program_runs_as_the_user_and_dies_with_its_supervisor(tmp_path: Path, n
             pid = node.pid
             assert pid is not None
             os.kill(psutil.Process(pid).ppid(), signal.SIGKILL)
-            async with within(scaled(10)):
-                while state_of(pid) is not None:  # noqa: ASYNC110 - it is not this process's child
-                    await asyncio.sleep(0.02)
+            await wait_until_async(lambda: state_of(pid) is None)
 
     asyncio.run(run())
     written = (tmp_path / "work" / "my.conf").stat()

@@ -28,6 +28,7 @@ from pytest_kcontroller.wire.messages import (
 )
 from pytest_kcontroller.wire.rejections import nearest_version
 from pytest_kcontroller.wire.server import Handler, Service, serve
+from tests.tools.waiting import wait_until_async
 from tests.tools.wire_messages import OtherApiVersionsRequest, OtherApiVersionsResponse
 
 LOOPBACK = Address("127.0.0.1", 0)
@@ -55,9 +56,7 @@ def with_server(handlers: dict[int, Handler], body: Body) -> None:
                 await body(transport, listening.address, rejected)
         finally:
             await listening.close()
-        async with within(scaled(20)):
-            while serving:  # noqa: ASYNC110  # polls a list for a few iterations only
-                await asyncio.sleep(0)
+        await wait_until_async(lambda: not serving)
         for _ in range(5):  # let the loop release the closed sockets
             await asyncio.sleep(0)
 

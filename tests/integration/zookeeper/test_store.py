@@ -39,6 +39,7 @@ from pytest_kcontroller.zookeeper.session import (
     WatchKind,
 )
 from pytest_kcontroller.zookeeper.store import Fence, FencedError, Stale, Store, TooBig, Written
+from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 30
 TIMEOUT_MS = 30_000
@@ -54,11 +55,6 @@ def run(work: Coroutine[Any, Any, None]) -> None:
             await work
 
     asyncio.run(limited())
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    while not condition():  # noqa: ASYNC110  # polls a list that a listener fills
-        await asyncio.sleep(0.005)
 
 
 @asynccontextmanager
@@ -290,7 +286,7 @@ def test_fence_that_goes_stale_during_a_connection_loss(run_scenario: Any) -> No
         proxy.cut_at("request", MULTI)
         proxy.refuse(1000)  # until the other store has written
         writing = asyncio.ensure_future(store.write_each([Create(path) for path in names(5)], fence=VALID_FENCE))
-        await until(lambda: proxy.cuts == 1)
+        await wait_until_async(lambda: proxy.cuts == 1)
         await other.write_all([SetData("/controller_epoch", b"2", 0)])
         proxy.refuse(0)
         with pytest.raises(FencedError):
@@ -384,7 +380,7 @@ def test_missing_znode(run_scenario: Any) -> None:
         assert await store.children("/t/a", watch=True) is None
         assert await store.get("/t/a", watch=True) is None
         await other.write_all([Create("/t/a")])
-        await until(lambda: bool(events))
+        await wait_until_async(lambda: bool(events))
         assert events == [WatchEvent(WatchKind.CREATED, "/t/a")]
 
     run_scenario(scenario)
@@ -442,7 +438,7 @@ async def cut(proxy: Any, events: list[SessionEvent]) -> None:
     """Cuts the connection and blocks reconnection until `release`."""
     proxy.hold()
     proxy.cut()
-    await until(lambda: SUSPENDED in events)
+    await wait_until_async(lambda: SUSPENDED in events)
 
 
 @pytest.mark.parametrize("again", [None, ("request", EXISTS), ("reply", EXISTS), ("reply", GET_CHILDREN)])
@@ -457,8 +453,8 @@ def test_changes_during_a_cut_are_reported(run_scenario: Any, again: tuple[str, 
         if again is not None:
             proxy.cut_at(*again)
         proxy.release()
-        await until(lambda: CONNECTED in events)
-        await until(lambda: len(watch_events(events)) >= len(CHANGES))
+        await wait_until_async(lambda: CONNECTED in events)
+        await wait_until_async(lambda: len(watch_events(events)) >= len(CHANGES))
         await store.exists("/t")  # flushes everything in flight
         assert set(watch_events(events)) == CHANGES
         assert len(watch_events(events)) == len(CHANGES)
@@ -467,7 +463,7 @@ def test_changes_during_a_cut_are_reported(run_scenario: Any, again: tuple[str, 
 
         events.clear()
         await other.write_all([SetData("/t/same", b"2"), Create("/t/same/child")])
-        await until(lambda: len(events) >= 2)  # watches on unchanged znodes were restored too
+        await wait_until_async(lambda: len(events) >= 2)  # watches on unchanged znodes were restored too
         assert events == [WatchEvent(WatchKind.CHANGED, "/t/same"), WatchEvent(WatchKind.CHILDREN, "/t/same")]
 
     run_scenario(scenario)
@@ -485,12 +481,12 @@ def test_a_loss_between_two_replies_of_one_read_misses_nothing(run_scenario: Any
         proxy.cut_at("reply", GET_DATA, skip=1)
         proxy.refuse(2)
         reading = asyncio.ensure_future(store.get_watched(names(2)))
-        await until(lambda: SUSPENDED in events)
+        await wait_until_async(lambda: SUSPENDED in events)
         await other.write_all([SetData("/t/0", b"new")])
         first, _ = await reading
         assert isinstance(first, Node)
         if first.data != b"new":
-            await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
+            await wait_until_async(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
 
     run_scenario(scenario)
 
@@ -502,12 +498,12 @@ def test_fired_or_unwatched_znodes_are_not_reported(run_scenario: Any) -> None:
         await store.get_many(["/t/1"])
         await store.get_watched(["/t/2"])
         await other.write_all([SetData("/t/0", b"1")])
-        await until(lambda: bool(events))
+        await wait_until_async(lambda: bool(events))
         await cut(proxy, events)
         await other.write_all([SetData("/t/0", b"2"), SetData("/t/1", b"2"), SetData("/t/2", b"2")])
         events.clear()
         proxy.release()
-        await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/2") in events)
+        await wait_until_async(lambda: WatchEvent(WatchKind.CHANGED, "/t/2") in events)
         await store.exists("/t")
         assert watch_events(events) == [WatchEvent(WatchKind.CHANGED, "/t/2")]
 
@@ -528,6 +524,6 @@ def test_a_read_that_waited_for_the_connection_hides_no_change(run_scenario: Any
         node = await reading
         assert node is not None
         assert node.data == b"new"
-        await until(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
+        await wait_until_async(lambda: WatchEvent(WatchKind.CHANGED, "/t/0") in events)
 
     run_scenario(scenario)

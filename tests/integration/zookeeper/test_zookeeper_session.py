@@ -47,6 +47,7 @@ from pytest_kcontroller.zookeeper.session import (
     WatchEvent,
     WatchKind,
 )
+from tests.tools.waiting import wait_until_async
 
 LIMIT_S = 30
 TIMEOUT_MS = 30_000
@@ -64,11 +65,6 @@ def run(work: Coroutine[Any, Any, None]) -> None:
             await work
 
     asyncio.run(limited())
-
-
-async def until(condition: Callable[[], bool]) -> None:
-    while not condition():  # noqa: ASYNC110  # polls a list that a listener fills
-        await asyncio.sleep(0.005)
 
 
 @asynccontextmanager
@@ -138,7 +134,7 @@ async def overtaken(reader: Any, writer: KazooSession, events: list[SessionEvent
                 newer = newer or (await reply).stat.mzxid > before.stat.mzxid
                 late = late or newer == (not events)
         count += late
-        await until(lambda: bool(events))
+        await wait_until_async(lambda: bool(events))
         assert events == [WatchEvent(WatchKind.CHANGED, "/raced")]
         written: Any = await write
         assert written.mzxid > before.stat.mzxid
@@ -188,7 +184,7 @@ def test_loss_is_reported_before_failed_requests_and_reconnection(zookeeper: Tes
                 opened.submit(GetData("/")).add_done_callback(
                     lambda done, number=number: order.append((number, type(done.exception())))
                 )
-            await until(lambda: CONNECTED in order)
+            await wait_until_async(lambda: CONNECTED in order)
             lost = [(number, ConnectionLossError) for number in range(3)]
             assert order == [SUSPENDED, *lost, CONNECTED]
             await opened.close()
@@ -215,7 +211,7 @@ def test_a_deletion_fires_data_and_child_watch_once(zookeeper: TestZooKeeper) ->
 
 async def cut_idle(proxy: Any, opened: KazooSession) -> None:
     proxy.cut()
-    await until(lambda: opened.state == SessionState.SUSPENDED)
+    await wait_until_async(lambda: opened.state == SessionState.SUSPENDED)
 
 
 async def before_send(proxy: Any, opened: KazooSession) -> None:
@@ -310,7 +306,7 @@ def test_unawaited_lost_requests_are_not_logged(
             for _ in range(10):
                 opened.submit(GetData("/"))
             opened.submit(Create("/big", b"x" * 2_000_000))
-            await until(lambda: CONNECTED in events)
+            await wait_until_async(lambda: CONNECTED in events)
             gc.collect()
 
     gc.collect()  # garbage of earlier tests
@@ -348,7 +344,7 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
                     lambda done, number=number: order.append((number, type(done.exception())))
                 )
             proxy.cut()
-            await until(lambda: old.state == SessionState.SUSPENDED)
+            await wait_until_async(lambda: old.state == SessionState.SUSPENDED)
             await close_session(zookeeper.server, old.session_id, old.password, timeout_s=scaled(LIMIT_S))
             waiting = old.submit(SetData("/x", b"old"))  # would be the first request of a new connection
             proxy.release()
@@ -357,7 +353,7 @@ def test_an_expired_session_never_becomes_another_one(zookeeper: TestZooKeeper, 
             lost = [(number, ConnectionLossError) for number in range(3)]
             assert order == [SUSPENDED, *lost, EXPIRED]
             # kazoo would open a new session after its retry delay, so the thread must exit without a call of close().
-            await until(lambda: old._ended.done() or proxy.handshakes.count(0) > 1)
+            await wait_until_async(lambda: old._ended.done() or proxy.handshakes.count(0) > 1)
             assert proxy.handshakes == [0, old.session_id]
             assert other.session_id in await connected(zookeeper.server)
             assert old.session_id not in await connected(zookeeper.server)
@@ -393,10 +389,10 @@ def test_natural_expiry(zookeeper: TestZooKeeper, cutting_proxy: Any) -> None:
             await opened.submit(Create("/mine", ephemeral=True))
             assert isinstance(await other.submit(Exists("/mine", watch=True)), Stat)
             proxy.hold()
-            await until(lambda: WatchEvent(WatchKind.DELETED, "/mine") in other_events)
+            await wait_until_async(lambda: WatchEvent(WatchKind.DELETED, "/mine") in other_events)
             proxy.cut()
             proxy.release()
-            await until(lambda: EXPIRED in events)
+            await wait_until_async(lambda: EXPIRED in events)
             with pytest.raises(SessionExpiredError):
                 await opened.submit(GetData("/"))
             assert proxy.handshakes.count(0) == 1
@@ -449,7 +445,7 @@ def test_close_does_not_wait_for_a_host_that_does_not_answer(
             proxy.hold()
             if state == "suspended":
                 await cut_idle(proxy, opened)
-                await until(lambda: len(proxy.handshakes) > 1)
+                await wait_until_async(lambda: len(proxy.handshakes) > 1)
             waiting = opened.submit(GetData("/"))
             async with within(scaled(CLOSE_GRACE_S + 2)):
                 await opened.close()
@@ -466,7 +462,7 @@ def test_open_can_be_cancelled_while_the_server_is_silent(zookeeper: TestZooKeep
             proxy.hold()
             connector = KazooConnector(str(proxy.address), timeout_ms=TIMEOUT_MS)
             opening = asyncio.create_task(connector.open(lambda event: None))
-            await until(lambda: bool(proxy.handshakes))
+            await wait_until_async(lambda: bool(proxy.handshakes))
             opening.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await opening

@@ -15,7 +15,8 @@ import pytest
 
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.programs import poll_while_running, run_kcontroller
+from tests.tools.programs import run_kcontroller
+from tests.tools.waiting import wait_until
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -116,7 +117,7 @@ def test_signal_leaves_a_readable_run_and_no_processes(number: signal.Signals, t
     command = [*PROGRAM, "campaign", "run", str(CAMPAIGNS / "smoke.toml"), "--seeds", "1", "--out", str(tmp_path)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as process:
         pattern = "*/*/history/engine.jsonl"
-        poll_while_running(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)))
+        wait_until(lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)), process=process)
         children = psutil.Process(process.pid).children(recursive=True)
         os.kill(process.pid, number)
         process.communicate(timeout=scaled(60))

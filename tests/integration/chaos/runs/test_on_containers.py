@@ -16,6 +16,7 @@ from kcontroller_chaos.invariants import check_all
 from pytest_kcontroller.infra.docker.leftovers import leftover_containers
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_in
+from tests.tools.waiting import wait_until
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 
@@ -88,16 +89,10 @@ def test_kill_9_of_a_campaign_leaves_no_container(zookeeper_image: str, tmp_path
         mine = f"{running.pid}-"
         return [found.name for found in leftover_containers() if found.session.startswith(mine)]
 
-    def wait(what: str, present: bool) -> None:
-        deadline = time.monotonic() + scaled(60)  # noqa: TID251  # the time of the test itself
-        while bool(containers()) != present:
-            if time.monotonic() > deadline:  # noqa: TID251
-                pytest.fail(f"not within {scaled(60):g} s: {what}")
-            time.sleep(0.1)  # noqa: TID251
 
     try:
-        wait("its container runs", True)
+        wait_until(containers, "its container runs", process=running)
     finally:
         running.send_signal(signal.SIGKILL)
         running.wait()
-    wait("its container is gone", False)
+    wait_until(lambda: not containers(), containers)

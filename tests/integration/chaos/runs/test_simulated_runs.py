@@ -23,6 +23,7 @@ from kcontroller_chaos.feed import Event
 from kcontroller_chaos.runner.run import Options, RunResult, run_once
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
+from tests.tools.waiting import wait_until_async
 
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 DATA = Path(__file__).parents[3] / "data" / "campaigns"
@@ -355,8 +356,7 @@ def test_interrupt_while_writing_the_history_loses_nothing(tmp_path: Path, monke
 
     async def interrupt() -> None:
         run = asyncio.ensure_future(run_forever())
-        while not writing.is_set():  # noqa: ASYNC110 - another thread sets it
-            await asyncio.sleep(0.01)
+        await wait_until_async(writing.is_set)
         for _ in range(2):
             run.cancel()
             await asyncio.sleep(0)

@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from pytest_kcontroller.infra.timing import scaled
-from tests.tools.programs import poll_while_running
+from tests.tools.waiting import wait_until
 
 SHIFT = Path(__file__).parents[3] / "data" / "wall_clock" / "shift.c"
 PROGRAM = [sys.executable, "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]
@@ -61,7 +61,7 @@ def test_clock_step_changes_no_verdict(
         command, cwd=tmp_path, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True
     ) as process:
         pattern = "runs/*/*/history/engine.jsonl"
-        poll_while_running(process, lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)))
+        wait_until(lambda: any("fault.applied" in path.read_text() for path in tmp_path.glob(pattern)), process=process)
         with (tmp_path / "shift").open("r+b") as file:
             file.write(struct.pack("=q", step_us))
         output, _ = process.communicate(timeout=scaled(120))
