@@ -13,10 +13,6 @@ BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
 INSTALLED := $(VENV)/.kcontroller-installed
 DEV_TOOLS := $(VENV)/.kcontroller-dev-tools
-SIM_TESTS := tests/unit/sim tests/integration/broker tests/integration/node/test_kafka_settings.py \
-  tests/integration/chaos/runs/test_simulated_runs.py tests/integration/search/test_hunt.py \
-  tests/integration/fixtures/cluster/test_kcluster_sim.py tests/integration/cluster/test_converging.py \
-  tests/integration/sim/test_slow_zookeeper.py
 TOX := $(VENV)/.kcontroller-tox
 
 .PHONY: help setup demo test test-slow test-all unit sim twin hunt lint docs bench generated sim-proof clean
@@ -25,7 +21,7 @@ help:
 	@echo "make demo    set up, run chaos/campaigns/smoke.toml with seeds $(SEEDS), report"
 	@echo "make test    set up, lint, check types, run the fast tests on the built wheel"
 	@echo "make test-all   make test, then make test-slow"
-	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions"
+	@echo "make test-slow  the slow tests: Docker, Kafka releases, browsers, other clients, lowest versions, newest Python"
 	@echo "make unit    the unit tests and the rules of the code base"
 	@echo "make sim     the tests in simulated time"
 	@echo "make twin    run every recorded Kafka scenario on the built-in controller, simulated and on real processes"
@@ -73,7 +69,8 @@ demo: $(INSTALLED)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
 test: $(TOX)
-	$(BIN)/tox run -m fast
+	$(BIN)/tox run-parallel -e types,lint,docs,bare
+	$(BIN)/tox run -e fast
 
 test-slow: $(TOX)
 	$(BIN)/tox run -m slow
@@ -87,7 +84,7 @@ unit: $(DEV_TOOLS)
 	$(BIN)/pytest tests/unit tests/meta -m "not slow" -q -n 2 --dist loadfile
 
 sim: $(DEV_TOOLS)
-	$(BIN)/pytest $(SIM_TESTS) -q -n 2 --dist loadfile
+	$(BIN)/pytest tests/unit/sim tests/integration -m simulated -q -n 2 --dist loadfile
 
 hunt: $(DEV_TOOLS)
 	$(BIN)/python benchmarks/mutants.py --ranges $(RANGES) --limit-s 60 --jobs 2

@@ -15,7 +15,7 @@ from pytest_kcontroller.infra.cache import CACHE_VARIABLE, cache_directory
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.required import skip_or_fail
 
-pytest_plugins = ["pytester"]
+pytest_plugins = ["pytester", "tests.tools.steps"]
 
 # No Hypothesis deadline: it would only measure the machine's load.
 settings.register_profile("kcontroller", deadline=None)

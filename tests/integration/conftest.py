@@ -1,4 +1,4 @@
-"""Fixtures that several integration tests share: a frame-aware ZooKeeper proxy and the Docker images."""
+"""Fixtures that several integration tests share, such as a frame-aware ZooKeeper proxy and the Docker images."""
 
 from __future__ import annotations
 
@@ -22,6 +22,7 @@ from pytest_kcontroller.infra.docker.containers import HOST_LABEL, SESSION_LABEL
 from pytest_kcontroller.infra.supervision.processes import host, session_id
 from pytest_kcontroller.infra.zookeeper.container import DEFAULT_IMAGE
 from pytest_kcontroller.model.cluster import Address
+from tests.tools.fixed_times import faults_at_fixed_times
 
 
 class CuttingProxy:
@@ -198,6 +199,17 @@ def _image(kc_settings: KcSettings, image: str, build_script: str, check: Callab
     if reason:
         pytest.skip(reason)
     return image
+
+
+@pytest.fixture(autouse=True)
+def faults_start_on_events(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Fails a test whose own campaign starts a fault at a fixed time on a real backend."""
+    yield
+    used = request.node.funcargs
+    directory = used["pytester"].path if "pytester" in used else used.get("tmp_path")
+    if directory and not request.node.get_closest_marker("fixed_times"):
+        found = faults_at_fixed_times(directory)
+        assert not found, f"start these faults with `when` or `at_s = 0` (CONTRIBUTING.md): {found}"
 
 
 @pytest.fixture

@@ -63,6 +63,7 @@ def test_a_simulated_campaign_runs(run):
 
 
 @pytest.mark.slow
+@pytest.mark.jvm
 def test_a_bug_is_hunted_replayed_shrunk_and_reported(run, tmp_path):
     pytest.importorskip("pyspark", reason="the report needs the extra [reports]")
     run(*KCONTROLLER, "hunt", ZOMBIE, "--mutant", "KAFKA-6082", "--jobs", "2", status=1)

@@ -10,6 +10,8 @@ from kcontroller_chaos import search
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.search.describe import detail_lines
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("file", sorted(Path(__file__).parent.glob("*.toml")), ids=lambda file: file.stem)
 def test_fixed_bug_stays_fixed(file: Path) -> None:

@@ -18,7 +18,7 @@ from pathlib import Path
 def serve(zookeeper, port, file, mode):
     from kazoo.client import KazooClient
 
-    leads, stored = threading.Event(), Path(file)
+    leads, stored, writes = threading.Event(), Path(file), itertools.count()
     stored.touch()
 
     class Handler(socketserver.StreamRequestHandler):
@@ -31,6 +31,8 @@ def serve(zookeeper, port, file, mode):
             with stored.open("ab") as values:
                 values.write(request + b"\n")
             self.wfile.write(b"ok")
+            if next(writes) == 2:  # a trigger for faults
+                client.create_async("/set/written")
 
     socketserver.TCPServer.allow_reuse_address = True
     server = socketserver.TCPServer(("127.0.0.1", int(port)), Handler)

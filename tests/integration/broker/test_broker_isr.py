@@ -42,6 +42,8 @@ from pytest_kcontroller.wire.messages import (
 from pytest_kcontroller.wire.server import Service, serve
 from pytest_kcontroller.wire.topic_ids import topic_uuid
 
+pytestmark = pytest.mark.simulated
+
 LIMIT_S = 10 * float(os.environ.get("KC_TIMEOUT_SCALE", "1"))
 TOPIC_ID = "q8zHkq3VTyOqmVbGcUNWjA"
 ANY = Address("127.0.0.1", 0)

@@ -26,6 +26,8 @@ from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import ControlledShutdownRequest
 
+pytestmark = pytest.mark.simulated
+
 TP = TopicPartition("t", 0)
 
 

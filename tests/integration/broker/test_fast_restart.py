@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.history.transactions import txn_event
 from kcontroller_chaos.invariants import named
@@ -13,6 +15,8 @@ from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.infra.timing import unscaled
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
+
+pytestmark = pytest.mark.simulated
 
 
 def test_unregistered_node_applies_no_controller_requests(tmp_path: Path) -> None:

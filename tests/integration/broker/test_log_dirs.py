@@ -8,6 +8,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from kcontroller_chaos.admin.reassign import Reassign
 from kcontroller_chaos.faults._links import cut
 from kcontroller_chaos.history.read import History
@@ -23,6 +25,8 @@ from pytest_kcontroller.model.toxics import STREAMS
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.zookeeper.znodes import LOG_DIR_EVENT
+
+pytestmark = pytest.mark.simulated
 
 T0, T1 = TopicPartition("t", 0), TopicPartition("t", 1)
 FIRST, SECOND = "log-dir-0", "log-dir-1"

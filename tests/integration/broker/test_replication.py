@@ -24,6 +24,8 @@ from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.records import build_batch, decode_records, split_batches
 
+pytestmark = pytest.mark.simulated
+
 TP = TopicPartition("t", 0)
 ALL, DEBUGGING = -1, -2
 ALTER_PARTITION = "node.request:AlterPartition"

@@ -19,6 +19,8 @@ from pytest_kcontroller.zookeeper.session import Create, SetData
 from pytest_kcontroller.zookeeper.store import Store
 from tests.tools.client_world import ClientWorld, run_script
 
+pytestmark = pytest.mark.simulated
+
 MIN_ISR = "min.insync.replicas"
 
 

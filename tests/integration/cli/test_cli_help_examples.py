@@ -13,6 +13,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.unit.cli.test_cli_help import COMMANDS
 
+pytestmark = pytest.mark.simulated
+
 ENVIRONMENT = ("doctor", "up", "node", "gc")
 """These commands run until they are stopped, or act on the whole machine. Their own tests run them."""
 SHORTENED = """
@@ -38,7 +40,14 @@ def test_help_names_no_file_of_the_checkout(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in COMMANDS if name.split()[1] not in ENVIRONMENT])
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=[pytest.mark.jvm] if "kcontroller report" in " ".join(examples(name)) else [])
+        for name in COMMANDS
+        if name.split()[1] not in ENVIRONMENT
+    ],
+)
 def test_examples_work_in_an_empty_directory(name: str, tmp_path: Path) -> None:
     lines = [SHORTENED]
     for example in examples(name):

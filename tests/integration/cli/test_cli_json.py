@@ -14,6 +14,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 ROOT = Path(__file__).parents[3]
 ZOMBIE = ROOT / "chaos/campaigns/zombie.toml"
 SCHEMA = json.loads((ROOT / "docs/cli.schema.json").read_text())

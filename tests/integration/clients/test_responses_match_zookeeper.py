@@ -28,6 +28,8 @@ from pytest_kcontroller.wire.messages import (
 from pytest_kcontroller.wire.topic_ids import topic_id_text
 from tests.tools.client_world import ClientWorld, run_script
 
+pytestmark = pytest.mark.simulated
+
 UNCLEAN = "unclean.leader.election.enable"
 ROUNDS = 40
 

@@ -6,6 +6,8 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from pytest_kcontroller.wire.errors import ErrorCode
 from pytest_kcontroller.wire.messages import (
     CreatableReplicaAssignment,
@@ -23,6 +25,8 @@ from pytest_kcontroller.wire.messages import (
 from pytest_kcontroller.wire.topic_ids import topic_id_text
 from pytest_kcontroller.zookeeper.session import Create, SetData
 from tests.tools.client_world import ClientWorld, run_script
+
+pytestmark = pytest.mark.simulated
 
 
 def topic(name: str, partitions: int = -1, replicas: int = -1, **more: Any) -> CreatableTopic:

@@ -25,6 +25,8 @@ from pytest_kcontroller.model.cluster import NO_LEADER, LeaderAndIsr, TopicParti
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 
+pytestmark = pytest.mark.simulated
+
 LIMIT_S = 10
 UNCLEAN = "unclean.leader.election.enable"
 

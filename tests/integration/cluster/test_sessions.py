@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.backends import Backend
 from pytest_kcontroller.cluster.capabilities import OPTIONAL, REPORTS
 from pytest_kcontroller.cluster.contract import ZOOKEEPER, Cluster, NodeSession
 from pytest_kcontroller.compat.aliases import ATTRIBUTES
@@ -45,61 +46,60 @@ def test_the_session_is_what_zookeeper_granted_and_the_node_reports(on_backend: 
     on_backend(script, session_timeout_ms=REQUESTED_MS)
 
 
-def test_an_expired_session_is_followed_by_another_one(on_backend: Any) -> None:
+def check_declared_capabilities(cluster: Cluster, backend: Backend) -> None:
+    lacks = backend.lacks
+    assert tuple(capability for capability in OPTIONAL if not cluster.has(capability)) == lacks
+    for capability in lacks:
+        with pytest.raises(NotOnThisBackend, match=f"this backend does not support {capability.name}"):
+            cluster.capability(capability)
+    for capability in backend.capabilities:
+        assert capability.protocol in type(cluster.capability(capability)).__mro__
+
+
+async def check_former_method_names(cluster: Any, backend: Backend) -> None:
+    assert (cluster.fallen, cluster.refused_statuses) == (cluster.crashed, cluster.conflict_statuses)
+    assert await cluster.unready(0) is None
+    objects = [cluster, *map(cluster.capability, backend.capabilities)]
+    checked = set[str]()
+    for each, (entry, current) in itertools.product(objects, ATTRIBUTES.items()):
+        owner, _, former = entry.partition(".")
+        if owner in [base.__name__ for base in type(each).__mro__]:
+            assert getattr(each, former) == getattr(each, current), entry
+            checked.add(former)
+    assert {"hear_out", "said_otherwise", "around", "ask_controller", "mend_log_dir"} <= checked
+    assert ("take_back_write" if backend.simulated else "mend_zookeeper") in checked
+
+
+async def check_link_reset_keeps_the_session(cluster: Cluster) -> None:
+    old = cluster.session(0)
+    assert old is not None
+    await cluster.cut("0", ZOOKEEPER, "zk")  # blocks the reconnect, so that the disconnected state is observable
+    await cluster.reset("0", ZOOKEEPER, "zk")
+    await changes(cluster, 0, lambda now: now is not None and not now.connected)
+    await cluster.heal("0", ZOOKEEPER, "zk")
+    await changes(cluster, 0, lambda now: now == old)
+    assert [session.session_id for session in cluster.sessions(0)] == [old.session_id]
+
+
+async def check_expired_session_is_replaced(cluster: Cluster) -> None:
+    old = cluster.session(1)
+    assert old is not None
+    assert await cluster.expire_session_server(1) == old.session_id
+    new = await changes(cluster, 1, lambda now: now is not None and now.session_id != old.session_id)
+    assert new is not None and new.connected
+    ids = [session.session_id for session in cluster.sessions(1)]
+    assert ids == [old.session_id, new.session_id]
+    assert not cluster.sessions(1)[0].connected
+
+
+def test_capabilities_former_names_link_reset_and_expiry(on_backend: Any) -> None:
+    """These share a cluster, because starting one takes longer than all of them."""
+
     async def script(cluster: Cluster) -> None:
-        old = cluster.session(1)
-        assert old is not None
-        assert await cluster.expire_session_server(1) == old.session_id
-        new = await changes(cluster, 1, lambda now: now is not None and now.session_id != old.session_id)
-        assert new is not None and new.connected
-        ids = [session.session_id for session in cluster.sessions(1)]
-        assert ids == [old.session_id, new.session_id]
-        assert not cluster.sessions(1)[0].connected
-
-    on_backend(script, session_timeout_ms=6000)
-
-
-def test_cluster_provides_the_capabilities_that_the_registry_declares(on_backend: Any) -> None:
-    async def script(cluster: Cluster) -> None:
-        lacks = on_backend.backend.lacks
-        assert tuple(capability for capability in OPTIONAL if not cluster.has(capability)) == lacks
-        for capability in lacks:
-            with pytest.raises(NotOnThisBackend, match=f"this backend does not support {capability.name}"):
-                cluster.capability(capability)
-        for capability in on_backend.backend.capabilities:
-            assert capability.protocol in type(cluster.capability(capability)).__mro__
-
-    on_backend(script)
-
-
-def test_former_method_names_work_on_the_objects_that_plugins_get(on_backend: Any) -> None:
-    async def script(cluster: Any) -> None:
-        assert (cluster.fallen, cluster.refused_statuses) == (cluster.crashed, cluster.conflict_statuses)
-        assert await cluster.unready(0) is None
-        objects = [cluster, *map(cluster.capability, on_backend.backend.capabilities)]
-        checked = set[str]()
-        for each, (entry, current) in itertools.product(objects, ATTRIBUTES.items()):
-            owner, _, former = entry.partition(".")
-            if owner in [base.__name__ for base in type(each).__mro__]:
-                assert getattr(each, former) == getattr(each, current), entry
-                checked.add(former)
-        assert {"hear_out", "said_otherwise", "around", "ask_controller", "mend_log_dir"} <= checked
-        assert ("take_back_write" if on_backend.backend.simulated else "mend_zookeeper") in checked
-
-    on_backend(script)
-
-
-@pytest.mark.slow
-def test_link_reset_breaks_the_connection_but_keeps_the_session(on_backend: Any) -> None:
-    async def script(cluster: Cluster) -> None:
-        old = cluster.session(0)
-        assert old is not None
-        await cluster.cut("0", ZOOKEEPER, "zk")  # blocks the reconnect, so that the disconnected state is observable
-        await cluster.reset("0", ZOOKEEPER, "zk")
-        await changes(cluster, 0, lambda now: now is not None and not now.connected)
-        await cluster.heal("0", ZOOKEEPER, "zk")
-        await changes(cluster, 0, lambda now: now == old)
-        assert [session.session_id for session in cluster.sessions(0)] == [old.session_id]
+        check_declared_capabilities(cluster, on_backend.backend)
+        await check_former_method_names(cluster, on_backend.backend)
+        await check_link_reset_keeps_the_session(cluster)
+        await check_expired_session_is_replaced(cluster)
 
     on_backend(script, session_timeout_ms=10_000)
 

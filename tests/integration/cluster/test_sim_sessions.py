@@ -15,6 +15,8 @@ from pytest_kcontroller.model.toxics import slow_toxics
 from pytest_kcontroller.runtime.scheduler import Scheduler
 from pytest_kcontroller.sim.world import World
 
+pytestmark = pytest.mark.simulated
+
 
 @pytest.mark.parametrize("expired", [False, True], ids=["granted", "rejected"])
 def test_ignores_a_killed_process_whose_handshake_arrives_after_the_restart(tmp_path: Path, expired: bool) -> None:

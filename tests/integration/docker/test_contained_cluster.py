@@ -37,15 +37,17 @@ partitions = 3
 replication_factor = 3
 
 [[faults]]
+id = "pause"
 kind = "pause"
 target = "controller"
-at_s = 0.2
+at_s = 0
 duration_s = 7
 
 [[faults]]
 kind = "kill"
 target = "controller"
-at_s = 9
+when = "healed:pause"
+after_ms = 1000
 duration_s = 0.5
 """
 

@@ -36,7 +36,7 @@ from tests.tools.programs import run_in
 FILE = """\
 [campaign]
 name = "imaged"
-duration_s = 24
+duration_s = 12
 
 [cluster]
 nodes = 2
@@ -52,7 +52,7 @@ ready = "znode:/my/members/{{id}}"
 id = "frozen"
 kind = "pause"
 target = "owner-of:/my/leader"
-at_s = 0.5
+at_s = 0
 duration_s = 8
 
 [[faults]]

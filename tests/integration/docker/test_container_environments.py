@@ -41,7 +41,7 @@ replication_factor = 3
 [[faults]]
 kind = "kill"
 target = "controller"
-at_s = 0.5
+at_s = 0
 duration_s = 1
 """
 

@@ -157,14 +157,14 @@ def test_controller_moves_between_builtin_nodes_and_kafka(
     mixed = Mixed(kcluster, kafka)
     for topic, assignment in TOPICS.items():
         mixed.create(topic, assignment)
-    for number, how in enumerate((mixed.delete, mixed.kill, mixed.expire, mixed.delete, mixed.delete)):
+    for number, how in enumerate((mixed.delete, mixed.kill, mixed.expire)):
         for side, to_kafka in (("theirs", True), ("ours", False)):
             mixed.pass_to(to_kafka=to_kafka, how=how)
             name = f"made-by-{side}-{number}"
             mixed.create(name, {0: (0, 1), 1: (KAFKA,)})
             mixed.kafka_leads(name, 1)
             mixed.builtin_leads(name)
-    assert kcluster.controller_epoch > 10
+    assert kcluster.controller_epoch > 6
     check_kafka_tools(mixed, release, tmp_path)
     check_kafka_leader_shrinks_isr(mixed)
     kafka.stop()

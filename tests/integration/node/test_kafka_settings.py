@@ -23,6 +23,8 @@ from pytest_kcontroller.sim.world import World
 from pytest_kcontroller.wire.client import RequestClient
 from pytest_kcontroller.wire.messages import CreatableTopic, CreateTopicsRequest
 
+pytestmark = pytest.mark.simulated
+
 TP = TopicPartition("t", 0)
 SESSION_MS = 4000
 Result = TypeVar("Seen")

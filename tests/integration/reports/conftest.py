@@ -1,4 +1,4 @@
-"""Spark, a standalone cluster and HDFS. Each lasts for one test module."""
+"""The Spark session of this folder. A test that starts a session in its own process belongs in ../spark."""
 
 from __future__ import annotations
 
@@ -8,24 +8,9 @@ import pytest
 from pyspark.sql import SparkSession
 
 from kcontroller_reports.spark.session import spark_session
-from tests.tools.hdfs import mini_hdfs
-from tests.tools.spark_cluster import Cluster, standalone_cluster
 
 
-@pytest.fixture(scope="module")  # an open session filters the logs of the whole process
+@pytest.fixture(scope="package")  # a process can have only one session, and it filters the logs of the whole process
 def spark() -> Iterator[SparkSession]:
     with spark_session("tests") as session:
         yield session
-
-
-@pytest.fixture(scope="module")
-def spark_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    with standalone_cluster(tmp_path_factory.mktemp("cluster")) as cluster:
-        yield cluster
-
-
-@pytest.fixture(scope="module")
-def hdfs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The URL of the file system's root."""
-    with mini_hdfs(tmp_path_factory.mktemp("hdfs")) as url:
-        yield url

@@ -31,6 +31,8 @@ from pytest_kcontroller.infra.jvm.java import find_java, shares_classes, spark_r
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools import stored_runs
 
+pytestmark = pytest.mark.jvm
+
 HOSTILE = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=alert(1)>"
 HELD = {"verdict": "held", "detail": ""}
 

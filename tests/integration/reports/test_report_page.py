@@ -24,6 +24,8 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.text import printable
 from pytest_kcontroller.runtime.real import RunStart
 
+pytestmark = pytest.mark.jvm
+
 MARKUP = "<script>alert('x')</script><img src=http://evil.invalid/x onerror=alert(1)>"
 NAME = '<img src=x onerror=alert(1)>$\\alpha$ &amp; "q" | `b` ]]> \u202elive\u202c \x1b[31m 名'
 LONG = "very-long-" * 60

@@ -15,6 +15,8 @@ from kcontroller_chaos.search import RunSpec
 from pytest_kcontroller.errors import UsageError
 from tests.tools.programs import run_in, run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 ROOT = Path(__file__).parents[3]
 FOLDER = ROOT / "chaos/campaigns"
 FILES = {f"builtin:{file.relative_to(FOLDER).with_suffix('')}": file for file in FOLDER.rglob("*.toml")}

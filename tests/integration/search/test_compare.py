@@ -22,6 +22,8 @@ from kcontroller_chaos.search.spec import schedule_of
 from pytest_kcontroller.errors import UsageError
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
 CAMPAIGN = """
 [campaign]
@@ -192,6 +194,7 @@ def test_a_damaged_file_is_explained(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("with_runs", [False, True])
+@pytest.mark.jvm
 def test_the_report_shows_the_comparison(with_runs: bool, balanced: Comparison, project: Path, browser: Any) -> None:
     storage.write_comparison(replace(balanced, b={"selectors.offline": "<i>mine</i>"}), project)
     (project / "damaged").mkdir()

@@ -21,6 +21,8 @@ from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.runtime.rng import MAX_SEED
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 PROGRAM = [sys.executable, "-u", "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())", "hunt"]
 

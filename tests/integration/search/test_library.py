@@ -22,6 +22,8 @@ from kcontroller_chaos.search.worker import error_response
 from pytest_kcontroller.errors import ExitCode, KControllerError, UsageError
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
+pytestmark = pytest.mark.simulated
+
 ZOMBIE = Path(__file__).parents[3] / "chaos/campaigns/zombie.toml"
 HEAD = '[campaign]\nname = "tiny"\nduration_s = 1\nseeds = "4..6"\n[cluster]\nnodes = 1\n[[topics]]\nname = "t"\n'
 TINY = RunSpec(campaign=HEAD + '[[faults]]\nkind = "pause"\nat_s = 0.5\nduration_s = 0.1\n', backend="sim", keep=False)

@@ -16,6 +16,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 SCHEMA = json.loads((Path(__file__).parents[3] / "docs/cli.schema.json").read_text())
 CAMPAIGN = '''
 # a comment with """quotes""", {braces} and a \\

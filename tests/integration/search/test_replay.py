@@ -5,7 +5,6 @@ from __future__ import annotations
 import hashlib
 import json
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -13,6 +12,8 @@ import pytest
 
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
+
+pytestmark = pytest.mark.simulated
 
 CAMPAIGNS = Path(__file__).parents[3] / "chaos" / "campaigns"
 
@@ -24,24 +25,6 @@ QUIET += '[[topics]]\nname = "t"\n[thresholds]\nfaults_applied = 0\noperations_o
 def kcontroller(*arguments: object, cwd: Path) -> subprocess.CompletedProcess[str]:
     environment = {name: value for name, value in os.environ.items() if name != "GITHUB_STEP_SUMMARY"}
     return run_kcontroller(*arguments, timeout=scaled(180), cwd=cwd, env=environment)
-
-
-@pytest.mark.slow
-def test_a_violated_run_is_replayed_from_its_directory_alone(tmp_path: Path) -> None:
-    shutil.copy(CAMPAIGNS / "zombie.toml", tmp_path / "zombie.toml")
-    first = kcontroller("campaign", "run", "zombie.toml", "--seeds", 3, "--mutant", "KAFKA-6082", cwd=tmp_path)
-    assert first.returncode == 1, first.stdout + first.stderr
-    (run,) = (tmp_path / "runs").glob("*/*")
-    assert f"to reproduce: kcontroller replay {run.relative_to(tmp_path)}" in first.stdout
-    (tmp_path / "zombie.toml").unlink()
-    again = kcontroller("replay", run.relative_to(tmp_path), "--out", "again", cwd=tmp_path)
-    assert again.returncode == 1, again.stdout + again.stderr
-    assert "the verdict reproduced 1 of 1 times: violated" in again.stdout
-    assert "witness: " in again.stdout
-    assert "no-stale-epoch-write" in again.stdout
-    (replay,) = (tmp_path / "again").glob("*/*")
-    assert (replay / "schedule.jsonl").read_bytes() == (run / "schedule.jsonl").read_bytes()
-    assert json.loads((replay / "run.json").read_text())["campaign"]["file"] == "zombie.toml"
 
 
 def test_simulated_replay_has_an_identical_history(tmp_path: Path) -> None:

@@ -17,6 +17,8 @@ import pytest
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary, StoredRun
 from kcontroller_chaos.search.garbage import GC_THRESHOLDS
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "one-death"

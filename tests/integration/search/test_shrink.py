@@ -14,6 +14,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 ROOT = Path(__file__).parents[3]
 ZOMBIE = ROOT / "chaos" / "campaigns" / "zombie.toml"
 SCHEMA = json.loads((ROOT / "docs/cli.schema.json").read_text())
@@ -229,6 +231,7 @@ def test_export_is_verified_once_even_after_the_limit(tmp_path: Path, max_runs: 
 
 
 @pytest.mark.slow
+@pytest.mark.sessions
 def test_real_nodes_retry_a_candidate(tmp_path: Path) -> None:
     def kcontroller(*arguments: object) -> tuple[dict[str, Any], str]:
         done = run_kcontroller(*arguments, "--json", timeout=scaled(300), cwd=tmp_path)

@@ -10,6 +10,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 SLOW = """
 [campaign]
 name = "slow"

@@ -106,7 +106,9 @@ def violated(example: Example, directory: Path, out: Path, seed: int, invariant:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("example", [KAZOO, CURATOR, GO], ids=lambda example: example.name)
+@pytest.mark.parametrize(
+    "example", [KAZOO, pytest.param(CURATOR, marks=pytest.mark.jvm), GO], ids=lambda example: example.name
+)
 def test_finds_split_brain_and_fencing_fixes_it(
     example: Example, built: Callable[[Example], Path], tmp_path: Path
 ) -> None:

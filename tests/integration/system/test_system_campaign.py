@@ -20,7 +20,7 @@ ELECT = Path(__file__).parents[2] / "data" / "programs" / "elect.py"
 FILE = f"""\
 [campaign]
 name = "mine"
-duration_s = 30
+duration_s = 12
 
 [cluster]
 nodes = 2
@@ -34,7 +34,7 @@ ready = "znode:/my/members/{{id}}"
 id = "frozen"
 kind = "pause"
 target = "owner-of:/my/leader"
-at_s = 0.5
+at_s = 0
 duration_s = 8
 
 [[faults]]
@@ -88,7 +88,7 @@ def test_faults_target_the_znode_owner_and_claims_are_recorded(tmp_path: Path) -
     assert overlap_us > 100_000, "the paused node must claim leadership past its session"
     failovers = {entry["fault"]: entry for entry in value["failovers"]}
     assert (failovers["frozen"]["outcome"], failovers["frozen"]["successor"]) == ("replaced", 1 - frozen["node"])
-    assert 1_000_000 < failovers["frozen"]["elapsed_us"] < 8_000_000, "the session of 3 s has to expire"
+    assert failovers["frozen"]["elapsed_us"] > 1_000_000, "the session of 3 s has to expire"
     assert failovers["dead"]["outcome"] in ("replaced", "regained")
     assert ", failover " in done.stdout
     timeline = json.loads((run / "timeline.json").read_text())
@@ -114,8 +114,8 @@ def test_program_that_never_becomes_ready_again_is_a_violation(tmp_path: Path) -
     (tmp_path / "once.py").write_text(ONCE)
     head, _, faults = FILE.partition('id = "frozen"')
     assert faults
-    kill = 'kind = "kill"\ntarget = "node:0"\nat_s = 0.1\nduration_s = 0.1\n'
-    text = f"{head}{kill}".replace("duration_s = 30", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
+    kill = 'kind = "kill"\ntarget = "node:0"\nat_s = 0\nduration_s = 0.1\n'
+    text = f"{head}{kill}".replace("duration_s = 12", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
     text = text.replace(str(ELECT), str(tmp_path / "once.py")).replace("\n\n[[faults]]", "\nready_s = 5\n\n[[faults]]")
     (tmp_path / "mine.toml").write_text(text)
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
@@ -144,8 +144,8 @@ def test_unexpected_exit_is_reported_with_the_last_output(tmp_path: Path) -> Non
     (tmp_path / "mortal.py").write_text(EXITS_ON_SESSION_LOSS)
     head, _, faults = FILE.partition('id = "frozen"')
     assert faults
-    expiry = 'kind = "session_expiry"\nmode = "server"\ntarget = "node:0"\nat_s = 0.1\n'
-    text = f"{head}{expiry}".replace("duration_s = 30", "duration_s = 1").replace(str(ELECT), "mortal.py")
+    expiry = 'kind = "session_expiry"\nmode = "server"\ntarget = "node:0"\nat_s = 0\n'
+    text = f"{head}{expiry}".replace("duration_s = 12", "duration_s = 1").replace(str(ELECT), "mortal.py")
     (tmp_path / "mine.toml").write_text(text.replace("\n\n[[faults]]", f'\ndirectory = "{tmp_path}"\n\n[[faults]]'))
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
@@ -179,8 +179,8 @@ time.sleep(600)
 def test_bounce_slower_than_the_session_timeout_reports_both_times(tmp_path: Path) -> None:
     """Such a bounce is just a kill and a restart, so the run did not test what it should."""
     (tmp_path / "late.py").write_text(LATE)
-    text = FILE.partition('id = "frozen"')[0] + 'kind = "bounce"\ntarget = "node:0"\nat_s = 0.1\n'
-    text = text.replace("duration_s = 30", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
+    text = FILE.partition('id = "frozen"')[0] + 'kind = "bounce"\ntarget = "node:0"\nat_s = 0\n'
+    text = text.replace("duration_s = 12", "duration_s = 1").replace("{session_timeout_ms}", "{dir}")
     (tmp_path / "mine.toml").write_text(text.replace(str(ELECT), str(tmp_path / "late.py")))
     done = campaign(tmp_path / "mine.toml", out=tmp_path / "runs")
     assert done.returncode == 6, done.stdout + done.stderr

@@ -37,7 +37,7 @@ id = "cut"
 kind = "partition"
 mode = "zookeeper"
 target = "owner-of:/set/leader"
-at_s = 2
+when = "znode.created:/set/written"
 duration_s = 7
 
 [[invariants]]

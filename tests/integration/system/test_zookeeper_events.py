@@ -85,7 +85,7 @@ ready_s = 17
 [[faults]]
 id = "first"
 kind = "zookeeper_wipe"
-at_s = 1
+at_s = 0
 
 [[faults]]
 kind = "kill"

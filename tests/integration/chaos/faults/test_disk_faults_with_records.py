@@ -10,6 +10,8 @@ import pytest
 
 from pytest_kcontroller.cli import main
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "disks"

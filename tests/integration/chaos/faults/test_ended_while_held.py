@@ -22,14 +22,14 @@ session_timeout_ms = 6000
 id = "held"
 {fault}
 target = "controller"
-at_s = 1
+at_s = 0
 duration_s = {held_s}
 
 [[workload]]
 kind = "admin"
 action = "create_topic"
 topic = "late"
-at_s = 2
+at_s = 1
 
 [[faults]]
 id = "dead"

@@ -15,6 +15,8 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.faults import Fault
 from pytest_kcontroller.cli import main
 
+pytestmark = pytest.mark.simulated
+
 SIMULATED = backends.simulated()
 BUILTIN = [one for kind in load_catalogue(installed=False).kinds.values() for one in kind.classes]
 """One class per mode."""

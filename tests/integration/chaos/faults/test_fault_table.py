@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from kcontroller_chaos import backends
+from pytest_kcontroller.infra.timing import scaled
 from tests.tools import fault_table
 
 BACKENDS = ("sim", *(pytest.param(name, marks=pytest.mark.slow) for name in ("process", "docker")))
@@ -32,6 +33,8 @@ UNSUPPORTED = {
 }
 
 
+@pytest.mark.timeout(scaled(600))
+@pytest.mark.fixed_times("an armed fault needs an admin action, which has no trigger but waits until it is armed")
 @pytest.mark.parametrize("name", BACKENDS)
 def test_every_fault_is_observed_and_healed_on_one_cluster(
     request: pytest.FixtureRequest, tmp_path: Path, name: str
@@ -45,6 +48,7 @@ def test_every_fault_is_observed_and_healed_on_one_cluster(
 
 
 @pytest.mark.slow
+@pytest.mark.simulated
 def test_every_noop_fault_is_reported_as_not_observed(tmp_path: Path) -> None:
     backend = backends.simulated()
     results = fault_table.run_faults(tmp_path, backend, noop=True)

@@ -18,6 +18,8 @@ from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
+pytestmark = pytest.mark.simulated
+
 SIMULATED = backends.simulated()
 CAMPAIGN = """
 [campaign]

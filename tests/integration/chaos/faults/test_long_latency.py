@@ -4,6 +4,8 @@ import pytest
 
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "late"

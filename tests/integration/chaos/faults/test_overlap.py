@@ -17,6 +17,8 @@ from kcontroller_chaos.search.spec import RunSpec
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.sim import crash_points
 
+pytestmark = pytest.mark.simulated
+
 HEAD = """\
 [campaign]
 name = "overlap"

@@ -205,7 +205,7 @@ name = "orders"
 [[faults]]
 kind = "zookeeper_pause"
 target = "zookeeper"
-at_s = 1
+at_s = 0
 duration_s = 6
 """
 
@@ -239,7 +239,7 @@ def test_ensemble_campaign_passes(tmp_path: Path, capsys: pytest.CaptureFixture[
 @pytest.mark.slow
 def test_noop_fault_is_reported_as_not_observed(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "one.toml"
-    fault = '[[faults]]\nkind = "zookeeper_restart"\nat_s = 0.1\n'
+    fault = '[[faults]]\nkind = "zookeeper_restart"\nat_s = 0\n'
     file.write_text(f'[campaign]\nname = "one"\nduration_s = 1\n[cluster]\nnodes = 1\n{fault}')
     out = str(tmp_path / "runs")
     assert main(["campaign", "run", str(file), "--noop-fault", "zookeeper_restart", "--out", out]) == 6

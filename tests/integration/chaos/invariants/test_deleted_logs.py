@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, run
 from pytest_kcontroller.broker.log_dir import LogDirs
+
+pytestmark = pytest.mark.simulated
 
 CAMPAIGN = """
 [campaign]

@@ -10,6 +10,8 @@ from pytest_kcontroller.broker.log_dir import LogDirs
 from pytest_kcontroller.controller.events.update_metadata_response import UpdateMetadataResponseReceived
 from pytest_kcontroller.zookeeper.session import ConnectionLossError
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "errors"

@@ -21,6 +21,8 @@ from kcontroller_chaos.runner.run import Options, run_once
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.infra.timing import scaled
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 MUTANTS = {mutant.name: mutant for mutant in kcontroller_mutants()}
 WITHOUT_CAMPAIGN = ("KAFKA-9539",)

@@ -9,6 +9,8 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 ZOMBIE = (Path(__file__).parents[4] / "chaos/campaigns/zombie.toml").read_text()
 
 

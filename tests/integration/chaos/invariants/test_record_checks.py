@@ -12,6 +12,8 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from pytest_kcontroller import KafkaReleases
 from pytest_kcontroller.infra.kafka import RELEASE_VARIABLE
 
+pytestmark = pytest.mark.simulated
+
 UNSAFE = """
 [campaign]
 name = "unsafe"

@@ -21,6 +21,8 @@ from pytest_kcontroller.controller.machines.replicas import ReplicaMachine
 from pytest_kcontroller.node.main import Node
 from pytest_kcontroller.wire.errors import ErrorCode
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "progress"

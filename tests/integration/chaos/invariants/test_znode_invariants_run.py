@@ -5,9 +5,13 @@ from __future__ import annotations
 import asyncio
 from pathlib import Path
 
+import pytest
+
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.evaluation.verdict import evaluate_run
 from kcontroller_chaos.runner.run import Options, run_once
+
+pytestmark = pytest.mark.simulated
 
 CAMPAIGN = """
 [campaign]

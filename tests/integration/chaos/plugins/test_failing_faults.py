@@ -12,6 +12,8 @@ from kcontroller_chaos.history.read import History, read_history
 from pytest_kcontroller.cli import main
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 PLUGIN = """
 from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault
@@ -45,7 +47,7 @@ name = "t"
 
 [[faults]]
 kind = "odd"
-at_s = 1
+at_s = 0
 target = "TARGET"
 """
 HANG = """
@@ -156,6 +158,7 @@ def test_answered_trigger_fails_if_the_hold_was_not_applied(tmp_path: Path) -> N
 @pytest.mark.slow
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
+@pytest.mark.sessions
 def test_hanging_fault_on_real_nodes_is_aborted_and_healed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "kct_hangs.py").write_text(PLUGIN.format(inject="pass", observe="while True: pass", heal="pass"))
     (tmp_path / "odd.toml").write_text(CAMPAIGN.replace("TARGET", "random") + "[cluster]\nsession_timeout_ms = 30000\n")

@@ -14,7 +14,7 @@ import pytest
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.infra.timing import scaled
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.simulated]
 
 PLUGIN = """
 import time
@@ -50,7 +50,7 @@ replication_factor = 3
 [[faults]]
 kind = "kill"
 target = "controller"
-at_s = 0.5
+at_s = 0
 duration_s = 1
 """
 
@@ -133,6 +133,7 @@ def test_falls_back_to_builtin_selector_and_reports_the_failure(
 
 @pytest.mark.kcontroller(backends=["process"])
 @pytest.mark.usefixtures("_kc_image")
+@pytest.mark.sessions
 def test_selector_that_hangs_in_an_election_on_real_nodes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """The selector passes the start-up check. benchmarks/stuck.py measures the recovery time."""
     (tmp_path / "kct_led_later.py").write_text(PLUGIN.format(body="while partition.topic == 't': pass"))

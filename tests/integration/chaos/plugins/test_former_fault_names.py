@@ -15,6 +15,8 @@ from kcontroller_chaos.faults.bandwidth import BandwidthControl
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 
+pytestmark = pytest.mark.simulated
+
 HEAD = """
 from dataclasses import dataclass
 from kcontroller_chaos.faults import Fault, parameter

@@ -50,9 +50,10 @@ name = "t"
 replicas = [[0, 1, 2], [1, 2, 0], [2, 0, 1]]
 
 [[faults]]
+id = "first"
 kind = "kill"
 target = "controller"
-at_s = 0.5
+at_s = 0
 duration_s = 4
 """
 CHOSEN = ("--selector", "offline=counting", "--selector", "reassigned=gives-up", "--assignment", "rack-aware")
@@ -84,7 +85,9 @@ def real_calls():
 
 @pytest.mark.parametrize("backend", ["sim", pytest.param("process", marks=pytest.mark.slow)])
 def test_counts_include_the_calls_of_a_killed_controller(backend, capsys):
-    again = '[[faults]]\nkind = "kill"\ntarget = "controller"\nat_s = 5\nduration_s = 0.5\n'
+    again = (
+        '[[faults]]\nkind = "kill"\ntarget = "controller"\nwhen = "healed:first"\nafter_ms = 500\nduration_s = 0.5\n'
+    )
     status, verdicts, invariants = run(*CHOSEN, backend=backend, more=again)
     assert status == 0
     assert verdicts["plugin_calls"] == [

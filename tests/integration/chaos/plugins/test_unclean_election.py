@@ -12,6 +12,8 @@ from kcontroller_chaos.campaign.builtin import builtin_campaigns
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from kcontroller_chaos.search.compared_variants import variant_spec
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = "builtin:all-replicas-dead"
 UNCLEAN = {"config.unclean.leader.election.enable": "true"}
 LONGEST = UNCLEAN | {"selectors.offline": "longest-log"}

@@ -13,7 +13,7 @@ import pytest
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.text import MAX_LENGTH
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.simulated]
 
 HERE = Path(__file__).parents[3] / "data" / "text_of_others"
 PROGRAM = "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"

@@ -13,6 +13,8 @@ from kcontroller_chaos.campaign.schedule import build_schedule
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 
+pytestmark = pytest.mark.simulated
+
 CONFLICT_TIMEOUT_S = 10
 """Simulated time is not scaled."""
 HOLD = 'kind = "hold"\npoint = "controller.before-state-write"'

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -63,18 +64,42 @@ def test_a_deposed_controller_is_fenced(tmp_path: Path) -> None:
     assert "ACCEPTED" not in output
 
 
-@pytest.mark.slow
-def test_witness_names_the_unfenced_write(tmp_path: Path) -> None:
-    done = campaign(CAMPAIGNS / "zombie.toml", "--seeds", 1, "--mutant", "KAFKA-6082", out=tmp_path)
+@pytest.fixture(scope="module")
+def unfenced(tmp_path_factory: pytest.TempPathFactory) -> tuple[Path, str]:
+    """The directory and the output of a violated run. Its campaign file no longer exists."""
+    folder = tmp_path_factory.mktemp("unfenced")
+    shutil.copy(CAMPAIGNS / "zombie.toml", folder)
+    done = campaign("zombie.toml", "--seeds", 1, "--mutant", "KAFKA-6082", out=folder / "runs")
     assert done.returncode == 1, done.stdout + done.stderr
-    run = only_run(tmp_path)
+    (folder / "zombie.toml").unlink()
+    return only_run(folder / "runs"), done.stdout
+
+
+@pytest.mark.slow
+def test_witness_names_the_unfenced_write(unfenced: tuple[Path, str]) -> None:
+    run, output = unfenced
     (violated,) = [i for i in verdicts(run)["invariants"] if i["name"] == "no-stale-epoch-write"]
     witness = violated["witness"]
     assert witness["path"].startswith("/brokers/topics/late/partitions/")
     assert (witness["epoch"], witness["newest_epoch"]) == (1, 2)
     accepted = [line.split()[0] for line in fencing(run).splitlines() if "ACCEPTED" in line]
     assert witness["zxid"] in accepted, "an independent log reader finds the same write"
-    assert witness["zxid"] in done.stdout
+    assert witness["zxid"] in output
+
+
+@pytest.mark.slow
+def test_a_violated_run_is_replayed_from_its_directory_alone(unfenced: tuple[Path, str]) -> None:
+    run, output = unfenced
+    folder = run.parents[2]
+    assert f"to reproduce: kcontroller replay {run.relative_to(folder)}" in output
+    again = run_kcontroller("replay", run.relative_to(folder), "--out", "again", cwd=folder)
+    assert again.returncode == 1, again.stdout + again.stderr
+    assert "the verdict reproduced 1 of 1 times: violated" in again.stdout
+    assert "witness: " in again.stdout
+    assert "no-stale-epoch-write" in again.stdout
+    replay = only_run(folder / "again")
+    assert (replay / "schedule.jsonl").read_bytes() == (run / "schedule.jsonl").read_bytes()
+    assert json.loads((replay / "run.json").read_text())["campaign"]["file"] == "zombie.toml"
 
 
 @pytest.mark.slow
@@ -172,7 +197,7 @@ replication_factor = 3
 [[faults]]
 kind = "kill"
 target = "leader-of:orders-0"
-at_s = 0.5
+at_s = 0
 duration_s = 6
 """
 

@@ -13,6 +13,8 @@ import pytest
 
 from pytest_kcontroller.infra.timing import scaled
 
+pytestmark = pytest.mark.simulated
+
 pytest.importorskip("coverage")
 TOOL = Path(__file__).parents[3] / "tools" / "sim_proof.py"
 SMOKE = Path(__file__).parents[4] / "chaos" / "campaigns" / "smoke.toml"

@@ -25,6 +25,8 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.programs import run_kcontroller
 from tests.tools.waiting import wait_until_async
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGNS = Path(__file__).parents[4] / "chaos" / "campaigns"
 DATA = Path(__file__).parents[3] / "data" / "campaigns"
 """Stored schedules of seeds that found bugs. Adding a fault to a generator changes what those seeds generate."""

@@ -32,7 +32,7 @@ replication_factor = 3
 [[faults]]
 kind = "kill"
 target = "controller"
-at_s = 0.2
+at_s = 0
 duration_s = 15
 """
 

@@ -13,6 +13,8 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, RunSummary, run
 from pytest_kcontroller.broker.clients import create_partitions, metadata
 from tests.tools.histories import GOOD, write
 
+pytestmark = pytest.mark.simulated
+
 CAMPAIGN = """
 [campaign]
 name = "admin"

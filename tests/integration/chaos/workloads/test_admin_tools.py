@@ -6,10 +6,14 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from kcontroller_chaos.campaign.toml_writer import document_lines
 from kcontroller_chaos.checking import writes
 from kcontroller_chaos.history.read import History, read_history
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
+
+pytestmark = pytest.mark.simulated
 
 
 def run(out: Path, *actions: dict[str, Any], faults: tuple[dict[str, Any], ...] = ()) -> tuple[History, list[str]]:

@@ -18,7 +18,7 @@ PROGRAMS = Path(__file__).parents[3] / "data" / "programs"
 SYSTEM = f"""
 [campaign]
 name = "set"
-duration_s = 3
+duration_s = 5
 
 [cluster]
 nodes = 2
@@ -37,8 +37,14 @@ processes = 2
 [[faults]]
 kind = "kill"
 target = "node:0"
-at_s = 1
+when = "znode.created:/set/0-1"
 duration_s = 1
+
+[[faults]]
+kind = "pause"
+target = "node:1"
+when = "znode.created:/set/1-1"
+duration_s = 0.1
 
 [[invariants]]
 kind = "no_lost_writes"

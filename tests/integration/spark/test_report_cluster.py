@@ -28,7 +28,7 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.spark_cluster import SPARK_HOME, Cluster
 from tests.tools.stored_runs import DATA
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.jvm]
 
 SECRET = "not-for-the-report"
 (RUN,) = (file.parent for file in (DATA / "schema-3").rglob("run.json"))

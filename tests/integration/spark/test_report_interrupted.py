@@ -20,6 +20,8 @@ from pytest_kcontroller.infra.supervision.processes import VARIABLE
 from pytest_kcontroller.infra.timing import scaled
 from tests.tools.waiting import wait_until
 
+pytestmark = pytest.mark.jvm
+
 CAMPAIGN = """
 [campaign]
 name = "short"

@@ -19,6 +19,8 @@ from pytest_kcontroller.infra.timing import scaled
 from tests.tools.rare_bug import FIRST_FAILING_SEED, MUTANT, write_rare_bug
 from tests.tools.spark_cluster import standalone_cluster
 
+pytestmark = pytest.mark.jvm
+
 FIRST_SEED = FIRST_FAILING_SEED - 5
 """The first five seeds hold, so the other worker is still far from the violation when one is killed."""
 GATE = """
