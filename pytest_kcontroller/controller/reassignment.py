@@ -1,4 +1,4 @@
-"""Partition reassignment (KIP-455), in the phases of docs/reassignment.md: U, then A or B.
+"""Partition reassignment (KIP-455), in phases: U, then A or B.
 
 U writes the origin and target to the topic znode. A starts the new replicas while the target is not in sync. B moves
 leadership to the target once it is in sync, and removes the old replicas. The topic znode keeps the origin until the
@@ -6,6 +6,47 @@ end, so that a new controller can resume. Every step is idempotent.
 
 The public functions raise FencedError and SessionExpiredError.
 Source: kafka.controller.KafkaController.onPartitionReassignment (3.9).
+
+The partition must exist, and the replica list must be non-empty and free of duplicates. An AlterPartitionReassignments
+request without replicas cancels the reassignment. A newer reassignment replaces a running one, and a request also
+removes its partitions from the znode.
+
+A rejected partition is logged, recorded as `reassignment.failed` and removed from the znode; the other partitions
+proceed. Completed partitions are removed too, and the znode is deleted with the last one. Invalid JSON counts as an
+empty request.
+
+The topic znode lists all replicas (RS), those being added (AR) and those being removed (RR). The "origin" is RS without
+AR, and the "target" is RS without RR. A cancellation is a reassignment to the origin.
+
+- U1: store RS, AR and RR. Writes and requests: topic znode (version 3).
+- U2: update the controller's cache.
+- U3: delete unneeded replicas that an earlier reassignment added, moving leadership first if necessary. Writes and
+  requests: state znode, StopReplica.
+- A1: increment the leader epoch and announce the replicas. Writes and requests: state znode, LeaderAndIsr,
+  UpdateMetadata.
+- A2: start the added replicas as followers. Writes and requests: LeaderAndIsr.
+- B1: mark the added replicas online.
+- B2: set the cached assignment to the target.
+- B3: elect a target replica, or increment the leader epoch if one already leads. Writes and requests: state znode,
+  LeaderAndIsr.
+- B4: take the removed replicas out of the ISR and stop them. Writes and requests: state znode, LeaderAndIsr,
+  StopReplica.
+- B5: delete the removed replicas, without waiting. Writes and requests: StopReplica.
+- B6: set RS to the target; clear AR and RR. Writes and requests: topic znode.
+- B7: complete the request. Writes and requests: `/admin/reassign_partitions`.
+- B8: notify all brokers. Writes and requests: UpdateMetadata.
+
+Without faults, replacing one replica takes three leader epochs: A1, B3 and B4.
+
+The controller rereads the ISR from ZooKeeper after a reassignment request, an AlterPartition, an election, an ISR
+notification (leaders before Kafka 2.7), the start of a target broker, and a failover.
+
+- A broker misses B5. As in Kafka, it keeps an unassigned replica that is in no ISR. This matters only if the topic is
+  deleted and recreated on that broker, which then returns `INCONSISTENT_TOPIC_ID`. `replicas-hosted-after-healing`
+  ignores this case.
+- The topic is deleted. Its reassignment stops.
+- The partition never had a leader. As in Kafka, reassigning it does not elect one. It gets a leader when a broker joins
+  or leaves, at a failover, or from `kcluster.elect_unclean()`. Until then, `all-led-after-healing` and waits report it.
 """
 
 from __future__ import annotations
@@ -222,7 +263,7 @@ def keep_bumped(context: Context, tp: TopicPartition, before: LeaderAndIsr) -> N
 
 
 async def _finish(term: Term, tp: TopicPartition) -> None:
-    """Moves leadership to the target and removes the old replicas (steps B1 to B8 in docs/reassignment.md)."""
+    """Moves leadership to the target and removes the old replicas (steps B1 to B8)."""
     context, assignment = term.context, term.context.assignments[tp]
     online = ReplicaTransition(target=ReplicaState.ONLINE, cause=CAUSE)
     await term.replicas.transition({r: [tp] for r in sorted(assignment.adding)}, online)

@@ -1,4 +1,43 @@
-"""The figures of a user's service: failovers, client writes and respawns (docs/formats.md, Figures)."""
+"""The figures of a user's service: failovers, client writes and respawns (docs/formats.md, Figures).
+
+- `failover_ms`: the longest failover. Null if there was none, or one is `unfinished`.
+- `writes_acknowledged`: the `write` operations that ended in `ok`. Null if there was no `write`.
+- `writes_lost`: the acknowledged writes that the final read does not return. Null if no final read can show a loss.
+- `client_unavailable_s`: the seconds in which clients waited and no node acknowledged a write. Null if there was no
+  `write`.
+- `respawns`: the number of respawns, explained or not. Null if `respawn` is not set.
+- `unexplained_respawns`: the respawns that no fault explains. Null if `respawn` is not set.
+
+Between two acknowledgements, clients wait from their first attempt on one of the two acknowledging nodes, or without a
+`node`. So a replica's refusals are no outage. `client_unavailable_s` is the sum of the waits that lasted more than 0.5
+s. If the run also produces records, the figure is the producers'.
+
+A `[system]` run has a `failovers` entry for each fault that targeted the owner of a leader znode. The leader znodes are
+those in `owner-of:` targets, and the `path` of `one_owner`, `only_owner_writes`, `owned_after_healing`,
+`failover_within` and `steps_down_within`.
+
+    {"fault": "kill-0", "kind": "kill", "mode": null, "path": "/my/leader", "node": 0, "successor": 1, "outcome": "replaced",
+     "start_us": 2000000, "lost_us": 6100000, "elapsed_us": 4150000}
+
+`start_us` is when the fault was applied, so `elapsed_us` includes the session timeout. `lost_us` is when the ownership
+ended in ZooKeeper's log.
+
+- `replaced`: another node became the owner. `elapsed_us` ends with the new ownership.
+- `regained`: the node lost the znode, and was its next owner. `elapsed_us` ends with the new ownership.
+- `unfinished`: the node lost the znode or exited, and no owner followed. `elapsed_us` ends with the run.
+- `kept`: the fault did not cost the node its znode; this is no failover. `elapsed_us` ends with the healing.
+
+A loss is attributed to the latest fault on the owner that was active, or was healed at most two session timeouts
+earlier.
+
+A `[system]` run has a `respawns` entry for each exit after which `respawn = true` restarted the node. `notes` has a
+line for each such node.
+
+    {"node": 0, "status": 1, "exited_us": 4510000, "fault": "session_expiry-0" | null}
+
+`fault` explains the exit: it was active, or was healed at most two session timeouts earlier. It may have targeted
+another node or ZooKeeper.
+"""
 
 from __future__ import annotations
 

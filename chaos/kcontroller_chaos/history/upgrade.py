@@ -3,9 +3,20 @@
 This is the only module that knows older formats. Readers call it, and everything else sees the current format. Files are
 upgraded in memory and never rewritten.
 
-Schema 1 covers two formats. Release 10768fa wrote what is now schema 2. Release 824345e wrote the *legacy* format, which
+Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
 is recognised by the keys that it lacks. Schemas 3 and 4 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
+
+In a legacy run:
+
+- `kill` with mode `sigkill` or `sigterm` reads as `kill` or `graceful_stop`, without a mode.
+- One event per partition reads as batches of one partition.
+- The missing fields of `fault.asked` and verdicts.json are derived from the other events and the schedule.
+- The `zxid` of `controller.failover` is the last transaction up to 2 ms after the event, and that of
+  `controller.controlled-shutdown` is 0.
+- `zk.tree` has no deletions, elections or reassignments in progress, and all thresholds are 0.
+
+Rechecking such a run uses the current definitions of "never exercised" and of recovery time.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Every acknowledged record is in the final log, unless Kafka's protocol allows its loss."""
+"""Every acknowledged record is in the final log, unless Kafka's protocol allows its loss.
+
+Looks for each acknowledged value in its partition's final log. A loss with an allowed cause is counted, and is no
+violation. The witness has the value, its offset, and the broker, leader epoch and time of the acknowledgement.
+"""
 
 from __future__ import annotations
 

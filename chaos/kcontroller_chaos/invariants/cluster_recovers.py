@@ -1,6 +1,17 @@
 """After healing, the cluster converges and comes to rest: every live replica is in its ISR, and the writes end.
 
 Converged means what it means to `wait_until_converged`, except for work that is rightly waiting.
+
+The check has three steps:
+
+1. After the last healing, the cluster gets 10 s to converge.
+2. The run goes on until ZooKeeper has had no transaction for just over one bound. With automatic rebalancing, the
+   controller's first check must have passed, and an interval of up to 10 s is added. A cluster that is still writing
+   after four such periods and ten bounds has not come to rest.
+3. Whatever `wait_until_converged` still waits for gets ten more bounds, and is then a violation with that reason.
+
+A deletion or reassignment may wait for a broker that is not registered. A partition without a live in-sync replica may
+stay offline, and a replica in a failed log directory may stay out of its ISR.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A controller is elected in time whenever there is none and a healthy node exists, and it finishes its failover."""
+"""A controller is elected in time whenever there is none and a healthy node exists, and it finishes its failover.
+
+Detects a cluster that stays without a controller until some node restarts, and a failover that hangs.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,8 @@
 
 The last member of an ISR stays in it, but not as the leader. A broker is dead if ZooKeeper's log shows it as
 unregistered from the election up to the latest transaction that the controller had seen when the failover completed.
+
+A broker that dies while there is no controller triggers no event, so the next controller must detect it.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A healthy controller removes a broker that is not registered from leadership and from ISRs in time."""
+"""A healthy controller removes a broker that is not registered from leadership and from ISRs in time.
+
+A dead member of an ISR blocks every produce request with `acks=all`.
+"""
 
 from __future__ import annotations
 

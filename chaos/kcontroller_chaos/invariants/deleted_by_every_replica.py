@@ -1,6 +1,9 @@
 """The controller completes a topic deletion only after every broker has confirmed the deletion of its replicas.
 
 The controller records both the responses and the completion, so no clocks are compared.
+
+Each broker gets two requests: stop the replica, then delete it. A controller that waits only for the first response
+leaves the replica behind if the second request is lost.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 ZooKeeper's log must show no marker, topic znode or config, and no running node may host a replica. A topic that was
 recreated under the same name is a different topic.
+
+A leftover replica is never deleted, and a new topic of the same name would find it. A deletion may wait for a node that
+is down. As in Kafka, a replica that a reassignment removed without its broker's knowledge may remain.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""A controller that no longer owns /controller resigns in time, once it can reach ZooKeeper."""
+"""A controller that no longer owns /controller resigns in time, once it can reach ZooKeeper.
+
+A replaced controller that stays active keeps sending requests and answering brokers.
+"""
 
 from __future__ import annotations
 

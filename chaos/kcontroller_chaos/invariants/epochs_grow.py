@@ -1,4 +1,7 @@
-"""The controller epoch only increases."""
+"""The controller epoch only increases.
+
+If the epoch decreased, fenced controllers could write again.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""After a log directory fails, its replicas become neither leader nor follower until the broker restarts."""
+"""After a log directory fails, its replicas become neither leader nor follower until the broker restarts.
+
+A broker with several log directories must reject the replicas of a failed one until it restarts. A replica recreated
+elsewhere would be empty.
+"""
 
 from __future__ import annotations
 

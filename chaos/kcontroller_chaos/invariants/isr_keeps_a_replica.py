@@ -1,5 +1,8 @@
 """A partition's ISR always contains one of its assigned replicas. Otherwise no leader could be elected without data
 loss.
+
+Cancelling or replacing a reassignment drops its added replicas at once. If only those are in sync, the partition cannot
+get a leader without data loss.
 """
 
 from __future__ import annotations

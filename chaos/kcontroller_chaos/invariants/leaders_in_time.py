@@ -1,4 +1,7 @@
-"""A healthy controller gives a partition a live leader in time, if the partition has a replica that may lead."""
+"""A healthy controller gives a partition a live leader in time, if the partition has a replica that may lead.
+
+A replica may lead if it is in sync, if the partition is new, or if the topic allows unclean election.
+"""
 
 from __future__ import annotations
 

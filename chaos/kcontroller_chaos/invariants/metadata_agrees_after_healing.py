@@ -1,4 +1,8 @@
-"""After healing, every running node's metadata matches ZooKeeper: live brokers, partition leaders and ISRs."""
+"""After healing, every running node's metadata matches ZooKeeper: live brokers, partition leaders and ISRs.
+
+Stale metadata sends clients to the wrong broker. The check compares the controller, the live brokers, and each
+partition's leader, leader epoch, ISR and version.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Every broker that a healthy controller can reach learns of each change in time: controller, brokers and partitions."""
+"""Every broker that a healthy controller can reach learns of each change in time: controller, brokers and partitions.
+
+Compares the controller, the live brokers, and each partition's leader, leader epoch, ISR and version after every update
+(`broker.metadata`).
+"""
 
 from __future__ import annotations
 

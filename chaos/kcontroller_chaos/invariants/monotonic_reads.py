@@ -1,4 +1,8 @@
-"""A consumer receives consecutive offsets, and goes back only after a loss that Kafka's protocol allows."""
+"""A consumer receives consecutive offsets, and goes back only after a loss that Kafka's protocol allows.
+
+Each response must start at the requested offset and have no gap. A consumer may find its position truncated only if the
+last record that it read has an allowed cause of loss. The witness names the `operation` in `operations.jsonl`.
+"""
 
 from __future__ import annotations
 

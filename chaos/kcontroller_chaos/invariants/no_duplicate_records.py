@@ -1,4 +1,7 @@
-"""A record from an idempotent producer is in the final log at most once, however often it was retried."""
+"""A record from an idempotent producer is in the final log at most once, however often it was retried.
+
+The witness has both offsets. Duplicates from other producers are only counted, as `duplicates` in `records`.
+"""
 
 from __future__ import annotations
 

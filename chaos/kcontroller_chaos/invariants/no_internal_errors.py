@@ -2,6 +2,10 @@
 
 A node survives most of them: it closes the request's connection, or goes on to the next controller event. A retry or a
 later failover then often hides that work was left undone.
+
+A built-in node records `node.internal-error` for exceptions such as KeyError, TypeError and AssertionError. Errors of
+ZooKeeper, the network, the disk or a corrupt znode do not count. The verdict names the function that raised. Except on
+`sim`, the node's log has the traceback.
 """
 
 from __future__ import annotations

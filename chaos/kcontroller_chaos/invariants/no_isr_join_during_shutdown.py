@@ -2,6 +2,9 @@
 
 The controller records the affected partitions and their partition epochs. The rest comes from ZooKeeper's log, so no
 clocks are compared.
+
+A broker in controlled shutdown still looks alive to partition leaders. Back in an ISR, it could be elected just before
+it exits.
 """
 
 from __future__ import annotations

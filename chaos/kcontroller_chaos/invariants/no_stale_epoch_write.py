@@ -2,6 +2,9 @@
 
 Passing the epoch check is a violation even if the write then fails for another reason, such as a missing znode.
 A deposed controller's node may still create a topic or add partitions for a client: Kafka does not fence these writes.
+
+A replaced controller's session may be alive, so only the check of /controller_epoch in the same multi stops it. The
+witness is the transaction.
 """
 
 from __future__ import annotations

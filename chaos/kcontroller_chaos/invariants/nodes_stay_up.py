@@ -1,4 +1,11 @@
-"""A node exits only because of a fault. At the end, every running broker is registered and every user program is ready."""
+"""A node exits only because of a fault. At the end, every running broker is registered and every user program is ready.
+
+A node violates this if it exits by itself or does not register again after losing its session. Your own service must be
+ready at the end; not being ready within `ready_s` of a restart is a violation, not an environment failure.
+
+A node may halt when its last log directory fails, if it records `broker.log-dir-failed` before healing. Kafka's brokers
+record nothing, so the fault itself checks that they did not halt earlier.
+"""
 
 from __future__ import annotations
 

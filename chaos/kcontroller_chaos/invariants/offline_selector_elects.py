@@ -1,4 +1,12 @@
-"""The `offline` selector elects a leader whenever a live in-sync replica exists."""
+"""The `offline` selector elects a leader whenever a live in-sync replica exists.
+
+Detects an `offline` selector that returns `None` where the built-in selector would elect a live in-sync replica. The
+partition stays offline until its next election. Declining an unclean election is no violation, nor is `None` for any
+other election reason.
+
+A selector that declines on purpose, for example below a minimum ISR size, also violates this invariant. To accept that
+in a campaign, add an [`[[expected]]` entry](ci.md#known-failures) with `invariant = "offline-selector-elects"`.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""After healing, exactly one node reports that it is the active controller, and its session owns /controller."""
+"""After healing, exactly one node reports that it is the active controller, and its session owns /controller.
+
+Detects two active controllers, or a `/controller` that names an inactive node.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""An offset keeps the value that was acknowledged or read there, unless Kafka's protocol allows its loss."""
+"""An offset keeps the value that was acknowledged or read there, unless Kafka's protocol allows its loss.
+
+Compares each read and each acknowledged offset with the final log. Without a final log, it compares the reads with each
+other. A record that a consumer has read is committed, so `acks-below-all` does not excuse its loss.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Every record that is read was produced to that partition, by an operation that did not fail."""
+"""Every record that is read was produced to that partition, by an operation that did not fail.
+
+A produce that ended in `fail` was certainly not written; one that ended in `info` may or may not appear. A topic is
+skipped if no recorded operation produced to it.
+"""
 
 from __future__ import annotations
 

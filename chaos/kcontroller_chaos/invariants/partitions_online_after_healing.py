@@ -1,4 +1,7 @@
-"""After healing, every partition that has a live in-sync replica has a live leader."""
+"""After healing, every partition that has a live in-sync replica has a live leader.
+
+As in Kafka, a partition with no live in-sync replica may stay offline.
+"""
 
 from __future__ import annotations
 

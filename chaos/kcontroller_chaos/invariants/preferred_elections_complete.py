@@ -1,4 +1,8 @@
-"""After healing, no preferred leader election is pending in ZooKeeper, whether the election succeeded or not."""
+"""After healing, no preferred leader election is pending in ZooKeeper, whether the election succeeded or not.
+
+This znode blocks further election requests, so the controller must delete it whatever the outcome, even if a
+predecessor left it. In Kafka 3.9, every new controller fails on it if a listed partition never had a leader.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""A consumer receives only committed records: those below the high watermark of the same response."""
+"""A consumer receives only committed records: those below the high watermark of the same response.
+
+A record at or above the high watermark is not committed, and a clean election may remove it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Without auto.leader.rebalance.enable, the controller elects preferred leaders only on request."""
+"""Without auto.leader.rebalance.enable, the controller elects preferred leaders only on request.
+
+Checked with the timed invariants, because it needs the settings that they record.
+"""
 
 from __future__ import annotations
 

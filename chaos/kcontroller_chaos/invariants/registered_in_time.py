@@ -1,4 +1,7 @@
-"""A healthy node registers in time after it starts or loses its session."""
+"""A healthy node registers in time after it starts or loses its session.
+
+The time counts from when ZooKeeper removes the previous registration, or from the node's start.
+"""
 
 from __future__ import annotations
 

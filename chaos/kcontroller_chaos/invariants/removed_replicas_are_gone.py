@@ -2,6 +2,8 @@
 
 A reassignment does not retry the request, so a replica that is not deleted stays forever, unknown to the controller.
 At the end, no broker has the log of a replica whose deletion it has confirmed.
+
+A broker may reject the request if it has already reported the replica's log directory as failed.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""After healing, every live replica has the leader's log: the same values with the same leader epochs."""
+"""After healing, every live replica has the leader's log: the same values with the same leader epochs.
+
+Reads each live replica's whole log, after the replicas have had time to catch up. The witness is the first offset that
+differs. A partition is skipped if its leader lost data and kept its leader epoch, which can happen during a controller
+failover. Kafka's followers cannot detect that.
+"""
 
 from __future__ import annotations
 

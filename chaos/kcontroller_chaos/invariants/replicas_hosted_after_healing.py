@@ -2,7 +2,9 @@
 
 Only partitions with a live leader count: as in Kafka, a broker does not follow a leader that it does not know to be
 alive. Three cases are exempt: a node with a failed log directory, a topic whose id was replaced, and a replica that is
-blocked by the leftover of an earlier topic with the same name (docs/reassignment.md).
+blocked by the leftover of an earlier topic with the same name.
+
+Detects a broker whose restart went unnoticed, or that obeyed a delayed request (KAFKA-9539).
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Every broker that a healthy controller can reach becomes the leader or a follower of its partitions in time."""
+"""Every broker that a healthy controller can reach becomes the leader or a follower of its partitions in time.
+
+Detects a LeaderAndIsr request that was lost or ignored, even if a later one repairs the replica.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,10 @@
-"""Every result of a leader selector is valid. A plugin that raises or elects an ineligible broker fails the run."""
+"""Every result of a leader selector is valid. A plugin that raises or elects an ineligible broker fails the run.
+
+If a selector raises or returns an invalid leader, the built-in rule decides instead. This invariant keeps the fallback
+from hiding the bug. `kcontroller run-selector` shows a single result.
+
+If you choose selectors, only their calls count as checks. If none was called, the verdict is "never exercised".
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,8 @@
 """A partition's epochs never decrease, each new leader has a higher leader epoch, and no state has a future controller
 epoch.
+
+Brokers order requests by leader epoch alone, so two leaders must not share one. A state must also not carry a
+controller epoch that no election has written yet.
 """
 
 from __future__ import annotations

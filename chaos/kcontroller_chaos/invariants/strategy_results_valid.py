@@ -1,4 +1,10 @@
-"""Every result of an assignment strategy is valid. A plugin that raises or names an unknown broker fails the run."""
+"""Every result of an assignment strategy is valid. A plugin that raises or names an unknown broker fails the run.
+
+If a strategy raises, omits partitions, or names a duplicate or unknown broker, `striped` decides instead and this
+invariant is violated. `AssignmentError` is a valid result that rejects the topic. If the campaign's own topic is
+rejected, the verdict is "environment". If you choose a strategy and it is never called, the verdict is "never
+exercised".
+"""
 
 from __future__ import annotations
 

@@ -31,7 +31,12 @@ OUTPUT_LINES = 20
 
 
 class Executor(Protocol):
-    """Executes runs somewhere. Implement this to distribute `run`, `replay`, `hunt` and `shrink`."""
+    """Executes runs somewhere. Implement this to distribute `run`, `replay`, `hunt` and `shrink`.
+
+    `RunSpec` and `RunSummary` convert to and from a JSON string with `to_json` and `from_json`, and a spec contains the
+    campaign's text. The other machine needs the same version of this package, the spec's plugins, and any program that
+    `[system]` names.
+    """
 
     def run(self, specs: Iterable[RunSpec], *, timeout_s: float | None = None) -> Generator[RunSummary]:
         """Yields one summary for each spec, in the order in which the runs finish.
@@ -49,6 +54,10 @@ class LocalExecutor:
     Workers start on demand, are reused for simulated runs, and die with this process. A run that raises becomes a
     UsageError, EnvironmentFailure or KControllerError that names the run. A run on a real cluster executes alone,
     because parallel clusters would distort each other's timing.
+
+    A plugin's module-level state carries over between the runs of a worker. A worker is replaced after a run on real
+    nodes, an error or a timeout, and when the working directory, the environment variables or `sys.path` have changed.
+    Ctrl-C heals the cluster, leaves a run with the verdict `unknown`, and raises KeyboardInterrupt.
     """
 
     def __init__(self, jobs: int = 1) -> None:

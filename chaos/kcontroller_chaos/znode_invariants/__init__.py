@@ -69,22 +69,40 @@ _SECONDS = {"ms": 0.001, "s": 1.0, "min": 60.0}
 
 
 def one_owner(path: str) -> tuple[ZnodeInvariant, ...]:
-    """At most one session owns the znode in ZooKeeper's log, and at most one node claims it in the program's output."""
+    """At most one session owns the znode in ZooKeeper's log, and at most one node claims it in the program's output.
+
+    Claims without `at_ns` overlap only if they do so however late the lines were read. Pausing the process, or
+    repeating the claim with the same epoch, changes nothing. Output above about 10,000 objects per second can be read
+    late, but keeps its timing. If reading all output takes over 30 s, the verdict is `environment`.
+    """
     return _create("one_owner", path=path)
 
 
 def only_owner_writes(path: str, written_path: str) -> tuple[ZnodeInvariant, ...]:
-    """Only the session that owns `path` writes the znodes that match `written_path`."""
+    """Only the session that owns `path` writes the znodes that match `written_path`.
+
+    Set-up writes before the first owner are ignored. The verdict reports the first write made under another owner, or
+    else the first made without an owner.
+    """
     return _create("only_owner_writes", path=path, written_path=written_path)
 
 
 def value_never_decreases(path: str, *, field: str = "") -> tuple[ZnodeInvariant, ...]:
-    """The integer in the znode never decreases. If the data is a JSON object, `field` names the integer."""
+    """The integer in the znode never decreases. If the data is a JSON object, `field` names the integer.
+
+    The data is decimal text, or a signed big-endian integer of 4 bytes (Curator's `SharedCount`,
+    `DistributedAtomicInteger`) or 8 bytes (`DistributedAtomicLong`). Ambiguous data such as `1000` is text, unless the
+    znode held a binary number before. Values are also compared across a `zookeeper_wipe`.
+    """
     return _create("value_never_decreases", path=path, field=field)
 
 
 def ephemeral_back_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
-    """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds."""
+    """A new session recreates an ephemeral znode after its session ends. `within` is "5s", "500ms" or seconds.
+
+    The time counts from the end of the session, excluding time in which a fault is active or the node is down. A node
+    is down from the moment a test kills or stops it.
+    """
     return _create("ephemeral_back_within", path=path, within_s=_seconds(within))
 
 
@@ -99,22 +117,62 @@ def exists_after_healing(path: str, *, count: int = 1) -> tuple[ZnodeInvariant, 
 
 
 def no_lost_writes() -> tuple[ZnodeInvariant, ...]:
-    """Every write that a workload saw acknowledged is in its final read."""
+    """Every write that a workload saw acknowledged is in its final read.
+
+    Writes that ended with `fail` or `info` may be missing. Final reads with the same `node`, or without one, add up.
+
+    - The verdict is "unknown" without a successful final read, or if values are read as another JSON type than they
+      were written.
+    - Values must be unique, because a second write of a value hides the loss of the first. A run with a repeated value
+      never holds.
+    """
     return _create("no_lost_writes")
 
 
 def one_writer(*, max_gap: str | float = MAX_GAP_S) -> tuple[ZnodeInvariant, ...]:
-    """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`."""
+    """At most one node accepts writes at a time. A node accepts them throughout if it acknowledges two in `max_gap`.
+
+    It is a violation if a whole write to node A lies between two writes to node B, and all three are acknowledged. B
+    may have stepped down in between, so there is no violation if:
+
+    - B rejected a write between its two, or a write to B timed out then;
+    - B's two writes span more than `max_gap`; or
+    - ZooKeeper's log shows that a znode passed from B to another node and back in that time.
+
+    An overlap shorter than one round of writes can go unnoticed.
+    """
     return _create("one_writer", max_gap_s=_seconds(max_gap, "max_gap"))
 
 
 def failover_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
-    """Another node leads in time after the owner of the znode is stopped or loses it. `within` is "5s" or seconds."""
+    """Another node leads in time after the owner of the znode is stopped or loses it. `within` is "5s" or seconds.
+
+    `within` must cover the session timeout. A node leads when it owns the znode and, if the program prints claims,
+    claims it.
+
+    - The time counts from a fault or test action that stops the leader: a pause, kill, stop, restart, session expiry or
+      cut from ZooKeeper. Otherwise, as under latency, it counts from the loss of the znode.
+    - A fault that is healed in time is no violation if the same node goes on leading.
+    - The time restarts after a stretch in which no other node could lead: ZooKeeper had a fault, or each other node had
+      one or was down.
+    - A failover that the end of the run interrupts before the limit is not counted.
+    """
     return _create("failover_within", path=path, within_s=_seconds(within))
 
 
 def steps_down_within(path: str, within: str | float) -> tuple[ZnodeInvariant, ...]:
-    """A leader that loses ZooKeeper or the znode stops claiming it, and stops acknowledging writes, in time."""
+    """A leader that loses ZooKeeper or the znode stops claiming it, and stops acknowledging writes, in time.
+
+    A leader loses ZooKeeper when its link is cut or ZooKeeper is down. It has not stepped down while its claim lasts,
+    or while it acknowledges writes that began after the limit.
+
+    - The loss ends when ZooKeeper is reachable again. If the znode was lost too, it ends when the node owns the znode
+      again.
+    - Time in which the node is paused does not count. With `processes = "main"`, the other processes run, so that time
+      counts for writes.
+    - A fault on one server of an ensemble is not a loss of ZooKeeper.
+    - If `path` matches several locks, only claims are checked, because a write does not name its lock.
+    """
     return _create("steps_down_within", path=path, within_s=_seconds(within))
 
 
