@@ -31,7 +31,9 @@ extra_css:
 
 hooks:
   - docs/site_hooks.py
-exclude_docs: site_hooks.py
+exclude_docs: |
+  site_hooks.py
+  examples/**/README.md
 
 plugins:
   - search
@@ -70,49 +72,29 @@ validation:
 
 nav:
   - Getting started: index.md
-  - Requirements: requirements.md
+  - Install: install.md
   - Guides:
-      - Add fixtures to a test suite: guides/fixtures.md
-      - Write a selector or an assignment strategy: guides/plugins.md
+      - Test ZooKeeper code: guides/zookeeper.md
+      - Test a Kafka application: guides/kafka.md
+      - Test against a cluster: guides/cluster.md
+      - Write a plugin: guides/plugins.md
       - Run campaigns in CI: guides/campaigns.md
       - Test your own service: guides/service.md
-      - Split brain and fencing: leaders.md
-      - "Example: Patroni and PostgreSQL": patroni.md
-      - Compare plugins and settings: comparing.md
-      - Produce and consume during faults: workloads.md
-      - Measure unclean election: unclean-election.md
-      - Hunt for bugs in simulation: hunting.md
-      - Run campaigns from Python: python-campaigns.md
+      - Hunt for bugs: guides/hunting.md
+      - Compare plugins and settings: guides/comparing.md
+      - Troubleshooting: troubleshooting.md
   - Reference:
       - Fixtures: fixtures.md
-      - ZooKeeper proxy: zk-proxy.md
-      - Stub brokers: stub-brokers.md
-      - Kafka clients and tools: clients.md
-      - Kafka releases: kafka-releases.md
-      - Containers: containers.md
-      - Your service as nodes: your-service.md
-      - A node's processes: service-processes.md
-      - Links between your nodes: service-links.md
-      - Plugins: extending.md
-      - Plugin contracts: contracts.md
       - Campaign files: campaigns.md
       - Faults: faults.md
       - Invariants: invariants.md
-      - Timed invariants: progress.md
-      - Mutants: mutants.md
-      - CI workflow: ci.md
-      - Reports: report.md
-      - Trends and new failures: trends.md
-      - Run store: store.md
-      - Spark clusters: spark.md
+      - Services: services.md
+      - Plugins: plugins.md
+      - Reports: reports.md
       - Command line: cli.md
-      - Backends: backends.md
-      - Environment variables: environment.md
-      - Kafka settings: kafka-settings.md
-      - Toxiproxy: toxiproxy.md
       - File formats: formats.md
+      - Built-in nodes and Kafka: nodes.md
       - Performance: performance.md
-      - Glossary: glossary.md
   - Python API:
       - Fixtures: api/fixtures.md
       - Selectors and strategies: api/plugins.md
@@ -122,15 +104,11 @@ nav:
       - Invariants and mutants: api/invariants.md
       - Running campaigns: api/search.md
       - ZooKeeper: api/zookeeper.md
-  - Explanation:
-      - ZooKeeper sessions and kazoo states: zookeeper.md
-      - The controller: controller.md
-      - Replication: replication.md
-      - Partition reassignment: reassignment.md
-      - Fidelity to Kafka: fidelity.md
-      - How faults are scheduled: scheduling.md
-      - Architecture: architecture.md
+      - History events: api/history.md
+      - Rules: api/rules.md
+      - Nodes and servers: api/internals.md
   - Project:
       - Compatibility: compatibility.md
-      - Contributing: contributing.md
       - Changelog: changelog.md
+      - Architecture: architecture.md
+      - Contributing: contributing.md

@@ -86,4 +86,4 @@ class ForReaders(griffe.Extension):
     def on_object(self, *, obj: griffe.Object, **_: Any) -> None:
         """Links the pages that a docstring names. The API pages are one folder below them."""
         if obj.docstring:
-            obj.docstring.value = re.sub(r"docs/([\w-]+)\.md", r"[\1](../\1.md)", obj.docstring.value)
+            obj.docstring.value = re.sub(r"docs/([\w/-]+)\.md", r"[\1](../\1.md)", obj.docstring.value)

@@ -7,11 +7,11 @@ env:
   WHEEL: ./vendor/pytest_kcontroller-0.1.0-py3-none-any.whl
   # `kcontroller campaign plan FILE` prints the backend that a campaign needs.
   PROCESS_CAMPAIGNS: >-
-    chaos/campaigns/smoke.toml chaos/campaigns/zombie.toml
-    chaos/campaigns/links.toml chaos/campaigns/ensemble.toml
+    builtin:smoke builtin:zombie
+    builtin:links builtin:ensemble
   SIM_CAMPAIGNS: >-
-    chaos/campaigns/explore.toml chaos/campaigns/everything.toml
-    chaos/campaigns/records.toml chaos/campaigns/replication.toml chaos/campaigns/all-replicas-dead.toml
+    builtin:explore builtin:everything
+    builtin:records builtin:replication builtin:all-replicas-dead
   SEEDS: 1..20
   MAX_SECONDS: "1500" # for each backend: no new run starts after this time
   KC_TIMEOUT_SCALE: "2" # shared machines are slow: multiplies every timeout, but no sleep

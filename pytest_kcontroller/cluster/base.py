@@ -106,7 +106,7 @@ class ClusterSettings:
     racks: Mapping[int, str] = field(default_factory=dict)
     """The rack of each initial node that has one."""
     timed_invariants: bool | None = None
-    """Whether the timed invariants are checked (docs/progress.md). None: only on the simulator."""
+    """Whether the timed invariants are checked (docs/invariants.md). None: only on the simulator."""
 
     def __post_init__(self) -> None:
         if self.ids == tuple(range(len(self.ids))):  # default ids follow `nodes`, also in dataclasses.replace()

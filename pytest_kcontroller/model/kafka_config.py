@@ -317,7 +317,7 @@ def unknown_setting(name: str, supported: Sequence[KafkaSetting[Any]]) -> Invali
 
 
 def docs_table() -> str:
-    """Returns the Markdown table of docs/kafka-settings.md."""
+    """Returns the Markdown table of docs/nodes.md."""
     lines = ["| Setting | Value | Default | Description |", "|---|---|---|---|"]
     for setting in KAFKA_CONFIG:
         default = "no limit" if setting.default == MAX_LONG else f"`{str(setting.default).lower()}`"

@@ -1,6 +1,6 @@
 """Everything that uses Spark: the report over many runs, and the executor that distributes seeds.
 
-Only `SparkExecutor` and the files of a report (docs/report.md) are a stable interface.
+Only `SparkExecutor` and the files of a report (docs/reports.md) are a stable interface.
 """
 
 from __future__ import annotations

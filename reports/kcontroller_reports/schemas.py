@@ -1,4 +1,4 @@
-"""Spark schemas of the files that are read (docs/formats.md) and of the tables that are written (docs/report.md).
+"""Spark schemas of the files that are read (docs/formats.md) and of the tables that are written (docs/reports.md).
 
 Input schemas are explicit, so that one run cannot change a column's type for the others. Free-form values (evidence,
 witnesses, selector options) are read as strings, in which Spark keeps their JSON unchanged.
@@ -86,7 +86,7 @@ VERDICTS_JSON: Final = _struct(
     respawns=ArrayType(_struct(**_numbers("node", "status"), fault=_TEXT)),
 )
 
-#: One line of a shard summary (docs/ci.md).
+#: One line of a shard summary (docs/formats.md).
 SUMMARY_LINE: Final = _struct(format=_NUMBER, run=RUN_JSON, verdicts=VERDICTS_JSON, **_strings("directory", DAMAGED))
 
 #: The first columns of every table: they identify the row's run and its setup (backend, mutant, commit, ...).

@@ -7,15 +7,18 @@ import subprocess
 
 from pages import ROOT, Block, blocks
 
-EXTENDING = ROOT / "docs/extending.md"
+PLUGINS = ROOT / "docs/plugins.md"
+WALK_THROUGHS = [ROOT / f"docs/guides/{name}.md" for name in ("cluster", "plugins", "campaigns", "service")]
+"""The guides whose later blocks change the files of earlier ones. Each has its own test."""
 OF_TESTS = [block for block in blocks(ROOT / "docs/fixtures.md") if block.language == "toml" and block.title]
 """Campaign files that the fixture examples use."""
 
 
-def of(language: str, *, extending: bool = False) -> list[Block]:
-    """The blocks in this language. Python blocks of the guides are left out: each guide has its own test."""
-    found = [b for b in blocks() if b.language == language and (b.page == EXTENDING) is extending]
-    return [b for b in found if not (language == "python" and b.page.parent.name == "guides")]
+def of(language: str, *, plugins: bool = False) -> list[Block]:
+    """The blocks in this language. Python blocks of walk-throughs and named test files have their own tests."""
+    found = [b for b in blocks() if b.language == language and (b.page == PLUGINS) is plugins]
+    own_test = [b for b in found if b.page in WALK_THROUGHS or (b.title or "").startswith("test_")]
+    return [b for b in found if not (language == "python" and b in own_test)]
 
 
 def passed(ran: subprocess.CompletedProcess[str], tests: int) -> None:

@@ -25,6 +25,7 @@ def test_reference_campaigns_run_and_print_what_the_page_shows(docs_project: Cal
         assert ran.returncode == 0, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
         said += ran.stdout
     shown = [line for block in blocks(page) if block.language == "console" for line in block.text.splitlines()]
+    assert re.search(r"durable seed 1: held in .*, [1-9]\d records acknowledged, 0 lost, unavailable for [1-9]", said)
     for line in shown:
         assert line.startswith("$ ") or without_times(line) in without_times(said).splitlines(), line
 

@@ -20,7 +20,6 @@ from pages import PAGES, ROOT, Block, Command, blocks, commands
 from kcontroller_chaos.campaign.file import load_campaign
 from pytest_kcontroller import cli
 from pytest_kcontroller.fixtures.options import OPTIONS
-from pytest_kcontroller.testing.selector_rules import RULES
 from tests.tools.programs import run_pytest
 
 PARSER = cli._parser(cli._commands())
@@ -36,7 +35,6 @@ def test_the_python_examples_pass(docs_project: Callable[..., Any]) -> None:
     examples = of("python")
     assert len({block.page for block in examples}) > 3
     written = sum(block.text.count("\ndef test_") + block.text.startswith("def test_") for block in examples)
-    written += len(RULES) * sum(block.text.count("(LeaderSelectorContract):") for block in examples)
     passed(docs_project([*examples, *OF_TESTS]).pytest(), written)
 
 
@@ -47,8 +45,7 @@ def test_every_included_file_exists() -> None:
     assert included and all(found and (ROOT / found[1].partition(":")[0]).is_file() for _, found in included), lines
 
 
-# watched.toml needs a plugin; test_workload_examples.py runs it.
-@pytest.mark.parametrize("block", [block for block in of("toml") if block.title != "watched.toml"], ids=named)
+@pytest.mark.parametrize("block", of("toml"), ids=named)
 def test_a_campaign_is_valid(block: Block, tmp_path: Path) -> None:
     assert "campaign" in tomllib.loads(block.text), "a part of a campaign cannot be checked: show a whole one"
     file = tmp_path / "campaign.toml"
@@ -57,7 +54,7 @@ def test_a_campaign_is_valid(block: Block, tmp_path: Path) -> None:
     assert campaign.faults or campaign.generator
 
 
-@pytest.mark.parametrize("block", [*of("ini"), *of("ini", extending=True)], ids=named)
+@pytest.mark.parametrize("block", [*of("ini"), *of("ini", plugins=True)], ids=named)
 def test_an_ini_file_has_keys_and_values_that_exist(block: Block) -> None:
     parsed = configparser.ConfigParser()
     parsed.read_string(block.text)
@@ -102,9 +99,9 @@ def test_make_targets_in_the_readme_exist(tmp_path: Path) -> None:
 
 
 def test_every_kind_of_block_is_known() -> None:
-    """A block in another language would never be checked. Mermaid blocks are generated, and text blocks are output."""
+    """A block in another language would never be checked. Text blocks are output."""
     seen = Counter(block.language for block in blocks())
-    assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text", "mermaid"}, seen
+    assert set(seen) <= {"python", "toml", "ini", "json", "sql", "console", "text"}, seen
 
 
 def test_the_store_query_counts_the_stored_runs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""Executes the examples of the README, Getting started, and the fixture guide and reference."""
+"""Executes the examples of the README, Getting started, the cluster and Kafka guides, and the fixture reference."""
 
 from __future__ import annotations
 
@@ -11,21 +11,24 @@ import pytest
 from examples import OF_TESTS, of, passed, without_times
 from pages import ROOT, blocks
 
+from pytest_kcontroller.cluster.nodes.kafka import RELEASE
+
 
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
-    """Except those that use a real server, and the two that declare other backends."""
+    """Except those that use a real server."""
     fixtures = ROOT / "docs/fixtures.md"
     examples = [
-        block for block in of("python") if block.page == fixtures and not re.search(r"\(zookeeper[,)]", block.text)
+        block
+        for block in of("python")
+        if block.page == fixtures and not re.search(r"\((zookeeper|toxiproxy)[,)]", block.text)
     ]
     ran = docs_project([*examples, *OF_TESTS]).pytest("--kc-backend=sim")
-    passed(ran, tests=12)
-    assert "2 deselected" in ran.stdout
+    passed(ran, tests=9)
 
 
 @pytest.mark.parametrize(
     ("page", "statuses"),
-    [("README.md", [0]), ("docs/index.md", [0, 0, 1]), ("docs/guides/fixtures.md", [1, 0])],
+    [("README.md", [0]), ("docs/index.md", [0, 0, 1]), ("docs/guides/cluster.md", [1, 0])],
     ids=["readme", "getting-started", "guide"],
 )
 def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], page: str, statuses: list[int]) -> None:
@@ -45,6 +48,15 @@ def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], p
         for line in shown:
             assert line == "..." or _stable(line) in printed, f"{block.where}: {line}\n{ran.stdout}{ran.stderr}"
     assert seen == statuses
+
+
+def test_the_kafka_guides_group_survives_its_coordinator(docs_project: Callable[..., Any], kafka_release: Any) -> None:
+    pytest.importorskip("confluent_kafka")
+    kafka_release(RELEASE)  # downloads the release, or skips the test
+    page = blocks(ROOT / "docs/guides/kafka.md")
+    (console,) = [block for block in page if block.language == "console"]
+    _prompt, _pytest, *arguments = console.text.splitlines()[0].split()
+    passed(docs_project([block for block in page if block.title]).pytest(*arguments), tests=1)
 
 
 def _stable(line: str) -> str:

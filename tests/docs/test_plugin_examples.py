@@ -4,24 +4,32 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from itertools import groupby
 from typing import Any
 
 import pytest
-from examples import EXTENDING, passed, without_times
+from examples import PLUGINS, passed, without_times
 from pages import ROOT, Block, blocks, commands
 
+from kcontroller_chaos.history import read_history
+from pytest_kcontroller.testing.selector_rules import RULES
 from tests.integration.cli.test_cli_plugins_new import install
 
 GUIDE = ROOT / "docs/guides/plugins.md"
 
 
-def test_a_page_adds_a_selector_a_fault_and_an_invariant(docs_project: Callable[..., Any]) -> None:
+def test_the_reference_adds_every_kind_of_plugin(docs_project: Callable[..., Any]) -> None:
     """The project has only the page's files, and no checkout."""
-    project = docs_project([block for block in blocks() if block.page == EXTENDING])
-    passed(project.pytest(), tests=5)
-    for command in commands("kcontroller", EXTENDING):
+    project = docs_project([block for block in blocks() if block.page == PLUGINS])
+    passed(project.pytest(), tests=6 + len(RULES))
+    for command in commands("kcontroller", PLUGINS):
         ran = project.kcontroller(*command.words[1:])
-        assert ran.returncode == 0, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
+        status = 1 if "--mutant" in command.words else 0
+        assert ran.returncode == status, f"{command.where}: {command.text}\n{ran.stdout}{ran.stderr}"
+    (history,) = map(read_history, project.path.glob("runs/watched/*/history"))
+    seen = (step.get("node") for step in history.operations() if step["type"] == "ok")
+    first, second = (node for node, _ in groupby(seen))
+    assert first == history.of("fault.applied")[0]["node"] != second
     page = (project.path / "report/report.html").read_text()
     assert ">Slowest runs</h2>" in page and "<td>ghost</td>" in page and "data:image/png" in page
     judged = [verdicts.read_text() for verdicts in sorted(project.path.glob("runs/ghost/*/verdicts.json"))]

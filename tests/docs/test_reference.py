@@ -11,11 +11,13 @@ from collections.abc import Mapping
 from pathlib import Path
 
 import pytest
-from pages import ROOT, blocks, section, sections
+from pages import PAGES, ROOT, blocks, section, sections
 
 from kcontroller_chaos.backends import BACKENDS, NAMES
 from kcontroller_chaos.campaign.file import load_campaign
+from kcontroller_chaos.campaign.keys import sections as campaign_sections
 from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.history.upgrade import SCHEMA
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.cluster import capabilities
 from pytest_kcontroller.cluster.base import ClusterSettings
@@ -31,10 +33,13 @@ from pytest_kcontroller.fixtures.options import OPTIONS, KcSettings
 from pytest_kcontroller.fixtures.proxy.zk_proxy import ZkProxy
 from pytest_kcontroller.fixtures.zk.zookeeper import EXPIRE_MODES, TestZooKeeper
 from pytest_kcontroller.infra.jvm import java
+from pytest_kcontroller.infra.kafka.broker import DEFAULTS
+from pytest_kcontroller.model.history.event import kinds as event_kinds
 from pytest_kcontroller.stubs.requests import ReceivedRequest
 
 CATALOGUE = load_catalogue(installed=False)
 FAULTS, INVARIANTS, FIXTURES = (ROOT / f"docs/{name}.md" for name in ("faults", "invariants", "fixtures"))
+INSTALL = ROOT / "docs/install.md"
 
 
 def titled(page: object) -> list[str]:
@@ -60,8 +65,8 @@ def quoted(text: str) -> list[str]:
     return re.findall(r"`([^`]+)`", text)
 
 
-def test_the_backends_page_compares_what_the_backends_declare() -> None:
-    table = rows(section(ROOT / "docs/backends.md", "Comparison"))
+def test_the_install_page_compares_what_the_backends_declare() -> None:
+    table = rows(section(INSTALL, "Backends"))
     assert table[""] == [f"`{name}`" for name in NAMES]
     features = {
         "Kafka clients can connect": capabilities.CLIENTS,
@@ -91,7 +96,7 @@ def environment_key(node: ast.AST) -> ast.expr | None:
     return None
 
 
-def test_the_environment_page_lists_every_variable() -> None:
+def test_the_install_page_lists_every_variable() -> None:
     """A variable counts if it has the project's prefix, or is read by a literal or by a module-level constant."""
     files = [
         file for top in ("pytest_kcontroller", "chaos", "plugins", "reports") for file in (ROOT / top).rglob("*.py")
@@ -106,19 +111,19 @@ def test_the_environment_page_lists_every_variable() -> None:
     read |= {name for name in mentioned if name.startswith(("KC_", "KCONTROLLER_"))}
     assert {"KC_TIMEOUT_SCALE", "JAVA_HOME", "NO_COLOR"} <= read, "the search no longer finds the reads"
 
-    listed = {name for cell in rows((ROOT / "docs/environment.md").read_text()) for name in quoted(cell)}
+    listed = {name for cell in rows(section(INSTALL, "Environment variables")) for name in quoted(cell)}
     assert read - listed == set()
     assert listed - mentioned == set()
 
 
-def test_the_environment_page_has_real_options_and_the_default_release() -> None:
-    text = (ROOT / "docs/environment.md").read_text()
+def test_the_install_page_has_real_options_and_the_default_release() -> None:
+    text = INSTALL.read_text()
     assert set(re.findall(r"`(--kc-[\w-]+)`", text)) <= {option.flag for option in OPTIONS}
     assert rows(text)["`KCONTROLLER_KAFKA_RELEASE`"][0] == f"`{RELEASE}`"
 
 
 def test_service_page_lists_the_faults_that_apply_to_a_program(tmp_path: Path) -> None:
-    named = set(re.findall(r"`(\w+)`", section(ROOT / "docs/your-service.md", "Which faults")))
+    named = set(re.findall(r"`(\w+)`", section(ROOT / "docs/services.md", "Which faults")))
     possible = {
         name.partition(":")[0] for name in CATALOGUE.fault_names if _is_for_a_program(name, tmp_path / "c.toml")
     }
@@ -139,8 +144,48 @@ def _is_for_a_program(name: str, file: Path) -> bool:
     return True
 
 
-def test_every_invariant_has_its_section() -> None:
-    assert titled(INVARIANTS) == [one.name for one in CATALOGUE.invariants]
+def test_every_invariant_has_its_row_and_its_rules() -> None:
+    names = [one.name for one in CATALOGUE.invariants]
+    assert sorted(re.findall(r'<a id="(.+?)">', section(INVARIANTS, "Built-in invariants"))) == names
+    assert re.findall(r"(?m)^### `(.+)`$", (ROOT / "docs/api/rules.md").read_text()) == names
+
+
+def test_every_campaign_key_is_documented() -> None:
+    text = "".join((ROOT / f"docs/{name}.md").read_text() for name in ("campaigns", "faults", "invariants", "services"))
+    keys = {key.name for one in campaign_sections(CATALOGUE) for key in one.keys}
+    assert {key for key in keys if f"`{key}`" not in text} == set()
+
+
+def test_every_history_event_is_documented() -> None:
+    listed = rows((ROOT / "docs/api/history.md").read_text())
+    assert [kind.kind for kind in event_kinds() if f"`{kind.kind}`" not in listed] == []
+
+
+def test_the_kafka_guide_lists_the_changed_defaults() -> None:
+    table = rows(section(ROOT / "docs/guides/kafka.md", "Limits of the `kafka` backend"))
+    listed = {name.strip("`"): cells[0].strip("`") for name, cells in table.items() if name.startswith("`")}
+    assert listed == DEFAULTS
+
+
+def test_the_formats_page_has_the_current_schema() -> None:
+    assert f"(#schema-versions) is **{SCHEMA}**" in (ROOT / "docs/formats.md").read_text()
+
+
+def test_no_heading_or_table_row_is_too_long_to_read() -> None:
+    """Link targets do not count. The API pages may list the many events that share a field."""
+    pages = [page for page in PAGES if page.parent.name != "api"]
+    lines = [re.sub(r"\]\(.*?\)", "]", line) for page in pages for line in page.read_text().splitlines()]
+    assert [line for line in lines if re.match(r"#+ .{80}|\| .{400}", line)] == []
+
+
+def test_pages_that_the_code_names_exist() -> None:
+    folders = ("pytest_kcontroller", "chaos", "plugins", "reports", "benchmarks")
+    files = [
+        file for top in folders for file in (ROOT / top).rglob("*") if file.suffix in (".py", ".toml", ".j2", ".md")
+    ]
+    named = {name for file in files for name in re.findall(r"docs/[\w/-]+\.md", file.read_text())}
+    assert len(named) > 5
+    assert [name for name in named if not (ROOT / name).exists()] == []
 
 
 def test_warnings_can_be_imported_from_the_documented_module() -> None:
@@ -155,7 +200,7 @@ def test_warnings_can_be_imported_from_the_documented_module() -> None:
         ("fixtures", "", KCluster),
         ("fixtures", "net.", Net),
         ("fixtures", "", TestZooKeeper),
-        ("your-service", "", KSystem),
+        ("services", "", KSystem),
     ],
 )
 def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: type) -> None:
@@ -167,8 +212,8 @@ def test_page_lists_every_member_of_the_fixture(page: str, prefix: str, kind: ty
             assert re.search(rf"`{prefix}{name}\b", text), name
 
 
-def test_fixtures_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
-    text = section(FIXTURES, "Which Java, and which ZooKeeper")
+def test_the_install_page_explains_where_java_and_zookeeper_come_from(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = section(INSTALL, "Java and ZooKeeper")
     monkeypatch.setenv(java.JAVA_VARIABLE, "java")
     monkeypatch.setenv("JAVA_HOME", "home")
     whence = [word.removeprefix("$").removeprefix("package ") for _, word in java._candidates()]
@@ -177,15 +222,15 @@ def test_fixtures_page_explains_where_java_and_zookeeper_come_from(monkeypatch: 
     assert f"`{java.ZOOKEEPER_HOME}`" in text
 
 
-def test_proxy_page_lists_every_member() -> None:
-    text = (ROOT / "docs/zk-proxy.md").read_text()
+def test_proxy_section_lists_every_member() -> None:
+    text = section(FIXTURES, "`zk_proxy`")
     for name in dir(ZkProxy):
         if not name.startswith("_") and name != "close":
             assert f"`{name}`" in text or f"`{name}(" in text, name
 
 
-def test_stub_brokers_page_lists_every_member() -> None:
-    text = (ROOT / "docs/stub-brokers.md").read_text()
+def test_stub_brokers_section_lists_every_member() -> None:
+    text = section(FIXTURES, "`kc_stub_brokers`")
     for kind in (KStub, KStubs, ReceivedRequest):
         for name, member in inspect.getmembers(kind):
             if is_current(kind, name) and name not in {*dir(Mapping), "topic_ids"} and not inspect.isclass(member):
@@ -193,21 +238,21 @@ def test_stub_brokers_page_lists_every_member() -> None:
 
 
 @pytest.mark.parametrize("kind", [KafkaRelease, ReleaseBroker])
-def test_releases_page_lists_every_member(kind: type) -> None:
-    text = (ROOT / "docs/kafka-releases.md").read_text()
+def test_releases_section_lists_every_member(kind: type) -> None:
+    text = section(FIXTURES, "`kafka_release`")
     for name, _ in inspect.getmembers(kind):
         if not name.startswith("_"):
             assert f"`{name}`" in text or f"`{name}(" in text, name
 
 
-def test_the_fixtures_page_has_the_markers_arguments_and_modes() -> None:
+def test_the_markers_arguments_and_the_expiry_modes_are_documented() -> None:
     text = FIXTURES.read_text()
     from_options = {"plugins", "mutant", "seed", "zookeeper_image", "program", "ids"}  # not marker arguments
     for field in dataclasses.fields(ClusterSettings):
         if field.name not in from_options:
             assert f"`{field.name}`" in text, field.name
     for mode in EXPIRE_MODES:
-        assert f"- `{mode}`:" in text
+        assert f"- `{mode}`:" in (ROOT / "docs/guides/zookeeper.md").read_text()
 
 
 @pytest.mark.parametrize(
@@ -303,14 +348,14 @@ def test_examples_import_only_public_modules() -> None:
 
 
 def test_glossary_lists_every_backend() -> None:
-    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/glossary.md").read_text(), re.MULTILINE)
+    (row,) = re.findall(r"^\| backend \|.*", (ROOT / "docs/troubleshooting.md").read_text(), re.MULTILINE)
     assert re.findall(r"`(\w+)`", row) == list(NAMES)
 
 
-def test_mutants_page_lists_the_mutants_that_need_sim() -> None:
+def test_the_nodes_page_lists_the_mutants_that_need_sim() -> None:
     files = (ROOT / "chaos/campaigns/mutants").glob("*.toml")
     needing = {file.stem for file in files if load_campaign(file, CATALOGUE).crash_points}
     (listed,) = re.findall(
-        r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/mutants.md").read_text(), re.MULTILINE
+        r"^.*, which only `--backend sim` can\.$", (ROOT / "docs/nodes.md").read_text(), re.MULTILINE
     )
     assert set(re.findall(r"KAFKA-\d+", listed)) == needing

@@ -11,7 +11,7 @@ from examples import passed, without_numbers
 from pages import ROOT, Block, blocks
 
 GUIDE = ROOT / "docs/guides/service.md"
-REFERENCE = ROOT / "docs/service-links.md"
+REFERENCE = ROOT / "docs/services.md"
 FILES = [block for block in blocks(GUIDE) if block.title]
 CONSOLE = [block for block in blocks(GUIDE) if block.language == "console"]
 

@@ -8,17 +8,18 @@ from collections.abc import Iterator
 from inspect import Parameter
 
 import pytest
-from pages import ROOT
+from pages import ROOT, section
 
 from pytest_kcontroller.fixtures.brokers.kafka_release import KafkaRelease, ReleaseBroker
 
-CALLED = {"kafka-releases": (KafkaRelease, ReleaseBroker)}
+CALLED = {"`kafka_release`": (KafkaRelease, ReleaseBroker)}
+"""Maps a section of docs/fixtures.md to the classes that it describes."""
 POSITIONAL = Parameter.POSITIONAL_OR_KEYWORD
 
 
-def signatures(page: str) -> Iterator[tuple[str, str, inspect.Signature]]:
+def signatures(title: str) -> Iterator[tuple[str, str, inspect.Signature]]:
     """Yields each signature's text, name and parsed form. Example calls are skipped."""
-    rows = re.findall(r"^\| (`.*?`) \|", (ROOT / f"docs/{page}.md").read_text(), re.MULTILINE)
+    rows = re.findall(r"^\| (`.*?`) \|", section(ROOT / "docs/fixtures.md", title), re.MULTILINE)
     for row in rows:
         for written, name, arguments in re.findall(r"`((\w+)\((.*?)\))`", row):
             try:
@@ -46,11 +47,11 @@ def agree(documented: inspect.Signature, member: object) -> bool:
     )
 
 
-@pytest.mark.parametrize("page", CALLED)
-def test_documented_signatures_match_the_code(page: str) -> None:
+@pytest.mark.parametrize("title", CALLED)
+def test_documented_signatures_match_the_code(title: str) -> None:
     found = [
-        (written, documented, [member for kind in CALLED[page] if (member := getattr(kind, name, None)) is not None])
-        for written, name, documented in signatures(page)
+        (written, documented, [member for kind in CALLED[title] if (member := getattr(kind, name, None)) is not None])
+        for written, name, documented in signatures(title)
     ]
     assert len(found) >= 5
     assert [

@@ -29,8 +29,7 @@ def step_using(job, action):
 
 
 def check_out(workspace):
-    """A user's repository: the shipped campaigns, one test, and a wheel with this project's metadata."""
-    shutil.copytree(ROOT / "chaos/campaigns", workspace / "chaos/campaigns")
+    """A user's repository: one test, and a wheel with this project's metadata."""
     (workspace / "test_service.py").write_text("def test_zookeeper(zk):\n    assert zk.create('/a') == '/a'\n")
     (workspace / "vendor").mkdir()
     installed = importlib.metadata.distribution("pytest-kcontroller")
@@ -85,9 +84,10 @@ def test_every_shell_step_runs_as_written(tmp_path):
 
 def test_every_shipped_campaign_is_listed_for_a_backend_that_can_run_it():
     listed = {file: name for name in ("process", "sim") for file in ENV[f"{name.upper()}_CAMPAIGNS"].split()}
-    assert {ROOT / file for file in listed} == set(ROOT.glob("chaos/campaigns/*.toml"))
-    for file, name in listed.items():
-        assert name in [backend.name for backend in supporting(load_campaign(ROOT / file))]
+    files = {f"builtin:{file.stem}": file for file in ROOT.glob("chaos/campaigns/*.toml")}
+    assert listed.keys() == files.keys()
+    for campaign, name in listed.items():
+        assert name in [backend.name for backend in supporting(load_campaign(files[campaign]))]
 
 
 @pytest.mark.parametrize("job", JOBS)
@@ -108,4 +108,4 @@ def test_every_shard_is_run_and_reported():
 
 
 def test_the_page_shows_this_very_file():
-    assert '--8<-- "docs/examples/chaos.yml"' in (ROOT / "docs/ci.md").read_text()
+    assert '--8<-- "docs/examples/chaos.yml"' in (ROOT / "docs/guides/campaigns.md").read_text()

@@ -1,4 +1,4 @@
-"""Known differences from the vectors, with their reasons. A table in docs/fidelity.md is generated from them."""
+"""Known differences from the vectors, with their reasons. A table in tests/fidelity/README.md is generated from them."""
 
 from __future__ import annotations
 

@@ -70,7 +70,7 @@ def test_corrupted_vectors_fail_and_unknown_ones_are_reported(tmp_path: Path) ->
 
 
 def test_documented_examples_are_valid(tmp_path: Path) -> None:
-    page = (ROOT / "docs/fidelity.md").read_text(encoding="utf-8")
+    page = (ROOT / "tests/fidelity/README.md").read_text(encoding="utf-8")
     vectors, scenario = re.findall(r"```json\n(.*?)```", page, re.DOTALL)
     (tmp_path / "mine.json").write_text(vectors)
     (vector,) = load(tmp_path / "mine.json")

@@ -1,4 +1,4 @@
-"""Generates the event, state machine and selector tables of docs/controller.md."""
+"""Generates the event, state machine and selector tables of the docs."""
 
 from __future__ import annotations
 
@@ -41,14 +41,12 @@ def replica_machine() -> str:
 
 
 def _machine(legal: Mapping[StrEnum, frozenset[StrEnum]], states: type[StrEnum]) -> str:
-    """Returns the valid transitions as a table and a Mermaid diagram, in declaration order."""
+    """Returns the valid transitions as a table, in declaration order."""
     lines = ["| Target state | Valid previous states |", "|---|---|"]
-    arrows = []
     for target in states:
         origins = [state for state in states if state in legal[target]]
         lines.append(f"| `{target}` | {', '.join(f'`{state}`' for state in origins)} |")
-        arrows += [f"    {origin} --> {target}" for origin in origins]
-    return "\n".join([*lines, "", "```mermaid", "stateDiagram-v2", *arrows, "```"]) + "\n"
+    return "\n".join(lines) + "\n"
 
 
 def selectors_table() -> str:

@@ -3,7 +3,7 @@
     python -m tests.tools.fault_table [sim process ...] [--only KIND:MODE,...] [--write]
 
 With `--write` the times go to tests/data/faults_seen.json, from which `make generated` writes the table in
-docs/performance.md. A fault may be missing on a backend only if it declares a capability that the backend lacks.
+benchmarks/README.md. A fault may be missing on a backend only if it declares a capability that the backend lacks.
 """
 
 from __future__ import annotations

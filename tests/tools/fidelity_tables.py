@@ -1,4 +1,4 @@
-"""Generates the tables in docs/fidelity.md: what is compared with Kafka, what is skipped and what differs."""
+"""Generates the tables in tests/fidelity/README.md: what is compared with Kafka, what is skipped and what differs."""
 
 from __future__ import annotations
 

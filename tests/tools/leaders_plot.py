@@ -1,4 +1,4 @@
-"""Draws the picture in docs/leaders.md from a run that violated `one-believer`.
+"""Draws the picture in docs/guides/service.md from a run that violated `one-believer`.
 
     python -m tests.tools.leaders_plot RUN FILE.svg
 

@@ -6,25 +6,44 @@ import argparse
 import ast
 import inspect
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 
 from kcontroller_chaos.backends import NAMES, with_capabilities
-from kcontroller_chaos.campaign.reference import parameters_table
-from kcontroller_chaos.catalogue import load_catalogue
+from kcontroller_chaos.campaign import reference
+from kcontroller_chaos.catalogue import Catalogue, load_catalogue
 from kcontroller_chaos.catalogue.kind import Kind
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller import Chaos, KCluster, KHistory, KStub, KStubs, KSystem, TestZooKeeper, ZkProxy, cli, errors
+from pytest_kcontroller import Chaos, KCluster, KHistory, KSystem, TestZooKeeper, ZkProxy, cli, errors
 from pytest_kcontroller.fixtures.cluster.chaos import InjectedFault
 from pytest_kcontroller.fixtures.cluster.net import Net
 from pytest_kcontroller.fixtures.options import OPTIONS
 
 MAX_HELP = 160
 """A table shows only the first clause of a longer help text."""
+DOCSTRING_ONLY = "{members: false, show_root_heading: false, show_root_toc_entry: false}"
+"""The mkdocstrings options that show only a module's docstring."""
 COMMANDS = (
     "up", "campaign run", "hunt", "compare", "replay", "shrink", "report", "plugins check", "run-selector", "node", "gc",
 )  # fmt: skip
+SECTIONS = {
+    "campaigns": "campaign cluster topics generator thresholds expected",
+    "faults": "faults",
+    "services": "system",
+}
+"""Maps a page to the campaign sections whose keys it lists."""
+FAULT_GROUPS = {
+    "Process": "kill bounce graceful_stop restart pause clock_jump memory_limit",
+    "Session": "session_expiry expiry_storm session_flap zombie_session late_ephemerals depose",
+    "Network": "partition latency bandwidth flap reset timeout limit_data slicer slow_close disconnect",
+    "Disk": "log_dir_failure disk_full disk_wipe power_failure",
+    "Threads and requests": "hold hold_request stall drop_reply",
+    "ZooKeeper servers": "zookeeper_pause zookeeper_restart zookeeper_kill_leader zookeeper_lose_quorum zookeeper_wipe "
+    "lagging_follower",
+}
+"""The index of the faults. It lists any other fault under "Other"."""
 MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ("fixtures", "inspect"): [
         (KCluster, "", "controller controller_epoch nodes racks"),
@@ -43,7 +62,7 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
         (KCluster, "", "restore"),
     ],
     ("fixtures", "wait"): [
-        (KCluster, "", "wait_for_controller wait_until_online wait_until_known wait_until_converged check last_moments")
+        (KCluster, "", "wait_for_controller wait_until_online wait_until_known wait_until_converged check")
     ],
     ("fixtures", "chaos"): [
         (Chaos, "chaos.", "inject fault heal_all"),
@@ -52,18 +71,10 @@ MEMBERS: dict[tuple[str, str], list[tuple[type, str, str]]] = {
     ],
     ("fixtures", "zookeeper"): [(TestZooKeeper, "", "client connect_string server addresses session_ids expire")],
     ("fixtures", "ensemble"): [(TestZooKeeper, "", "modes kill restart pause resume")],
-    ("zk-proxy", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
-    ("stub-brokers", "inspect"): [
-        (KStub, "", "requests metadata live_brokers replicas rejected id address epoch registered"),
-        (KStub, "", "wait_for wait_for_leader"),
-        (KStubs, "stubs.", "wait_until_quiet"),
-    ],
-    ("stub-brokers", "respond"): [(KStub, "", "reject delay hold hang_up respond_normally")],
-    ("stub-brokers", "act"): [(KStub, "", "stop start restart bounce controlled_shutdown alter_partition")],
-    ("your-service", "system"): [
-        (KSystem, "", "nodes running address owner wait_for_owner messages wait_for_message kill stop restart pause"),
-        (KSystem, "", "resume expire_session add_node wait_until_ready check zk zookeeper session_timeout_ms history"),
-        (KSystem, "", "directory workload"),
+    ("fixtures", "proxy"): [(ZkProxy, "", "connect_string sessions cut slow bandwidth reset flap expire heal")],
+    ("services", "system"): [
+        (KSystem, "", "running address owner wait_for_owner messages wait_for_message expire_session wait_until_ready"),
+        (KSystem, "", "check session_timeout_ms history workload"),
     ],
 }
 """Maps a page and table to its rows: a class, the prefix that a test writes, and member names."""
@@ -75,18 +86,28 @@ def parts() -> Iterator[tuple[str, str, Callable[[], str]]]:
         yield page, f"members-{name}", partial(_members, groups)
     yield "fixtures", "options", _pytest_options
     yield "fixtures", "exceptions", _exceptions
+    yield "cli", "shared-options", _shared_options_table
     for command in COMMANDS:
         yield "cli", f"options-of-{command.replace(' ', '-')}", partial(_command_options, command)
     catalogue = load_catalogue(installed=False)
+    for page, names in SECTIONS.items():
+        for name in names.split():
+            yield page, f"keys-{name}", partial(reference.section_table, catalogue, name)
+    yield (
+        "campaigns",
+        "keys-clients",
+        partial(reference.workloads_table, catalogue, "produce", "consume", "admin_client"),
+    )
+    yield "services", "keys-command", partial(reference.workloads_table, catalogue, "command")
     kinds = list(catalogue.kinds.values())
     yield "faults", "index", partial(_fault_index, kinds)
+    yield "faults", "shared-keys", partial(reference.shared_parameters_table, catalogue)
     yield "faults", "backends", partial(_fault_backends, kinds)
     for kind in kinds:
-        yield "faults", f"fault-{kind.name}", partial(_fault, kind)
+        yield "faults", f"fault-{kind.name}", partial(_fault, catalogue, kind)
     yield "invariants", "index", partial(_invariant_index, catalogue.invariants)
-    for invariant in catalogue.invariants:
-        yield "invariants", f"rule-{invariant.name}", partial(_rule, invariant)
-    yield "mutants", "seams", _seams
+    yield "api/rules", "invariants", partial(_invariant_rules, catalogue.invariants)
+    yield "api/internals", "seams", _seams
 
 
 def _table(titles: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
@@ -105,7 +126,7 @@ def _first_sentence(text: str | None) -> str:
 
 
 def _with_links(text: str) -> str:
-    return re.sub(r"docs/([\w-]+)\.md", r"[\1](\1.md)", text)
+    return re.sub(r"docs/([\w/-]+)\.md", r"[\1](\1.md)", text)
 
 
 def _members(groups: Iterable[tuple[type, str, str]]) -> str:
@@ -161,7 +182,8 @@ def _pytest_options() -> str:
     return _table(("Option", "Default", "Description"), rows)
 
 
-def _command_options(command: str) -> str:
+@cache
+def _option_rows(command: str) -> list[tuple[str, str, str]]:
     parser = cli._parser(cli._commands())
     for word in command.split():
         (commands,) = (action for action in parser._actions if isinstance(action, argparse._SubParsersAction))
@@ -172,14 +194,32 @@ def _command_options(command: str) -> str:
             values = [] if action.nargs == 0 else list(action.choices or [str(action.metavar or action.dest.upper())])
             flags, help = ", ".join(action.option_strings), str(action.help) % vars(action)
             rows.append(_option(flags, " ", values, help, str(action.default or "")))
-    return _table(("Option", "Default", "Description"), rows)
+    return rows
+
+
+def _shared_options() -> list[tuple[str, str, str]]:
+    """Returns the rows that several commands have in common."""
+    counts = Counter(row for command in COMMANDS for row in _option_rows(command))
+    return [row for row, count in counts.items() if count > 1]
+
+
+def _shared_options_table() -> str:
+    return _table(("Option", "Default", "Description"), _shared_options())
+
+
+def _command_options(command: str) -> str:
+    """Returns the table of a command's own options, and the names of its shared ones."""
+    rows, shared = _option_rows(command), _shared_options()
+    text = _table(("Option", "Default", "Description"), [row for row in rows if row not in shared])
+    names = [re.findall(r"--[\w-]+", row[0])[0] for row in rows if row in shared]
+    return text + (f"\n\n[Shared options](#shared-options): {_code(names)}." if names else "")
 
 
 def _fault_index(kinds: Iterable[Kind]) -> str:
-    """Lists each fault with the main clause of its summary."""
-    aside = re.compile(r"[;:] |, (?:so|like|as|while|until|even) ")
-    rows = [(f"[`{kind.name}`](#{kind.name})", aside.split(_first_sentence(kind.summary))[0]) for kind in kinds]
-    return _table(("Fault", "Effect"), rows)
+    groups = {title: names.split() for title, names in FAULT_GROUPS.items()}
+    groups["Other"] = [kind.name for kind in kinds if not any(kind.name in names for names in groups.values())]
+    rows = [(title, ", ".join(f"[`{name}`](#{name})" for name in names)) for title, names in groups.items() if names]
+    return _table(("Affects", "Faults"), rows)
 
 
 def _fault_backends(kinds: Iterable[Kind]) -> str:
@@ -194,7 +234,7 @@ def _fault_backends(kinds: Iterable[Kind]) -> str:
     return _table(("Faults", "Backends"), [(_code(names), _code(backends)) for backends, names in faults.items()])
 
 
-def _fault(kind: Kind) -> str:
+def _fault(catalogue: Catalogue, kind: Kind) -> str:
     """Returns a fault's summary, modes and keys."""
     sections = [kind.summary]
     if kind.modes:
@@ -206,16 +246,29 @@ def _fault(kind: Kind) -> str:
             rows.append((name, kind.mode_help[str(fault.mode)].removesuffix(".")))
         sections.append(_table(("Mode", "Description"), rows))
     if kind.keys:
-        sections.append(parameters_table(kind))
+        sections.append(reference.parameters_list(catalogue, kind))
     return "\n\n".join(sections)
 
 
 def _invariant_index(invariants: Iterable[Invariant]) -> str:
-    return _table(("Invariant", "Kind"), [(f"[`{one.name}`](#{one.name})", one.kind) for one in invariants])
+    """Lists the safety invariants, then the liveness ones. Each row is a link target."""
+    rows = [
+        (
+            f'<a id="{one.name}"></a>[`{one.name}`](api/rules.md#{one.name})',
+            one.kind + ", timed" * one.timed + ", records" * one.needs_records,
+            one.expected,
+        )
+        for one in sorted(invariants, key=lambda one: (one.kind != "safety", one.timed, one.needs_records))
+    ]
+    return _table(("Invariant", "Kind", "Expected"), rows)
 
 
-def _rule(invariant: Invariant) -> str:
-    return f"*{invariant.kind.capitalize()}.* Expected: {invariant.expected}.\nSource: {invariant.source}."
+def _invariant_rules(invariants: Iterable[Invariant]) -> str:
+    """Shows each invariant's module docstring and source."""
+    return "\n\n".join(
+        f"### `{one.name}`\n\n::: {type(one).__module__}\n    options: {DOCSTRING_ONLY}\n\nSource: {one.source}."
+        for one in invariants
+    )
 
 
 def _seams() -> str:

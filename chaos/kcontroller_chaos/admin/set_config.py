@@ -22,7 +22,7 @@ _GENERATED = (UNCLEAN_LEADER_ELECTION,)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SetConfig(AdminAction):
-    """Changes a topic config, or a dynamic setting of all brokers. docs/kafka-settings.md lists them."""
+    """Changes a topic config, or a dynamic setting of all brokers. docs/nodes.md lists them."""
 
     kind = "set_config"
 

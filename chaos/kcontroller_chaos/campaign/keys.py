@@ -11,7 +11,7 @@ from kcontroller_chaos.catalogue.limits import LIMITS
 from kcontroller_chaos.catalogue.placement import AT_S_HELP, DAY_S, FAULT_KEYS
 from kcontroller_chaos.catalogue.workloads import RESERVED_KINDS
 from kcontroller_chaos.znode_invariants import KINDS
-from pytest_kcontroller.cluster.program import PLACEHOLDERS, READY, READY_S, SIGNALS, STOP_S
+from pytest_kcontroller.cluster.program import READY, READY_S, SIGNALS, STOP_S
 from pytest_kcontroller.cluster.program.definition import KILL_MODES
 from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
 from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
@@ -123,16 +123,16 @@ CLUSTER = Section(
             minimum=0.01,
             maximum=DAY_S,
         ),
-        Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/mutants.md)", []),
+        Key("kafka_compat", "names", "Kafka 3.9 bugs that the nodes should reproduce (docs/nodes.md)", []),
         Key("config", "object", "Kafka settings for the nodes: " + ", ".join(key.name for key in KAFKA_CONFIG), {}),
-        Key("timed_invariants", "boolean", "check progress against deadlines (docs/progress.md); default: on sim only"),
+        Key(
+            "timed_invariants", "boolean", "check progress against deadlines (docs/invariants.md); default: on sim only"
+        ),
     ),
 )
 SYSTEM = Section(
     "system",
-    "run your own program instead of the built-in nodes ("
-    + "; ".join(f"`{{{name}}}`: {what}" for name, what in PLACEHOLDERS.items())
-    + ")",
+    "run your own program instead of the built-in nodes",
     (
         Key("command", "string", "command line, split as by a shell but not run in one", REQUIRED),
         Key(
@@ -204,7 +204,7 @@ WORKLOAD_KEYS = (
     Key(
         "kind",
         "string",
-        "admin runs one action; none does nothing; the others run clients (docs/workloads.md)",
+        "admin runs one action; none does nothing; the others run clients (docs/campaigns.md)",
         REQUIRED,
         choices=RESERVED_KINDS,
     ),

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from kcontroller_chaos.admin import ACTIONS
@@ -10,13 +12,30 @@ from kcontroller_chaos.campaign.keys import VARIED_SECTIONS, VARY, WEIGHT, Secti
 from kcontroller_chaos.catalogue import Catalogue
 from kcontroller_chaos.catalogue.actions import keys_of
 from kcontroller_chaos.catalogue.invariants import keys_of as invariants_of
-from kcontroller_chaos.catalogue.key import REQUIRED, Key, format_literal
+from kcontroller_chaos.catalogue.key import REQUIRED, Key, format_literal, merged
 from kcontroller_chaos.catalogue.kind import Kind, docstring_summary
+from kcontroller_chaos.catalogue.placement import FAULT_KEYS
 from kcontroller_chaos.znode_invariants import KINDS
+from pytest_kcontroller.cluster.program import PLACEHOLDERS
 
 _SEEDS = r"^\s*\d+(\.\.\d+)?\s*(,\s*\d+(\.\.\d+)?\s*)*$"
 """The pattern of a seed list, as seeds.py parses it."""
 _IDS: dict[str, Any] = {"type": "array", "items": {"type": "integer", "minimum": 0}}
+SHARED_FAULT_KEYS = ("direction", "peer", "processes")
+"""The parameters that many faults have. The docs describe them once."""
+_SHORT_HELP: Mapping[str, str] = {
+    "cluster.config": "[Kafka settings](nodes.md#kafka-settings) for the nodes",
+    "cluster.kafka_compat": "[Kafka 3.9 bugs](nodes.md#kafkas-own-bugs) that the nodes should reproduce",
+    "cluster.timed_invariants": "check the [timed invariants](invariants.md#timed-invariants); default: on sim only",
+    "system.ready": "the [condition](#readiness) under which a node is ready",
+    "faults.kind": "the fault to inject",
+    "faults.target": "the [node to affect](#targets-and-triggers)",
+    "faults.when": "a [trigger](#targets-and-triggers) to wait for instead of at_s",
+    "generator.faults": "[faults](faults.md) to choose from, as KIND or KIND:MODE",
+    "generator.admin": "[admin actions](#admin-actions) to mix in; naming one twice, here or in faults, doubles its weight",
+    "expected.faults": "matches only runs in which faults of all these kinds were applied",
+}
+"""Descriptions that link to a list, for the keys whose help or choices spell it out."""
 
 
 def json_schema(catalogue: Catalogue) -> dict[str, Any]:
@@ -99,49 +118,98 @@ def _key_schema(key: Key) -> dict[str, Any]:
     return schema
 
 
-def docs_table(catalogue: Catalogue) -> str:
-    """Returns the key tables of docs/campaigns.md."""
-    lines: list[str] = []
-    for section in sections(catalogue):
-        lines += [f"### `{section.header}`: {section.help}", "", *_table(section.keys), ""]
-    return "\n".join(lines)
+def section_table(catalogue: Catalogue, name: str) -> str:
+    """Returns the table of a section's keys. For `faults`, these are the keys that all kinds have."""
+    (section,) = (section for section in sections(catalogue) if section.name == name)
+    keys = FAULT_KEYS if name == "faults" else section.keys
+    helps = {key.name: _SHORT_HELP.get(f"{name}.{key.name}") for key in keys}
+    return _table(replace(key, help=short, choices=()) if (short := helps[key.name]) else key for key in keys)
+
+
+def placeholders_table() -> str:
+    """Returns the table of the placeholders of `[system]`."""
+    rows = (f"| `{{{name}}}` | {value} |" for name, value in PLACEHOLDERS.items())
+    return "\n".join(["| Placeholder | Value |", "|---|---|", *rows])
+
+
+def workloads_table(catalogue: Catalogue, *kinds: str) -> str:
+    """Returns the table of the keys of these client workloads. With several, a description names its kinds."""
+    declared = {kind: catalogue.workloads[kind].keys for kind in kinds}
+    return _table(merged(declared, "for") if len(kinds) > 1 else declared[kinds[0]])
 
 
 def actions_table() -> str:
-    """Returns the table of admin actions in docs/campaigns.md."""
+    """Returns the table of admin actions, and that of their keys."""
     lines = ["| Action | Keys | Description |", "|---|---|---|"]
     for kind, action in ACTIONS.items():
-        named = ", ".join(f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in keys_of(kind))
-        lines.append(f"| `{kind}` | {named} | {docstring_summary(action)} |")
-    return "\n".join(lines)
+        summary = docstring_summary(action).replace("docs/nodes.md", "[Kafka settings](nodes.md#kafka-settings)")
+        lines.append(f"| `{kind}` | {_names(keys_of(kind))} | {summary} |")
+    return "\n".join([*lines, "", _key_summary({kind: keys_of(kind) for kind in ACTIONS})])
 
 
 def invariants_table() -> str:
-    """Returns the table of `[[invariants]]` kinds in docs/invariants.md."""
+    """Returns the table of `[[invariants]]` kinds, and that of their keys."""
     lines = ["| Kind | Keys | Verdicts |", "|---|---|---|"]
     for kind, classes in KINDS.items():
-        keys = ", ".join(
-            f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in invariants_of(kind)
-        )
         paths = "(...)" if any(key.name == "path" for key in invariants_of(kind)) else ""
         verdicts = "<br>".join(f"`{one.rule}{paths}`, {one.kind}: {docstring_summary(one)}" for one in classes)
-        lines.append(f"| `{kind}` | {keys} | {verdicts} |")
+        lines.append(f"| `{kind}` | {_names(invariants_of(kind))} | {verdicts} |")
+    return "\n".join([*lines, "", _key_summary({kind: invariants_of(kind) for kind in KINDS})])
+
+
+def shared_parameters_table(catalogue: Catalogue) -> str:
+    """Returns the table of the parameters that many faults have."""
+    return _table(_shared_parameters(catalogue))
+
+
+def parameters_list(catalogue: Catalogue, kind: Kind) -> str:
+    """Returns a list of one fault's parameters, which only names the shared ones."""
+    shared = [key for key in kind.keys if key in _shared_parameters(catalogue)]
+    lines = [
+        f"- `{key.name}` = {_default(key)}{_unit(key)}: {_description(key)}" for key in kind.keys if key not in shared
+    ]
+    return "\n".join([*lines, *([f"- [Shared](#shared-keys): {_names(shared)}"] if shared else [])])
+
+
+def _shared_parameters(catalogue: Catalogue) -> list[Key]:
+    """Returns the most common declaration of each shared parameter."""
+    keys = [key for kind in catalogue.kinds.values() for key in kind.keys]
+    return [max((key for key in keys if key.name == name), key=keys.count) for name in SHARED_FAULT_KEYS]
+
+
+def _key_summary(declared: Mapping[str, Sequence[Key]]) -> str:
+    """Returns a table with one row per key name. Only the less common meanings of a name list their kinds."""
+    uses: dict[str, dict[str, Key]] = {}
+    for kind, keys in declared.items():
+        for key in keys:
+            uses.setdefault(key.name, {})[kind] = key
+    lines = ["| Key | Default | Description |", "|---|---|---|"]
+    for name, by_kind in uses.items():
+        usual, *others = (text for text, _ in Counter(map(_description, by_kind.values())).most_common())
+        kinds = {text: [f"`{kind}`" for kind, key in by_kind.items() if _description(key) == text] for text in others}
+        description = "<br>".join([usual, *(f"{', '.join(kinds[text])}: {text}" for text in others)])
+        defaults = dict.fromkeys(_default(key) for key in by_kind.values() if key.default is not REQUIRED)
+        lines.append(f"| `{name}` | {', '.join(defaults)} | {description} |")
     return "\n".join(lines)
 
 
-def parameters_table(kind: Kind) -> str:
-    """Returns the table of one fault's parameters in docs/faults.md."""
-    return "\n".join(_table(kind.keys))
+def _names(keys: Iterable[Key]) -> str:
+    return ", ".join(f"`{key.name}`" + (" (required)" if key.default is REQUIRED else "") for key in keys)
 
 
-def _table(keys: Sequence[Key]) -> list[str]:
-    return ["| Key | Type | Default | Description |", "|---|---|---|---|", *map(_row, keys)]
+def _table(keys: Iterable[Key]) -> str:
+    rows = (f"| `{key.name}` | {key.type} | {_default(key)} | {_description(key)} |" for key in keys)
+    return "\n".join(["| Key | Type | Default | Description |", "|---|---|---|---|", *rows])
 
 
-def _row(key: Key) -> str:
-    default = (
-        "required" if key.default is REQUIRED else "" if key.default is None else f"`{format_literal(key.default)}`"
-    )
-    choices = f" (one of {', '.join(f'`{choice}`' for choice in key.choices)})" if key.choices else ""
-    kind = f"{key.type}, {key.unit}" if key.unit else key.type
-    return f"| `{key.name}` | {kind} | {default} | {key.help}{choices} |"
+def _default(key: Key) -> str:
+    return "required" if key.default is REQUIRED else "" if key.default is None else f"`{format_literal(key.default)}`"
+
+
+def _unit(key: Key) -> str:
+    """Returns " bytes" for a size. The names of other keys end in their unit."""
+    return " bytes" if key.unit == "B" else ""
+
+
+def _description(key: Key) -> str:
+    return key.help + (f" (one of {', '.join(f'`{choice}`' for choice in key.choices)})" if key.choices else "")

@@ -1,4 +1,4 @@
-"""Compares paired values with a permutation test on their mean difference (docs/comparing.md, Method).
+"""Compares paired values with a permutation test on their mean difference (docs/guides/comparing.md, Method).
 
 Figures are discrete, skewed and often tied. A t test then raises too many false alarms, and the median difference is 0
 whenever most pairs tie. The permutation test needs only that interchangeable variants win each pair equally often.

@@ -1,4 +1,4 @@
-"""Writes and reads comparison.json (docs/comparing.md)."""
+"""Writes and reads comparison.json (docs/guides/comparing.md)."""
 
 from __future__ import annotations
 

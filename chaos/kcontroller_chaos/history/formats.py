@@ -1,4 +1,4 @@
-"""Generates the event tables of docs/formats.md from the event classes."""
+"""Generates the event tables of docs/api/history.md from the event classes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from types import ModuleType, NoneType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from kcontroller_chaos.history import transactions
-from pytest_kcontroller.model.history import broker, controller, engine, faults, node, program
+from pytest_kcontroller.model.history import broker, controller, engine, faults, node, program, timing
 from pytest_kcontroller.model.history.event import About, Batch, HistoryEvent, field_names, kinds
 from pytest_kcontroller.model.history.fields import COLUMNS
 
@@ -18,6 +18,7 @@ GROUPS: Mapping[str, ModuleType] = {
     "Broker": broker,
     "Your program": program,
     "Engine and tests": engine,
+    "Timed invariants": timing,
     "Faults": faults,
     "ZooKeeper's log": transactions,
 }
@@ -29,8 +30,8 @@ def docs_tables() -> str:
     parts = []
     for title, module in GROUPS.items():
         group = [kind for kind in kinds() if kind.__module__ == module.__name__]
-        parts += [f"### {title}\n", *_kinds(group), ""]
-    return "\n".join([*parts, "### Fields\n", *_fields(kinds()), ""])
+        parts += [f"## {title}\n", *_kinds(group), ""]
+    return "\n".join([*parts, "## Fields\n", *_fields(kinds()), ""])
 
 
 def _kinds(group: Sequence[type[HistoryEvent]]) -> Iterator[str]:

@@ -40,7 +40,7 @@ class History:
     """What `operations` iterates over, once per call: a file reader, or a list in a test."""
 
     def operations(self) -> Iterator[Operation]:
-        """Yields the steps of the client operations in order, without loading them all (docs/workloads.md).
+        """Yields the steps of the client operations in order, without loading them all (docs/formats.md).
 
         Raises UsageError, naming the file and line, if a step is damaged.
         """

@@ -56,7 +56,7 @@ class Invariant(ABC):
     needs_records: ClassVar[bool] = False
     """Whether the invariant applies only to runs with a data workload. Other runs do not list it."""
     timed: ClassVar[bool] = False
-    """Whether the invariant has deadlines (docs/progress.md). Runs with timed invariants off do not list it."""
+    """Whether the invariant has deadlines (docs/invariants.md). Runs with timed invariants off do not list it."""
 
     @abstractmethod
     def check(self, history: History) -> Verdict:

@@ -1,6 +1,6 @@
 """A partition's ISR never becomes empty: its last member stays in it even when that broker is dead.
 
-The last member stays in the ISR when it dies, because it alone is known to have every record.
+That member alone is known to have every record.
 """
 
 from __future__ import annotations

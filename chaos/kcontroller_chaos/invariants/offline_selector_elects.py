@@ -5,7 +5,7 @@ partition stays offline until its next election. Declining an unclean election i
 other election reason.
 
 A selector that declines on purpose, for example below a minimum ISR size, also violates this invariant. To accept that
-in a campaign, add an [`[[expected]]` entry](ci.md#known-failures) with `invariant = "offline-selector-elects"`.
+in a campaign, add an `[[expected]]` entry with `invariant = "offline-selector-elects"`.
 """
 
 from __future__ import annotations

@@ -3,8 +3,8 @@
 Only ZooKeeper's log and the injected faults are used, so the same rules apply to Apache Kafka's brokers.
 
 If another record took the offset, an event after that record's leader epoch explains nothing. A record with several
-causes counts under the earliest of the first two, or else under `acks-below-all`. Any other loss is `unexplained` and
-violates an invariant, even in a run that also has an unclean election.
+causes counts under the earliest of `unclean-election` and `last-replica-lost-data`, or else under `acks-below-all`. Any
+other loss is `unexplained` and violates an invariant, even in a run that also has an unclean election.
 
 - If a leader loses its data during a controller failover, it may keep its leader epoch, and its followers diverge
   unnoticed. Once another broker leads, `last-replica-lost-data` explains any record up to that epoch.
@@ -15,8 +15,7 @@ violates an invariant, even in a run that also has an unclean election.
 - The records of a topic that is deleted during the run are neither counted nor compared with a final log.
 - A `power_failure` counts as a cause even with `flush.messages = 1`. To fail a run on such a loss, set
   `max_records_lost = 0`.
-- A plugin's fault that destroys data is not a known cause. Accept its loss with an [`[[expected]]`
-  entry](ci.md#known-failures).
+- A plugin's fault that destroys data is not a known cause. Accept its loss with an `[[expected]]` entry.
 """
 
 from __future__ import annotations

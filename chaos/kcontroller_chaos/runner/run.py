@@ -63,7 +63,7 @@ class Options:
     zookeeper_image: str | None = None
     """If set, ZooKeeper runs in a container from this image."""
     backend: str = backends.DEFAULT
-    """The name of the backend (docs/backends.md)."""
+    """The name of the backend (docs/install.md)."""
 
     def noop_in(self, campaign: Campaign) -> str | None:
         """Returns `noop_fault` with former fault names translated to those that this campaign uses."""
@@ -153,7 +153,7 @@ def _check_mutant(plugins: Plugins, name: str | None, where: str) -> None:
     try:
         check_applies(mutant)
     except MutantDoesNotApplyError as error:
-        raise UsageError(str(error), where=where, hint="docs/mutants.md lists the seams") from None
+        raise UsageError(str(error), where=where, hint="docs/api/internals.md lists the seams") from None
 
 
 def _check_noop(campaign: Campaign, noops: str, where: str) -> None:

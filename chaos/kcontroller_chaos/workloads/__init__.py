@@ -1,4 +1,4 @@
-"""Workloads: clients that use the cluster while the faults run (docs/workloads.md).
+"""Workloads: clients that use the cluster while the faults run (docs/campaigns.md).
 
 The built-in workloads register through the same hook as plugins. Public: `Workload`, `Process`, `Invocation`,
 `parameter`.

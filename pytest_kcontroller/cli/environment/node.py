@@ -43,7 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
         dest="settings",
         metavar="KEY=VALUE",
         help="a node setting (rack, session_timeout_ms, selectors.offline, ...) or a Kafka setting "
-        "(docs/kafka-settings.md); VALUE is JSON or a plain string; may be repeated",
+        "(docs/nodes.md); VALUE is JSON or a plain string; may be repeated",
     )
     arguments.add_epilog(
         parser,

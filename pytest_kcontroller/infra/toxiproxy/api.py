@@ -1,6 +1,6 @@
 """The HTTP API of toxiproxy 2.12: proxies, toxics, populate, reset and version.
 
-Statuses, bodies and headers match the real server's, except as listed in docs/toxiproxy.md. Toxicity is randomized from
+Statuses, bodies and headers match the real server's, except as listed in the package docstring. Toxicity is randomized from
 `--seed`, which the real server ignores (Shopify/toxiproxy#610).
 """
 

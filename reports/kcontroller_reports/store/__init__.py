@@ -1,4 +1,4 @@
-"""The report store: an append-only Parquet archive of run rows (docs/store.md).
+"""The report store: an append-only Parquet archive of run rows (docs/reports.md).
 
 A call reads only the inputs that the store lacks, which it recognises by path, size and modification time. A run keeps
 the path under which it was added. A run that was unreadable or had a newer schema is read again by the next call that

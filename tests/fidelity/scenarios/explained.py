@@ -1,4 +1,4 @@
-"""Deliberate differences from the Kafka recordings. A table in docs/fidelity.md is generated from them."""
+"""Deliberate differences from the Kafka recordings. A table in tests/fidelity/README.md is generated from them."""
 
 from __future__ import annotations
 

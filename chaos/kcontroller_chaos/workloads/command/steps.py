@@ -1,4 +1,4 @@
-"""Parses and validates one line of a client's stdout (docs/workloads.md)."""
+"""Parses and validates one line of a client's stdout (docs/services.md)."""
 
 from __future__ import annotations
 
