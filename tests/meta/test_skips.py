@@ -26,7 +26,7 @@ REASONS = {
     "Maven": r"cannot fetch Kafka \S+: Maven is not on the path\n  -> install Maven, or set",
     "toxiproxy": r"no real toxiproxy server",
     "node": r"not on the path: node, npm",
-    "go": r"go is not on the path: the example of docs/leaders\.md cannot be built",
+    "go": r"go is not on the path: the example of docs/examples/leaders cannot be built",
 }
 
 

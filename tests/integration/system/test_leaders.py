@@ -1,4 +1,4 @@
-"""The examples of docs/leaders.md: kazoo's Election, Curator's LeaderLatch and a Go program.
+"""The examples of docs/examples/leaders: kazoo's Election, Curator's LeaderLatch and a Go program.
 
 For each, a campaign finds a split brain, and the fenced version passes. The Java and Go programs are built once.
 Without their tools the test is skipped, or fails with KC_TEST_REQUIRE=maven,go.
@@ -64,7 +64,8 @@ def built(tmp_path_factory: pytest.TempPathFactory) -> Callable[[Example], Path]
     def build(example: Example) -> Path:
         if missing := [tool for tool in example.needs if shutil.which(tool) is None]:
             skip_or_fail(
-                example.tool, f"{', '.join(missing)} is not on the path: the example of docs/leaders.md cannot be built"
+                example.tool,
+                f"{', '.join(missing)} is not on the path: the example of docs/examples/leaders cannot be built",
             )
         source = EXAMPLES / example.name
         content = hashlib.sha256(b"".join(path.read_bytes() for path in sorted(source.iterdir()))).hexdigest()[:16]

@@ -1,4 +1,4 @@
-"""The example of docs/patroni.md, with unmodified Patroni from the virtual environment KC_TEST_PATRONI."""
+"""The example of docs/examples/patroni, with unmodified Patroni from the virtual environment KC_TEST_PATRONI."""
 
 from __future__ import annotations
 

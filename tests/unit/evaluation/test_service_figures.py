@@ -1,4 +1,4 @@
-"""Failovers, client writes and respawns of small histories, against the definitions in docs/formats.md."""
+"""Failovers, client writes and respawns of small histories, against the definitions in docs/api/rules.md."""
 
 from __future__ import annotations
 

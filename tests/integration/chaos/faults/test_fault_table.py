@@ -1,4 +1,4 @@
-"""Backs the fault times in docs/performance.md: every fault is injected, observed and healed on one cluster.
+"""Backs the fault times in benchmarks/README.md: every fault is injected, observed and healed on one cluster.
 
 Also pins the faults that each backend lacks. test_every_fault_for_real.py has the no-op check on real processes.
 """

@@ -58,7 +58,7 @@ def assert_found(out: Path, name: str, seed: int) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize(("name", "seed"), [("KAFKA-6361", 3), ("KAFKA-6880", 1), ("KAFKA-7128", 1)])
 def test_random_kills_find_a_replication_mutant(tmp_path: Path, name: str, seed: int) -> None:
-    """Each seed is the first that a hunt finds, as docs/mutants.md states."""
+    """Each seed is the first that a hunt finds."""
     assert set(MUTANTS[name].breaks) <= violated(run_campaign(tmp_path, CAMPAIGNS / "replication.toml", seed, name))
 
 
@@ -146,14 +146,14 @@ def test_a_mutant_that_does_not_apply_fails_before_anything_starts(tmp_path: Pat
 
 
 def test_kafkas_own_bugs_are_documented() -> None:
-    page = (CAMPAIGNS.parents[1] / "docs" / "mutants.md").read_text()
-    section = page.partition("## Kafka's own bugs")[2].partition("```")[0]
+    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
+    section = page.partition("## Kafka's own bugs")[2].partition("\n#")[0]
     for mutant in MUTANTS.values():
         assert (f"`{mutant.name}`" in section) == mutant.kafkas
 
 
 def test_every_mutant_names_invariants_that_exist_and_is_on_its_page() -> None:
-    page = (CAMPAIGNS.parents[1] / "docs" / "mutants.md").read_text()
+    page = (CAMPAIGNS.parents[1] / "docs" / "nodes.md").read_text()
     for mutant in MUTANTS.values():
         (row,) = [line for line in page.splitlines() if line.startswith(f"| `{mutant.name}` |")]
         assert mutant.breaks
