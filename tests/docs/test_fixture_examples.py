@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 from collections.abc import Callable
 from typing import Any
 
@@ -11,7 +12,7 @@ import pytest
 from examples import OF_TESTS, of, passed, without_times
 from pages import ROOT, blocks
 
-from pytest_kcontroller.cluster.nodes.kafka import RELEASE
+from tests.tools.required import skip_or_fail
 
 
 def test_fixture_examples_pass_on_sim(docs_project: Callable[..., Any]) -> None:
@@ -50,9 +51,11 @@ def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], p
     assert seen == statuses
 
 
-def test_the_kafka_guides_group_survives_its_coordinator(docs_project: Callable[..., Any], kafka_release: Any) -> None:
+@pytest.mark.slow
+def test_the_kafka_guides_group_survives_its_coordinator(docs_project: Callable[..., Any]) -> None:
     pytest.importorskip("confluent_kafka")
-    kafka_release(RELEASE)  # downloads the release, or skips the test
+    if shutil.which("mvn") is None:
+        skip_or_fail("maven", "not on the path: mvn")
     page = blocks(ROOT / "docs/guides/kafka.md")
     (console,) = [block for block in page if block.language == "console"]
     _prompt, _pytest, *arguments = console.text.splitlines()[0].split()
