@@ -60,7 +60,7 @@ class Campaign:
     sha256: str
     duration_s: float
     overtime_s: float
-    seeds: tuple[int, ...]
+    seeds: Sequence[int]
     cluster: ClusterSpec
     program: Program | None = None
     """The user's program from `[system]`, or None for built-in nodes."""

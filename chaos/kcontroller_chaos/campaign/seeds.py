@@ -3,22 +3,34 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator, Sequence
 
+from kcontroller_chaos.campaign.sequences import Chain
 from kcontroller_chaos.catalogue.key import short_repr
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 MAX_SEEDS = 1_000_000
+_MAX_LISTED = 1000
+"""Up to this many seeds are returned as a tuple."""
 
 
-def parse_seeds(value: object) -> tuple[int, ...]:
-    """Parses `"1..50"`, `"3"`, `"1,4,7"` or a list of integers. Raises ValueError."""
+def parse_seeds(value: object) -> Sequence[int]:
+    """Parses `"1..50"`, `"3"`, `"1,4,7"` or a list of integers, without repeats. Raises ValueError.
+
+    Time and memory do not depend on the length of a range.
+    """
+    if isinstance(value, range) and value and all(0 <= seed <= MAX_SEED for seed in (value[0], value[-1])):
+        return value
+    if isinstance(value, range):
+        value = [*value[:1], *value[-1:]]
     if isinstance(value, list):
         if not value or not all(isinstance(seed, int) and not isinstance(seed, bool) for seed in value):
             raise ValueError("expected a non-empty list of integers")
         if invalid := [seed for seed in value if not 0 <= seed <= MAX_SEED]:
             raise ValueError(f"{short_repr(invalid[0])} is not a valid seed: use 0 to {MAX_SEED}")
         return tuple(dict.fromkeys(value))
-    seeds: list[int] = []
+    ranges, count = list[range](), 0
     for part in str(value).split(","):
         match = re.fullmatch(r"\s*([0-9]{1,19})(?:\.\.([0-9]{1,19}))?\s*", part)
         if match is None or int(match[2] or match[1]) < int(match[1]):
@@ -26,7 +38,31 @@ def parse_seeds(value: object) -> tuple[int, ...]:
         first, last = int(match[1]), int(match[2] or match[1])
         if last > MAX_SEED:
             raise ValueError(f"{last} is not a valid seed: use 0 to {MAX_SEED}")
-        if len(seeds) + last - first >= MAX_SEEDS:
+        if (count := count + last - first + 1) > MAX_SEEDS:
             raise ValueError(f"{value!r} is more than {MAX_SEEDS:,} seeds")
-        seeds += range(first, last + 1)
-    return tuple(dict.fromkeys(seeds))
+        ranges.append(range(first, last + 1))
+    seeds = Chain(_without_repeats(ranges))
+    return seeds if len(seeds) > _MAX_LISTED else tuple(seeds)
+
+
+def _without_repeats(ranges: Iterable[range]) -> Iterator[range]:
+    """Yields the parts of each range that no earlier one covers."""
+    covered: list[range] = []  # sorted and disjoint
+    for one in ranges:
+        first = last = bisect_right(covered, one.start, key=lambda earlier: earlier.stop)
+        start = one.start
+        while last < len(covered) and covered[last].start < one.stop:
+            yield range(start, covered[last].start)
+            start, last = covered[last].stop, last + 1
+        yield range(start, one.stop)
+        merged = [one, *covered[first:last]]
+        covered[first:last] = [range(min(each.start for each in merged), max(each.stop for each in merged))]
+
+
+def ascending(seeds: Iterable[int]) -> Sequence[int]:
+    """Returns the seeds sorted and without repeats. A range, or a result of `parse_seeds`, is not expanded."""
+    if isinstance(seeds, range):
+        return seeds if seeds.step > 0 else seeds[::-1]
+    if isinstance(seeds, Chain):
+        return Chain(sorted(filter(None, seeds.parts), key=lambda part: part[0]))
+    return sorted(set(seeds))

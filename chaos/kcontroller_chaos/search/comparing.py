@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from kcontroller_chaos.campaign.seeds import ascending
+from kcontroller_chaos.campaign.sequences import Chain
 from kcontroller_chaos.checking import Outcome
 from kcontroller_chaos.comparison.result import NOTHING_TESTED, Comparison, ExcludedRun
 from kcontroller_chaos.comparison.wording import assignments
@@ -72,7 +74,11 @@ def compare(
     from kcontroller_chaos.comparison.statistics import compare_figures
 
     spec = replace(spec, keep=keep or not spec.simulated)
-    seeds = tuple(sorted({replace(spec, seed=seed).seed for seed in seeds}))  # RunSpec validates each seed
+    if not isinstance(seeds, range | Chain):  # RunSpec rejects a seed that could not be sorted
+        seeds = [seed if type(seed) is int else replace(spec, seed=seed).seed for seed in seeds]
+    seeds = ascending(seeds)
+    for seed in (*seeds[:1], *seeds[-1:]):
+        replace(spec, seed=seed)  # raises UsageError if the seed is out of range
     if not seeds:
         raise UsageError("there are no seeds to compare", hint="pass some, such as range(1, 51)")
     spec.check()
@@ -98,7 +104,7 @@ def compare(
         backend=spec.backend,
         a=first.settings,
         b=second.settings,
-        seeds=seeds,
+        seeds=tuple(seeds),
         diverged=tuple(seed for seed in held if first.targets[seed] != second.targets[seed]),
         excluded=tuple(sorted(excluded, key=lambda run: (run.seed, run.variant))),
         figures=compare_figures([(figure, _pairs(figure.name, first, second, held)) for figure in FIGURES]),
@@ -106,7 +112,7 @@ def compare(
     )
 
 
-def _specs(a: _Variant, b: _Variant, seeds: tuple[int, ...]) -> Iterator[RunSpec]:
+def _specs(a: _Variant, b: _Variant, seeds: Sequence[int]) -> Iterator[RunSpec]:
     """Simulates one variant after the other, so that a worker parses the campaign only twice.
 
     Real runs take turns (A B B A), so that a change in the machine's load affects both variants alike.

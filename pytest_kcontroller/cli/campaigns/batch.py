@@ -36,6 +36,8 @@ class Batch:
     runs: list[RunSummary] = field(default_factory=list)
     stopped: str = ""
     """Why the remaining runs of the batch were skipped, if any were."""
+    _started: dict[tuple[str, int], int] = field(default_factory=dict)
+    """The position in `specs` of each file and seed that the executor has read."""
     _first_with_cause: dict[object, str] = field(default_factory=dict)
     _elapsed_s: Callable[[], float] = field(default_factory=stopwatch)
     _last_finished_s: float = 0
@@ -74,8 +76,7 @@ class Batch:
                     self._last_finished_s = self._elapsed_s()
                     self._print_run(screen, run)
         finally:
-            order = {(spec.file, spec.seed): index for index, spec in enumerate(self.specs)}
-            self.runs.sort(key=lambda run: order[run.spec.file, run.spec.seed])
+            self.runs.sort(key=lambda run: self._started[run.spec.file, run.spec.seed])
 
     def _until_stopped(self) -> Iterator[RunSpec]:
         for index, spec in enumerate(self.specs):
@@ -85,6 +86,7 @@ class Batch:
                 self.stopped = f"--max-seconds {self.max_seconds:g}"
             if self.stopped:
                 return
+            self._started[spec.file, spec.seed] = index
             yield spec
 
     def progress_line(self, elapsed_s: float) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import sys
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -98,9 +99,10 @@ def run(args: argparse.Namespace) -> int:
     return run_documented("campaign run", args.json, work, document)
 
 
-def _specs(args: argparse.Namespace) -> list[RunSpec]:
+def _specs(args: argparse.Namespace) -> Sequence[RunSpec]:
     """Validates all files and options, and returns this shard's runs."""
     from kcontroller_chaos.campaign.seeds import parse_seeds
+    from kcontroller_chaos.campaign.sequences import Chain
     from kcontroller_chaos.search import RunSpec
     from pytest_kcontroller.infra.zookeeper.source import image_of
 
@@ -120,10 +122,16 @@ def _specs(args: argparse.Namespace) -> list[RunSpec]:
         hint = f"remove --jobs, use --backend {backends.simulated().name}, or use --shard on several machines"
         raise NotOnThisBackend(f"backend {args.backend!r} runs one seed at a time", hint=hint)
     index, count = parse_shard(args.shard)
-    planned = [(spec, seed) for spec in campaigns for seed in seeds or spec.load_campaign().seeds]
+    planned = Chain(_with_seeds(spec, seeds or spec.load_campaign().seeds) for spec in campaigns)
     if index > len(planned):
         print(f"--shard {args.shard}: there are only {len(planned)} runs, none for this shard", file=sys.stderr)
-    return [replace(spec, seed=seed) for spec, seed in planned[index - 1 :: count]]
+    return planned[index - 1 :: count]
+
+
+def _with_seeds(spec: RunSpec, seeds: Sequence[int]) -> Sequence[RunSpec]:
+    from kcontroller_chaos.campaign.sequences import LazySequence
+
+    return LazySequence(range(len(seeds)), lambda index: replace(spec, seed=seeds[index]))
 
 
 def parse_shard(text: str) -> tuple[int, int]:

@@ -43,6 +43,7 @@ def add_arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(args: argparse.Namespace) -> int:
+    from kcontroller_chaos.campaign.sequences import LazySequence
     from kcontroller_chaos.history.rundir import probe_path
     from kcontroller_chaos.search import RunSpec, StoredRun
     from pytest_kcontroller.cli.campaigns.batch import Batch
@@ -66,7 +67,7 @@ def run(args: argparse.Namespace) -> int:
         spec = RunSpec.from_file(args.what, seed=args.seed, out=args.out, plugins=args.plugin)
         spec = replace(spec, backend=args.backend or backends.first_supporting(spec.load_campaign()).name)
         spec.check()
-    batch = Batch([spec] * args.times, verbose=args.verbose)
+    batch = Batch(LazySequence(range(min(args.times, sys.maxsize)), lambda _: spec), verbose=args.verbose)
 
     def work() -> int:
         status = batch.execute()

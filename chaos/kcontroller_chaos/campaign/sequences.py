@@ -1,0 +1,48 @@
+"""Sequences that do not store their items, so that a large range of seeds costs nothing until a seed runs."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Callable, Iterable, Sequence
+from itertools import accumulate
+from typing import TypeVar, overload
+
+T = TypeVar("T")
+
+
+class LazySequence(Sequence[T]):
+    """A sequence that computes an item from its index each time the item is read."""
+
+    def __init__(self, indexes: range, item: Callable[[int], T]) -> None:
+        self._indexes, self._item = indexes, item
+
+    def __len__(self) -> int:
+        return len(self._indexes)
+
+    @overload
+    def __getitem__(self, index: int) -> T: ...
+    @overload
+    def __getitem__(self, index: slice) -> LazySequence[T]: ...
+    def __getitem__(self, index: int | slice) -> T | LazySequence[T]:
+        if isinstance(index, slice):
+            return LazySequence(self._indexes[index], self._item)
+        return self._item(self._indexes[index])
+
+
+class Chain(LazySequence[T]):
+    """Several sequences as one, without a copy of their items."""
+
+    def __init__(self, parts: Iterable[Sequence[T]]) -> None:
+        self.parts = tuple(parts)
+        self._starts = [0, *accumulate(map(len, self.parts))]
+        super().__init__(range(self._starts[-1]), self._find)
+
+    def _find(self, index: int) -> T:
+        part = bisect_right(self._starts, index) - 1
+        return self.parts[part][index - self._starts[part]]
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Chain) and self.parts == other.parts
+
+    def __hash__(self) -> int:
+        return hash(self.parts)
