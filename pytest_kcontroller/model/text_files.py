@@ -56,6 +56,14 @@ def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> byt
     return data
 
 
+def stored_size(path: Path) -> int:
+    """Returns the `max_bytes` for a file of a stored run, which may have any size. An endless pipe stays limited."""
+    try:
+        return max(MAX_BYTES, path.stat().st_size)
+    except OSError:  # `read_bytes` reports it
+        return MAX_BYTES
+
+
 def decode(data: bytes, path: Path, *, hint: str = "") -> str:
     """Decodes a file's content. Legacy encodings such as Windows-1252 are rejected, because they cannot be detected."""
     encoding = _encoding(data)

@@ -6,7 +6,7 @@ of `kcluster`; `requests`, `legacy_topics` and `legacy_plans` reach the same ope
 
 from __future__ import annotations
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.add_node import AddNode
 from kcontroller_chaos.admin.add_partitions import AddPartitions
 from kcontroller_chaos.admin.create_topic import CreateTopic
@@ -35,6 +35,7 @@ from kcontroller_chaos.admin.requests import (
     RequestSetConfig,
 )
 from kcontroller_chaos.admin.set_config import SetConfig
+from kcontroller_chaos.admin.situation import Situation
 
 __all__ = [
     "ACTIONS",

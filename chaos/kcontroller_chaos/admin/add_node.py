@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.model.history import HistoryEvent
 
@@ -29,7 +30,7 @@ class AddNode(AdminAction):
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
-        return sum(isinstance(action, cls) for action in at.before) < MAX_GENERATED_NODES
+        return len(at.current(cls)) < MAX_GENERATED_NODES
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.contract import Cluster
 from pytest_kcontroller.cluster.tree import Tree

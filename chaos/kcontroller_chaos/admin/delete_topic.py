@@ -8,7 +8,8 @@ from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.topics import mark_deleted
 from pytest_kcontroller.cluster.contract import Cluster
@@ -41,4 +42,4 @@ class DeleteTopic(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        return cls(topic=draw.choice(sorted(at.topics)))
+        return cls(topic=draw.choice(at.generated_names))

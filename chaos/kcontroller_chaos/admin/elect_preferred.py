@@ -8,7 +8,8 @@ from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation, choose
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.elections import request_preferred_election, select_partitions
 from pytest_kcontroller.cluster.contract import Cluster
@@ -36,4 +37,4 @@ class ElectPreferred(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        return cls(topic=draw.choice(["", *sorted(at.all_topics)]))
+        return cls(topic=choose(draw, [""], at.names))

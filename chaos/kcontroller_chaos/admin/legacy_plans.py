@@ -8,10 +8,11 @@ from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.delete_topic import DeleteTopic
 from kcontroller_chaos.admin.elect_preferred import ElectPreferred
 from kcontroller_chaos.admin.reassign import MAX_REPLICAS, WHOLE_TOPIC, Reassign
+from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin import legacy
 from pytest_kcontroller.cluster.admin.elections import request_preferred_election
@@ -125,11 +126,7 @@ class WithdrawRequest(AdminAction):
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Withdraws the latest request, which is the most likely to be pending."""
-        for action in reversed(at.before):
-            if isinstance(action, DeleteTopic):
-                return cls(request=DELETION, topic=action.topic)
-            if isinstance(action, Reassign | LegacyReassign):
-                return cls(request=REASSIGNMENT)
-            if isinstance(action, ElectPreferred | LegacyElectPreferred):
-                break
-        return cls(request=ELECTION)
+        action = at.latest(DeleteTopic, Reassign, LegacyReassign, ElectPreferred, LegacyElectPreferred)
+        if isinstance(action, DeleteTopic):
+            return cls(request=DELETION, topic=action.topic)
+        return cls(request=REASSIGNMENT if isinstance(action, Reassign | LegacyReassign) else ELECTION)

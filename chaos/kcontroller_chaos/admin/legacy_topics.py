@@ -8,10 +8,11 @@ from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.add_partitions import AddPartitions
 from kcontroller_chaos.admin.create_topic import MAX_REPLICAS, CreateTopic
 from kcontroller_chaos.admin.delete_topic import DeleteTopic
+from kcontroller_chaos.admin.situation import Situation, choose
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin import legacy
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
@@ -91,9 +92,7 @@ class LegacyAddPartitions(AddPartitions):
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Spares the topics of clients: a failover can replace the dropped id, which stops replication (KAFKA-14190)."""
         if (topic := at.unchecked_topic(draw)) in at.with_clients:
-            topic = draw.choice(
-                [name for name in sorted(at.all_topics) if name not in at.with_clients] or [at.unknown_topic]
-            )
+            topic = draw.choice(at.without_clients or [at.unknown_topic])
         return cls(topic=topic, partitions=draw.randint(1, 2), version=draw.randint(1, 2))
 
 
@@ -117,7 +116,7 @@ class LegacyDeleteTopic(DeleteTopic):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        return cls(topic=draw.choice([*sorted(at.topics), *at.deleted, at.unknown_topic]))
+        return cls(topic=choose(draw, at.generated_names, at.deleted, [at.unknown_topic]))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

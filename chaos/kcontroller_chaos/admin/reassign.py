@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
-from typing import Self
+from typing import Self, cast
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from kcontroller_chaos.injection import format_ids
 from pytest_kcontroller.cluster.admin.reassignments import (
@@ -86,13 +87,12 @@ class Reassign(_PartitionAction):
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Returns a random reassignment. It may name dead nodes, and then waits for them."""
         nodes: Sequence[int] = at.ids or range(at.nodes)
-        before = [action for action in at.before if isinstance(action, cls) and action.topic in at.all_topics]
-        if before and draw.random() < REPEAT:
-            last = before[-1]
+        if (before := at.current(cls)) and draw.random() < REPEAT:
+            last = cast(Reassign, at.before[before[-1]])
             topic, partition, whole_topic = last.topic, last.partition, last.whole_topic
             nodes = last.replicas if draw.random() < SAME_NODES else nodes
         else:
-            topic = draw.choice(sorted(at.all_topics))
+            topic = draw.choice(at.names)
             partition, whole_topic = draw.randrange(at.all_topics[topic]), draw.random() < WHOLE_TOPIC
         replicas = tuple(draw.sample(nodes, draw.randint(1, min(MAX_REPLICAS, len(nodes)))))
         by_request = draw.random() < BY_REQUEST
@@ -121,13 +121,13 @@ class CancelReassignment(_PartitionAction):
 
     @classmethod
     def possible(cls, at: Situation) -> bool:
-        return any(isinstance(action, Reassign) and action.topic in at.all_topics for action in at.before)
+        return bool(at.current(Reassign))
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
         """Returns a cancellation, usually of the latest reassignment, which is the most likely to be in progress."""
-        before = [action for action in at.before if isinstance(action, Reassign) and action.topic in at.all_topics]
-        chosen = before[-1] if draw.random() < 0.7 else draw.choice(before)
+        before = at.current(Reassign)
+        chosen = cast(Reassign, at.before[before[-1] if draw.random() < 0.7 else draw.choice(before)])
         return cls(
             topic=chosen.topic,
             partition=chosen.partition,

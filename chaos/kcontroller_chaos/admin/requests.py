@@ -7,12 +7,13 @@ from dataclasses import dataclass
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
 from kcontroller_chaos.admin.add_partitions import AddPartitions
 from kcontroller_chaos.admin.create_topic import CreateTopic
 from kcontroller_chaos.admin.delete_topic import DeleteTopic
 from kcontroller_chaos.admin.elect_preferred import ElectPreferred
 from kcontroller_chaos.admin.set_config import SetConfig
+from kcontroller_chaos.admin.situation import Situation
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.broker.clients.configs import Resource
 from pytest_kcontroller.broker.clients.incremental_alter_configs import Operation

@@ -8,7 +8,8 @@ from functools import partial
 from random import Random  # noqa: TID251 - the type only; streams come from the runtime
 from typing import Self
 
-from kcontroller_chaos.admin.action import AdminAction, Situation
+from kcontroller_chaos.admin.action import AdminAction
+from kcontroller_chaos.admin.situation import Situation, choose
 from kcontroller_chaos.faults import parameter
 from pytest_kcontroller.cluster.admin.configs import check_dynamic, configure
 from pytest_kcontroller.cluster.contract import Cluster
@@ -41,5 +42,5 @@ class SetConfig(AdminAction):
 
     @classmethod
     def generate_random(cls, at: Situation, draw: Random) -> Self:
-        topic = draw.choice(["", *sorted(at.all_topics)])
+        topic = choose(draw, [""], at.names)
         return cls(setting=draw.choice(_GENERATED).name, value=draw.choice(["true", "false", ""]), topic=topic)

@@ -42,10 +42,8 @@ from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 
 MAX_NAME_LENGTH = 200
 """The maximum length of a name. It is part of a directory name, and file systems allow 255 bytes."""
-MAX_GENERATED = 100_000
+MAX_GENERATED = 500_000
 """The most faults and admin actions that `[generator]` may produce for an average seed."""
-MAX_GENERATED_ADMIN = 5_000
-"""The limit for generated admin actions. It is lower, because each one depends on all earlier ones."""
 
 
 def check_name(section: str, index: int, key: str, name: str) -> None:
@@ -255,13 +253,9 @@ def check_generator(spec: GeneratorSpec, duration_s: float, at: Placement, *, ha
     admin_share = len(spec.admin) / (len(spec.admin) + len(spec.faults))
     wait_for_healing_s = (1 - admin_share) * _log_uniform_mean(*spec.lasting_s) / spec.max_concurrent
     actions = (duration_s - spec.heal_before_end_s) / max(_log_uniform_mean(*spec.every_s), wait_for_healing_s)
-    for count, limit, noun in (
-        (round(actions), MAX_GENERATED, "actions"),
-        (round(actions * admin_share), MAX_GENERATED_ADMIN, "admin actions"),
-    ):
-        if count > limit:
-            what = f"would generate about {count:,} {noun} per seed; the limit is {limit:,}"
-            raise invalid("every_s", what, "raise `every_s`, or shorten the campaign and run more seeds")
+    if round(actions) > MAX_GENERATED:
+        what = f"would generate about {round(actions):,} actions per seed; the limit is {MAX_GENERATED:,}"
+        raise invalid("every_s", what, "raise `every_s`, or shorten the campaign and run more seeds")
 
 
 def _log_uniform_mean(low: float, high: float) -> float:

@@ -10,12 +10,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from kcontroller_chaos.campaign.keys import MAX_PARTITIONS
+from kcontroller_chaos.campaign.keys import MAX_FILE_BYTES, MAX_PARTITIONS
 from kcontroller_chaos.campaign.layout import Layout, read_layout
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError
 from kcontroller_chaos.campaign.toml_lines import Lines
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import MAX_BYTES, MIB, decode, parse_toml
+from pytest_kcontroller.model.text_files import MIB, decode, parse_toml
 from pytest_kcontroller.model.topology import MAX_NODES
 
 SMALLER = "remove some topics from the layout"
@@ -56,8 +56,8 @@ def _expanded(text: str, document: Mapping[str, Any], path: Path) -> bytes:
     if number is None or not _is_expanded(expanded, path):
         hint = 'write `layout = "FILE"` on one line under [cluster], and other topics as [[topics]]'
         raise _invalid("a layout cannot be combined with inline tables, dotted keys or a multi-line name", hint)
-    if len(data := expanded.encode()) > MAX_BYTES:
-        raise _invalid(f"with its layout, the campaign exceeds the limit of {MAX_BYTES / MIB:g} MiB", SMALLER)
+    if len(data := expanded.encode()) > MAX_FILE_BYTES:
+        raise _invalid(f"with its layout, the campaign exceeds the limit of {MAX_FILE_BYTES / MIB:g} MiB", SMALLER)
     return data
 
 

@@ -27,7 +27,7 @@ from kcontroller_chaos.campaign.specs import (
     WorkloadSpec,
 )
 from kcontroller_chaos.campaign.systems import check_program_support, kinds_for
-from kcontroller_chaos.campaign.tables import MAX_ENTRIES, InvalidEntryError, Row, read_tables
+from kcontroller_chaos.campaign.tables import InvalidEntryError, Row, read_tables
 from kcontroller_chaos.campaign.variations import Choices, Variations, format_choices
 from kcontroller_chaos.campaign.workloads import check_commands, workload_specs
 from kcontroller_chaos.catalogue import Catalogue, load_catalogue
@@ -35,7 +35,6 @@ from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.catalogue.placement import is_crash_point
 from kcontroller_chaos.compat.names import with_current_expected
 from kcontroller_chaos.faults import Fault
-from kcontroller_chaos.injection import Placement
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.workloads import Workload
 from kcontroller_chaos.workloads.command.workload import Command
@@ -183,15 +182,23 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
 def read_campaign(source: str | Path) -> bytes:
     """Reads a campaign file or `builtin:NAME`, and expands its layout, so that the result needs no other file."""
     path = campaign_path(source)
-    return expand_layout(read_bytes(path), path)
+    return expand_layout(read_bytes(path, max_bytes=keys.MAX_FILE_BYTES), path)
 
 
-def parse_campaign(data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "") -> Campaign:
-    """Like `load_campaign`, but takes the result of `read_campaign`. `path` is only a label and is not read."""
+def parse_campaign(
+    data: bytes, path: Path, catalogue: Catalogue | None = None, *, directory: str = "", stored: bool = False
+) -> Campaign:
+    """Like `load_campaign`, but takes the result of `read_campaign`. `path` is only a label and is not read.
+
+    `stored` is for a run whose schedule exists already. Limits and `_check_new_input` do not apply to it, because an
+    earlier release may have accepted what this one rejects.
+    """
     text = decode(data, path)
     document = with_current_expected(parse_toml(text, path))
     sha256 = hashlib.sha256(data).hexdigest()
-    build = partial(_build, catalogue or load_catalogue(), directory, file=str(path), sha256=sha256, text=text)
+    build = partial(
+        _build, catalogue or load_catalogue(), directory, file=str(path), sha256=sha256, text=text, stored=stored
+    )
     try:
         variations = Variations.of(document)
         campaign = replace(build(variations.base), variations=variations)
@@ -213,58 +220,79 @@ def _alternatives(variations: Variations, build: Callable[[Mapping[str, Any]], C
 
 
 def _build(
-    catalogue: Catalogue, directory: str, document: Mapping[str, Any], *, file: str, sha256: str, text: str
+    catalogue: Catalogue,
+    directory: str,
+    document: Mapping[str, Any],
+    *,
+    file: str,
+    sha256: str,
+    text: str,
+    stored: bool,
 ) -> Campaign:
-    rows = read_tables(document, catalogue, kinds_for(document, catalogue))
+    rows = read_tables(document, catalogue, kinds_for(document, catalogue), stored=stored)
     campaign = _campaign(rows, catalogue, file=file, sha256=sha256, text=text)
-    _check_partition_targets(campaign)
-    servers, programs = campaign.cluster.zookeeper, bool(rows["system"])
-    checks.check_faults_fit(servers, campaign.faults, campaign.generator, catalogue, programs=programs)
+    if not stored:
+        _check_new_input(campaign, rows)
     if rows["system"]:
-        campaign = _with_program(campaign, rows["system"][0], document, directory)
+        program = _program(rows["system"][0], campaign.cluster, directory)
+        if not stored:
+            check_program_support(document, program, campaign.faults, campaign.generator, catalogue)
+        campaign = replace(campaign, program=program)
     check_commands(rows["workload"], campaign.program)
     return campaign
 
 
+def _check_new_input(campaign: Campaign, rows: Mapping[str, list[Row]]) -> None:
+    """Rejects a campaign that is too large, or that could never give a valid run. A new check belongs here."""
+    cluster, duration_s, programs = campaign.cluster, campaign.duration_s, bool(rows["system"])
+    at = cluster.placement(added=sum(spec.does.nodes_added for spec in campaign.workload))
+    checks.check_replicas(rows, cluster.ids, at)
+    checks.check_topic_names(rows["topics"], rows["workload"])
+    checks.check_thresholds(rows)
+    checks.check_reserved_ids(rows)
+    for index, row in enumerate(rows["workload"]):
+        checks.check_start_time("workload", index, row.get("at_s"), duration_s)
+    _check_final_read(rows["invariants"], [spec.does for spec in campaign.client_workloads])
+    kinds = {spec.id: spec.fault.kind for spec in campaign.faults}
+    for index, spec in enumerate(campaign.faults):
+        checks.check_fault(index, spec, kinds, duration_s, at, programs=programs)
+    checks.check_no_deadlock(campaign.faults)
+    if campaign.generator is not None:
+        checks.check_generator(campaign.generator, duration_s, at, has_topics=bool(rows["topics"]), programs=programs)
+    _check_partition_targets(campaign)
+    checks.check_faults_fit(
+        cluster.zookeeper, campaign.faults, campaign.generator, campaign.catalogue, programs=programs
+    )
+
+
 def _campaign(rows: Mapping[str, list[Row]], catalogue: Catalogue, *, file: str, sha256: str, text: str) -> Campaign:
-    head, cluster, programs = rows["campaign"][0], _cluster(rows["cluster"][0]), bool(rows["system"])
-    duration_s = head["duration_s"]
+    head, cluster = rows["campaign"][0], _cluster(rows["cluster"][0])
     checks.check_name("campaign", 0, "name", head["name"])
     try:
         seeds = parse_seeds(head["seeds"])
     except ValueError as error:
         raise InvalidEntryError("campaign", 0, "seeds", str(error)) from None
     checks.check_cluster(cluster, catalogue)
-    workload = tuple(AdminSpec(**row) for row in rows["workload"] if row["does"] is not None)
-    at = cluster.placement(added=sum(spec.does.nodes_added for spec in workload))
-    checks.check_replicas(rows, cluster.ids, at)
-    checks.check_topic_names(rows["topics"], rows["workload"])
-    checks.check_thresholds(rows)
-    checks.check_reserved_ids(rows)
     own = _own_invariants(rows["invariants"])
     limits = [limit.name for limit in limits_in(rows["thresholds"][0])]
-    for index, row in enumerate(rows["workload"]):
-        checks.check_start_time("workload", index, row.get("at_s"), duration_s)
-    clients = workload_specs(rows, catalogue)
-    _check_final_read(rows["invariants"], [spec.does for spec in clients])
     return Campaign(
         name=head["name"],
         file=file,
         sha256=sha256,
-        duration_s=duration_s,
+        duration_s=head["duration_s"],
         overtime_s=head["overtime_s"],
         seeds=seeds,
         cluster=cluster,
         topics=tuple(TopicSpec(**row) for row in rows["topics"]),
-        workload=workload,
-        faults=_faults(rows["faults"], duration_s, at, programs=programs),
-        generator=_generator(rows, duration_s, at, programs=programs),
+        workload=tuple(AdminSpec(**row) for row in rows["workload"] if row["does"] is not None),
+        faults=_faults(rows["faults"]),
+        generator=_generator(rows),
         thresholds=Thresholds(**rows["thresholds"][0]),
         own_invariants=own,
         expected=_expected(rows["expected"], [*(one.name for one in (*catalogue.invariants, *own)), *limits]),
         text=text,
         catalogue=catalogue,
-        client_workloads=clients,
+        client_workloads=workload_specs(rows, catalogue),
     )
 
 
@@ -304,32 +332,24 @@ def _check_final_read(rows: list[Row], workloads: Sequence[Workload]) -> None:
             raise InvalidEntryError("invariants", index, "kind", what, "set `final_command` in a `command` workload")
 
 
-def _faults(rows: list[Row], duration_s: float, at: Placement, *, programs: bool) -> tuple[FaultSpec, ...]:
-    kinds: dict[str, str] = {}
+def _faults(rows: list[Row]) -> tuple[FaultSpec, ...]:
+    ids: set[str] = set()
     for index, row in enumerate(rows):
         row["id"] = f"fault-{index}" if row["id"] is None else row["id"]
         checks.check_name("faults", index, "id", row["id"])
-        if row["id"] in kinds:
+        if row["id"] in ids:
             raise InvalidEntryError("faults", index, "id", f"duplicate fault id {row['id']!r}", "choose another id")
-        kinds[row["id"]] = row["fault"].kind
-    specs = tuple(FaultSpec(**row) for row in rows)
-    for index, spec in enumerate(specs):
-        checks.check_fault(index, spec, kinds, duration_s, at, programs=programs)
-    checks.check_no_deadlock(specs)
-    return specs
+        ids.add(row["id"])
+    return tuple(FaultSpec(**row) for row in rows)
 
 
-def _generator(
-    rows: Mapping[str, list[Row]], duration_s: float, at: Placement, *, programs: bool
-) -> GeneratorSpec | None:
+def _generator(rows: Mapping[str, list[Row]]) -> GeneratorSpec | None:
     if not rows["generator"]:
         return None
     row: Row = {key: tuple(value) if isinstance(value, list) else value for key, value in rows["generator"][0].items()}
     if not rows["topics"] and row["targets"] == keys.DEFAULT_GENERATOR_TARGETS:
         row["targets"] = tuple(target for target in row["targets"] if target != "leader")
-    spec = GeneratorSpec(**row)
-    checks.check_generator(spec, duration_s, at, has_topics=bool(rows["topics"]), programs=programs)
-    return spec
+    return GeneratorSpec(**row)
 
 
 def _expected(rows: list[Row], invariants: Sequence[str]) -> tuple[Expected, ...]:
@@ -349,16 +369,14 @@ def _check_partition_targets(campaign: Campaign) -> None:
     for index, fault in enumerate(campaign.faults):
         if not fault.if_possible and (why := campaign.missing_partition(fault.target)) is not None:
             every = (f"leader-of:{topic}-{n}" for topic, count in campaign.partitions.items() for n in range(count))
-            targets = list(islice(every, MAX_ENTRIES))
+            targets = list(islice(every, keys.MAX_PARTITIONS))
             hint = nearest(fault.target, targets) if targets else "add [[topics]]"
             raise InvalidEntryError("faults", index, "target", why, hint)
 
 
-def _with_program(campaign: Campaign, row: Row, document: Mapping[str, Any], directory: str) -> Campaign:
+def _program(row: Row, cluster: ClusterSpec, directory: str) -> Program:
     row = {**row, "root": Path(directory)} if row["image"] else {**row, "directory": directory or row["directory"]}
     try:
-        program = parse_program(**row, nodes=campaign.cluster.ids)
+        return parse_program(**row, nodes=cluster.ids)
     except InvalidProgramError as error:
         raise InvalidEntryError("system", 0, error.key, error.what, error.hint) from None
-    check_program_support(document, program, campaign.faults, campaign.generator, campaign.catalogue)
-    return replace(campaign, program=program)

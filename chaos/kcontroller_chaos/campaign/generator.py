@@ -183,33 +183,23 @@ class _AdminGenerator:
     """Generates admin actions, tracking the topics that earlier ones created and deleted."""
 
     def __init__(self, campaign: Campaign, spec: GeneratorSpec, *, up: int) -> None:
-        self._kinds, self._ids, self._up = spec.admin, campaign.cluster.ids, up
-        self._standing = {topic.name: topic.partitions for topic in campaign.topics}
-        self._with_clients = tuple(topic for workload in campaign.client_workloads for topic in workload.topics)
-        self._generated: list[AdminAction] = []
-        self._created: dict[str, None] = {}
-        self._topics: dict[str, int] = {}
+        self._kinds = spec.admin
+        self._at = Situation(
+            number=0,
+            nodes=len(campaign.cluster.ids),
+            ids=campaign.cluster.ids,
+            up=up,
+            standing={topic.name: topic.partitions for topic in campaign.topics},
+            with_clients=tuple(topic for workload in campaign.client_workloads for topic in workload.topics),
+        )
 
     def draw(self, number: int, draw: random.Random) -> AdminAction | None:
         """Returns a random admin action, or None if no configured action is possible yet."""
-        deleted = tuple(name for name in self._created if name not in self._topics)
-        at = Situation(
-            number=number,
-            nodes=len(self._ids),
-            ids=self._ids,
-            up=self._up,
-            topics=self._topics,
-            deleted=deleted,
-            standing=self._standing,
-            before=self._generated,
-            with_clients=self._with_clients,
-        )
-        if not (possible := [kind for kind in self._kinds if ACTIONS[kind].possible(at)]):
+        self._at.number = number
+        if not (possible := [kind for kind in self._kinds if ACTIONS[kind].possible(self._at)]):
             return None
-        action = ACTIONS[draw.choice(possible)].generate_random(at, draw)
-        self._topics = action.topics_after(self._topics)
-        self._created |= dict.fromkeys(self._topics)
-        self._generated.append(action)
+        action = ACTIONS[draw.choice(possible)].generate_random(self._at, draw)
+        self._at.add(action)
         return action
 
 

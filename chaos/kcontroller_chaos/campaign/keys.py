@@ -17,11 +17,14 @@ from pytest_kcontroller.infra.limits import MAX_NODES, MAX_SESSION_MS
 from pytest_kcontroller.infra.zookeeper import ENSEMBLE_SIZES
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS
 from pytest_kcontroller.model.kafka_config import KAFKA_CONFIG
+from pytest_kcontroller.model.text_files import MIB
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 
 OVERTIME_S = 600.0
 """Extra time for a run to start, heal, converge and stop its cluster: seconds, or minutes on a busy host."""
 
+MAX_FILE_BYTES = 16 * MIB
+"""The limit for a campaign file, with its layout expanded."""
 MAX_PARTITIONS = 10_000
 """The limit for each of `[[topics]]`."""
 

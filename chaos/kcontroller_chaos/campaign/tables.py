@@ -20,7 +20,7 @@ from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.topic_config import find_invalid_topic_config
 
-MAX_ENTRIES = 10_000
+MAX_ENTRIES = 100_000
 """The limit for each array of tables, such as `[[faults]]`."""
 
 Row = dict[str, Any]
@@ -46,8 +46,13 @@ class InvalidEntryError(Exception):
         return UsageError(self.what, where=f"{path}:{line}: `{self.place}`", hint=self.hint)
 
 
-def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequence[str]) -> dict[str, list[Row]]:
-    """Returns the rows of every section. `kinds` are the faults to suggest for an unknown one."""
+def read_tables(
+    document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequence[str], *, stored: bool
+) -> dict[str, list[Row]]:
+    """Returns the rows of every section. `kinds` are the faults to suggest for an unknown one.
+
+    The campaign of a `stored` run may have any number of entries.
+    """
     sections = {section.name: section for section in keys.sections(catalogue)}
     for name in document:
         if name not in sections:
@@ -63,7 +68,11 @@ def read_tables(document: Mapping[str, Any], catalogue: Catalogue, kinds: Sequen
     }
     rows: dict[str, list[Row]] = {name: [] for name in sections}
     for name, section in sections.items():
-        for index, table in enumerate(_tables(section, document.get(name))):
+        tables = _tables(section, document.get(name))
+        if len(tables) > MAX_ENTRIES and not stored:
+            what = f"has {len(tables):,} entries; the limit is {MAX_ENTRIES:,}"
+            raise InvalidEntryError(name, MAX_ENTRIES, "", what, "split the campaign into several files")
+        for index, table in enumerate(tables):
             try:
                 rows[name].append(readers.get(name, _row)(section, index, table))
             except InvalidKeyError as error:
@@ -79,9 +88,6 @@ def _tables(section: Section, value: Any) -> list[Row]:
     tables = value if section.many else [value]
     if not isinstance(tables, list) or not all(isinstance(table, dict) for table in tables):
         raise InvalidEntryError(section.name, 0, "", f"`{section.name}` is not a table", f"write {section.header}")
-    if len(tables) > MAX_ENTRIES:
-        what = f"has {len(tables):,} entries; the limit is {MAX_ENTRIES:,}"
-        raise InvalidEntryError(section.name, MAX_ENTRIES, "", what, "split the campaign into several files")
     return tables
 
 

@@ -14,9 +14,10 @@ from pytest_kcontroller.infra.link_faults import min_delay_us
 from pytest_kcontroller.model.toxics import Stream, Toxic, slow_toxics
 
 RESPONSE_MARGIN_US = 1_000_000
+DAY_MS = 86_400_000
 MAX_DELAY_MS = 220_000
 MAX_WITH_JITTER_MS = 60_000
-"""The largest delay with jitter. Above these limits, `within_s` would exceed the hour allowed for observing a fault."""
+"""The largest delay with jitter. Above these limits, observing the fault could take more than an hour."""
 TRIPS_WITH_JITTER = 6
 """Round trips per probe with jitter. Their mean is almost never more than half the jitter below the delay."""
 
@@ -38,7 +39,7 @@ duration_s = 3
     random_delay_ms: ClassVar[tuple[int, int]] = (20, 1500)
     rounds = 1
 
-    delay_ms: int = parameter(200, "delay in each direction", unit="ms", least=0, most=MAX_DELAY_MS)
+    delay_ms: int = parameter(200, "delay in each direction", unit="ms", least=0, most=DAY_MS)
     jitter_ms: int = parameter(
         0,
         "uniform random variation of each chunk's delay; order is preserved",
@@ -64,6 +65,9 @@ duration_s = 3
     def check_placement(self, at: Placement) -> KeyProblem | None:
         if self.delay_ms == 0 and self.jitter_ms == 0:
             return "delay_ms", "a delay of 0 ms cannot be observed", "use at least 1"
+        if self.delay_ms > MAX_DELAY_MS:
+            what = f"observing a delay of {self.delay_ms:,} ms could take more than an hour"
+            return "delay_ms", what, f"use at most {MAX_DELAY_MS:,} ms, or the fault `partition`"
         if self.jitter_ms and (total_ms := self.delay_ms + self.jitter_ms) > MAX_WITH_JITTER_MS:
             what = f"delay and jitter add up to {total_ms} ms; more than {MAX_WITH_JITTER_MS} ms cannot be observed"
             return "delay_ms", what, "lower one of them"

@@ -8,16 +8,16 @@ from typing import Any
 
 from kcontroller_chaos.history.upgrade import upgrade_action
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import MIB, parse_json, read_text
+from pytest_kcontroller.model.text_files import parse_json, read_text, stored_size
 
 SCHEDULE_HINT = "restore it, or run the campaign file: kcontroller replay FILE --seed N"
-MAX_BYTES = 64 * MIB
-"""The size limit of schedule.jsonl. A generated schedule can be much larger than its campaign file."""
 
 
 def read_actions(path: Path) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yields FILE:LINE and the action, in the current format, for each non-blank line. Raises UsageError."""
-    for number, line in enumerate(read_text(path, max_bytes=MAX_BYTES, hint=SCHEDULE_HINT).split("\n"), start=1):
+    for number, line in enumerate(
+        read_text(path, max_bytes=stored_size(path), hint=SCHEDULE_HINT).split("\n"), start=1
+    ):
         if not line.strip():
             continue
         where, entry = f"{path}:{number}", parse_json(line, path, first_line=number)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import math
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path
 from traceback import extract_tb
@@ -33,6 +34,7 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.model.history.faults import LinkNote
 from pytest_kcontroller.model.text import safe_repr
+from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.plugin_guard import (
     CANCEL_GRACE_S,
@@ -48,6 +50,7 @@ INJECT_TIMEOUT_S = VERIFY_TIMEOUT_S = HEAL_TIMEOUT_S = 20.0
 RESTART_TIMEOUT_S = 60.0
 """Extra healing time per restarted node: a Kafka broker's start-up timeout. A cancelled run gets only HEAL_TIMEOUT_S."""
 MAX_OBSERVE_S = 3600.0
+"""The limit for a plugin's `within_s`. A built-in fault limits its parameters instead, and only in new input."""
 TIMED_OUT = {
     "inject": "injecting took longer than",
     "observe": "no evidence within",
@@ -172,7 +175,8 @@ class FaultRunner:
             timeout_s: Any = call_guarded(lambda: self._fault.within_s(self._on))
         except (Exception, SystemExit, CallAborted) as error:
             raise _StepFailedError(describe_exception("within_s", error)) from error
-        if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not 0 < timeout_s <= MAX_OBSERVE_S:
+        limit_s = math.inf if type(self._fault).__module__.startswith(BUILTIN_PREFIXES) else MAX_OBSERVE_S
+        if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not 0 < timeout_s <= limit_s:
             raise _StepFailedError(
                 f"within_s() returned {safe_repr(timeout_s)}, not a number of seconds up to {MAX_OBSERVE_S:g}"
             )

@@ -22,7 +22,7 @@ from kcontroller_chaos.runner.run import check, cluster_settings, run_facts, run
 from kcontroller_chaos.search.coverage import run_coverage
 from kcontroller_chaos.search.garbage import rare_collections
 from kcontroller_chaos.search.signals import run_interruptibly
-from kcontroller_chaos.search.spec import RunSpec, RunSummary, environment, schedule_of
+from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, environment, schedule_of
 from kcontroller_chaos.search.stopwatch import stopwatch
 from pytest_kcontroller.controller.probe import tracing
 from pytest_kcontroller.infra.timing import scale_timeout
@@ -47,7 +47,7 @@ class InProcessExecutor:
         for spec in specs:
             if timeout_s is not None and elapsed_s() >= timeout_s:
                 return
-            template = replace(spec, seed=0, schedule=None)
+            template = replace(spec, seed=0, schedule=spec.schedule and StoredSchedule(0, ()))
             with environment(spec.env):
                 if self._runner is None or self._runner.template != template:
                     self._runner = _Runner(template) if spec.keep else _InMemoryRunner(template)

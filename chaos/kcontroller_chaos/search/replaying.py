@@ -26,7 +26,7 @@ from kcontroller_chaos.search.differences import simulation_difference
 from kcontroller_chaos.search.executor import Executor, run
 from kcontroller_chaos.search.spec import RunSpec, RunSummary, StoredSchedule, invariants_with
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.text_files import read_bytes
+from pytest_kcontroller.model.text_files import read_bytes, stored_size
 from pytest_kcontroller.runtime.rng import MAX_SEED
 
 _REQUIRED_KEYS: dict[str, tuple[type, ...]] = {
@@ -66,11 +66,14 @@ class StoredRun:
         _check_metadata(metadata, file)
         spec = RunSpec(
             env=_recorded_env(metadata, file),
-            campaign=read_bytes(directory.campaign).decode(errors="surrogateescape"),
+            campaign=read_bytes(directory.campaign, max_bytes=stored_size(directory.campaign)).decode(
+                errors="surrogateescape"
+            ),
             file=str(directory.campaign),
             program_directory=_program_directory(metadata, file, warnings),
             plugins=metadata["plugins"],
             out=Path(out),
+            schedule=StoredSchedule(metadata["seed"], ()),  # the actions can be read only with the campaign
             **{
                 key: metadata[key]
                 for key in ("seed", "backend", "mutant", "noop_fault", "selectors", "zookeeper_image")

@@ -124,9 +124,9 @@ class RunSpec(Options):
     def load_campaign(self) -> Campaign:
         """Imports the plugins and parses the campaign, as this seed varies it. Raises UsageError if either fails."""
         data, catalogue = self.campaign.encode(errors="surrogateescape"), load_catalogue(self.plugins)
-        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory).for_seed(
-            self.seed
-        )
+        stored = self.schedule is not None
+        campaign = parse_campaign(data, Path(self.file), catalogue, directory=self.program_directory, stored=stored)
+        campaign = campaign.for_seed(self.seed)
         if self.invariants is not None:
             selected = tuple(one for one in catalogue.invariants if one.name in self.invariants)
             campaign = replace(campaign, catalogue=replace(catalogue, invariants=selected))
