@@ -46,7 +46,7 @@ from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.model.topology import MAX_NODE_ID
 from pytest_kcontroller.model.toxics import Direction, cut_toxics, slow_toxics
 from pytest_kcontroller.node.settings import NodeSettings
-from pytest_kcontroller.plugin.manager import Plugins, chosen_plugins, load_plugins
+from pytest_kcontroller.plugin.manager import Plugins, load_plugins
 from pytest_kcontroller.runtime.plugin_guard import LIMIT_S
 from pytest_kcontroller.runtime.ports import ConnectionClosedError
 from pytest_kcontroller.runtime.rng import NamedRng
@@ -200,7 +200,7 @@ class BaseCluster(Cluster):
 
     def record_plugins(self, record: Record) -> None:
         """Records the chosen selectors and strategy now, and each later call of the strategy."""
-        for chosen in chosen_plugins(self.settings.selectors, self.settings.assignment):
+        for chosen in self._plugins.chosen(self.settings.selectors, self.settings.assignment):
             record(chosen)
         self._assigner.record = record
 

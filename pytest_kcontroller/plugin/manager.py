@@ -2,7 +2,7 @@
 
 The load order is: built-in plugins (all modules of `kcontroller_plugins`), installed distributions with an entry point
 in the group `kcontroller`, then the modules and conftest.py files named in a setting. The order never affects a lookup,
-because duplicate names are an error.
+because a name in any other plugin replaces the built-in one, and every other duplicate is an error.
 """
 
 from __future__ import annotations
@@ -41,22 +41,12 @@ from pytest_kcontroller.plugin.assigning import DEFAULT_STRATEGY, Assigner
 from pytest_kcontroller.plugin.failures import INTERRUPTS, error_location, format_exception, import_hint, shadowing_hint
 from pytest_kcontroller.plugin.importing import PATH_VARIABLE, ROOT_VARIABLE, import_plugin, is_conftest
 from pytest_kcontroller.plugin.installed import entry_points
+from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.loading import load_with_timeout
 from pytest_kcontroller.runtime.plugin_guard import CallTimeoutError
 from pytest_kcontroller.seams import Mutant
 
 BUILTIN_PACKAGE = "kcontroller_plugins"
-EXAMPLE_PLUGINS = tuple(
-    f"{BUILTIN_PACKAGE}.{module}"
-    for module in (
-        "selectors.least_loaded",
-        "selectors.longest_log",
-        "selectors.same_rack",
-        "assignments.capacity_weighted",
-    )
-)
-"""The built-in examples. Another plugin may use the same name, and then replaces the example."""
-
 HOOKS = tuple(sorted(name for name in vars(hookspecs) if name.startswith(f"{PROJECT}_")))
 
 Choice = str | Mapping[str, Any]
@@ -72,6 +62,8 @@ class Offers(Generic[T]):
         self.kind = kind
         self._offers: dict[str, Any] = {}
         self._plugins: dict[str, str] = {}
+        self.replaced: dict[str, Any] = {}
+        """The built-in objects whose names another plugin has taken."""
 
     @property
     def names(self) -> tuple[str, ...]:
@@ -85,9 +77,12 @@ class Offers(Generic[T]):
         name = getattr(offer, "name", None)
         if not isinstance(name, str) or not name:
             raise UsageError(f"the plugin {plugin} offers a {self.kind} without a name: {offer!r}")
-        if name in self._offers and plugin in EXAMPLE_PLUGINS:
-            return
-        if name in self._offers and self._plugins[name] not in EXAMPLE_PLUGINS:
+        if name in self._offers and is_builtin(plugin) != is_builtin(self._plugins[name]):
+            if is_builtin(plugin):
+                self.replaced[name] = offer
+                return
+            self.replaced[name] = self._offers[name]
+        elif name in self._offers:
             raise UsageError(
                 f"two plugins offer the {self.kind} {name!r}: {self._plugins[name]} and {plugin}",
                 hint="load only one of them, or rename one",
@@ -151,7 +146,19 @@ class Plugins:
     def assigner(self, choice: Choice, draw: Callable[[int], int], *, limit_s: float, where: str = "") -> Assigner:
         """Returns an Assigner for the strategy that `choice` names. `limit_s` is wall-clock time. Raises UsageError."""
         strategy = self.assignments.make(choice, where=where)
-        return Assigner(strategy, self.assignments.make(DEFAULT_STRATEGY), draw, limit_s=limit_s)
+        builtin = self.assignments.replaced.get(DEFAULT_STRATEGY) or self.assignments.get(DEFAULT_STRATEGY)
+        return Assigner(strategy, builtin() if isinstance(builtin, type) else builtin, draw, limit_s=limit_s)
+
+    def chosen(self, selectors: Mapping[str, Choice], assignment: Choice) -> list[PluginChosen]:
+        """Returns one event for each selector, and for the strategy, that is not the built-in default."""
+        events = []
+        for reason in sorted(one.value for one in ElectionReason):
+            name = split_choice(selectors.get(reason, _default_selector(reason)))[0]
+            if name != _default_selector(reason) or name in self.selectors.replaced:
+                events.append(PluginChosen(plugin=name, reason=reason))
+        if (name := split_choice(assignment)[0]) != DEFAULT_STRATEGY or name in self.assignments.replaced:
+            events.append(PluginChosen(plugin=name, reason=None))
+        return events
 
     def mutant(self, name: str | None, *, where: str = "") -> Mutant | None:
         if name is None:
@@ -165,8 +172,12 @@ class Plugins:
         return Plugins(self._manager)
 
     def compat_mutants(self, names: Sequence[str], *, where: str = "") -> tuple[Mutant, ...]:
-        """Returns the mutants named in `kafka_compat`. Raises UsageError for one that is not a bug of Kafka 3.9 itself."""
-        available = [name for name in self.mutants.names if self.mutants.get(name).kafkas]
+        """Returns the mutants named in `kafka_compat`. Raises UsageError for one that is not a bug of Kafka 3.9 itself.
+
+        A plugin's mutant replaces the built-in one here only if it also has `kafkas`.
+        """
+        mutants = (*self.mutants.replaced.values(), *map(self.mutants.get, self.mutants.names))
+        available = {mutant.name: mutant for mutant in mutants if mutant.kafkas}
         for name in names:
             if name not in available:
                 raise UsageError(
@@ -174,7 +185,7 @@ class Plugins:
                     where=where,
                     hint=nearest(name, available),
                 )
-        return tuple(self.mutants.get(name) for name in dict.fromkeys(names))
+        return tuple(available[name] for name in dict.fromkeys(names))
 
     def offered(self, hook: str) -> list[tuple[str, Any]]:
         """Calls a hook one plugin at a time, so that an error can name the plugin. Returns (plugin, object) pairs."""
@@ -401,16 +412,6 @@ def new_manager() -> pluggy.PluginManager:
 
 def _default_selector(reason: str) -> str:
     return reason.replace("_", "-")
-
-
-def chosen_plugins(selectors: Mapping[str, Choice], assignment: Choice) -> list[PluginChosen]:
-    """Returns one event for each choice that differs from the default."""
-    choices: list[tuple[str | None, Choice]] = [*sorted(selectors.items()), (None, assignment)]
-    return [
-        PluginChosen(plugin=name, reason=reason)
-        for reason, choice in choices
-        if (name := split_choice(choice)[0]) != (DEFAULT_STRATEGY if reason is None else _default_selector(reason))
-    ]
 
 
 def split_choice(choice: Choice, *, where: str = "") -> tuple[str, dict[str, Any]]:

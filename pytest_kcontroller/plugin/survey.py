@@ -7,7 +7,8 @@ from dataclasses import dataclass, replace
 
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.failures import INTERRUPTS, format_exception
-from pytest_kcontroller.plugin.manager import EXAMPLE_PLUGINS, Plugins, Source, new_manager, register, sources
+from pytest_kcontroller.plugin.manager import Plugins, Source, new_manager, register, sources
+from pytest_kcontroller.plugin.precedence import is_builtin
 
 Offered = Callable[[Plugins], Sequence[tuple[str, str]]]
 """Returns further (kind, name) pairs that the plugins register. Raises UsageError for an invalid entry."""
@@ -21,6 +22,8 @@ class FoundPlugin:
     origin: str
     hooks: tuple[str, ...] = ()
     offers: tuple[tuple[str, str], ...] = ()
+    replaces: tuple[tuple[str, str], ...] = ()
+    """The offers that are used instead of a built-in one with the same name."""
     problem: str = ""
 
 
@@ -49,17 +52,20 @@ def _survey(source: Source, more: Offered) -> FoundPlugin:
 
 
 def _mark_duplicates(found: list[FoundPlugin]) -> list[FoundPlugin]:
-    """Marks a plugin as broken if it registers a name that an earlier plugin has registered."""
+    """Marks a plugin as broken if it registers a name that an earlier plugin has registered, unless that is built in."""
     owner: dict[tuple[str, str], str] = {}
     result: list[FoundPlugin] = []
+    builtin = {offer for plugin in found if is_builtin(plugin.name) for offer in plugin.offers}
     for plugin in found:
+        if is_builtin(plugin.name):
+            result.append(plugin)
+            continue
         duplicates = [offer for offer in plugin.offers if offer in owner and owner[offer] != plugin.name]
         if duplicates and not plugin.problem:
             kind, name = duplicates[0]
             problem = f"it offers the {kind} {name!r}, which {owner[duplicates[0]]} offers too"
             result.append(replace(plugin, problem=problem))
         else:
-            result.append(plugin)
-        if plugin.name not in EXAMPLE_PLUGINS:
-            owner.update((offer, plugin.name) for offer in plugin.offers if offer not in owner)
+            result.append(replace(plugin, replaces=tuple(offer for offer in plugin.offers if offer in builtin)))
+        owner.update((offer, plugin.name) for offer in plugin.offers if offer not in owner)
     return result

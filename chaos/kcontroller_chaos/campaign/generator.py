@@ -24,6 +24,7 @@ from kcontroller_chaos.campaign.file import Campaign
 from kcontroller_chaos.campaign.specs import GeneratorSpec
 from kcontroller_chaos.catalogue.placement import default_target
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._replacing import replaces_builtin
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.text import safe_repr
 from pytest_kcontroller.plugin.failures import INTERRUPTS
@@ -161,7 +162,7 @@ def _sample(names: Sequence[str], count: int, draw: random.Random) -> set[str]:
 def _permanent_kills(campaign: Campaign, spec: GeneratorSpec, end_us: int, draw: random.Random) -> list[Action]:
     """For half of the seeds, keeps some nodes down for the whole run, so that few replicas can take over."""
     nodes, fault = campaign.cluster.nodes, campaign.catalogue.named(DOWN)
-    if DOWN not in spec.faults or nodes == 1 or draw.random() < 0.5:
+    if DOWN not in spec.faults or replaces_builtin(fault) or nodes == 1 or draw.random() < 0.5:
         return []
     up = math.floor(math.exp(draw.uniform(0, math.log(nodes))))  # log-uniform from 1 to nodes - 1
     down = draw.sample(campaign.cluster.ids, nodes - min(up, nodes - 1))

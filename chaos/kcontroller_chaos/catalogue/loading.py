@@ -1,7 +1,7 @@
 """Loads the faults, invariants and workloads of all plugins into a `Catalogue`.
 
-An invalid class raises a UsageError that names its plugin, before anything starts. FaultRunner and `Invariant.evaluate`
-handle errors that only show at run time.
+A plugin's name replaces a built-in one. An invalid class raises a UsageError that names its plugin, before anything
+starts. FaultRunner and `Invariant.evaluate` handle errors that only show at run time.
 """
 
 from __future__ import annotations
@@ -21,6 +21,7 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.plugin.manager import Plugins, load_plugins
+from pytest_kcontroller.plugin.precedence import is_builtin, without_replaced
 
 BUILTIN_PLUGINS = ("kcontroller_chaos.faults", "kcontroller_chaos.invariants", "kcontroller_chaos.workloads")
 MUTANTS = "kcontroller_chaos.mutants"
@@ -71,10 +72,18 @@ def load_catalogue(modules: Sequence[str] = (), *, installed: bool = True) -> Ca
 def catalogue_of(plugins: Plugins) -> Catalogue:
     """Builds the catalogue. Raises UsageError, naming the plugin, for an invalid fault, invariant or workload."""
     offered = [(by, current_invariant(offer, Invariant)) for by, offer in plugins.offered("kcontroller_invariants")]
-    invariants, plugin_of = _invariants(offered)
+    invariants, plugin_of = _invariants(without_replaced(offered, _name))
     faults = [(by, one) for by, offer in plugins.offered("kcontroller_faults") for one in current_fault_classes(offer)]
-    workloads = workload_kinds(plugins.offered("kcontroller_workloads"))
-    return Catalogue(_kinds(faults), invariants, plugin_of, plugins, workloads)
+    workloads = workload_kinds(without_replaced(plugins.offered("kcontroller_workloads"), _kind))
+    return Catalogue(_kinds(without_replaced(faults, _kind)), invariants, plugin_of, plugins, workloads)
+
+
+def _name(offer: Any) -> object:
+    return getattr(offer, "name", None)
+
+
+def _kind(offer: Any) -> object:
+    return getattr(offer, "kind", None)
 
 
 def offers(plugins: Plugins) -> list[tuple[str, str]]:
@@ -108,8 +117,14 @@ def _kinds(offered: Sequence[tuple[str, Any]]) -> dict[str, Kind]:
 
 
 def _with_former_modes(kind: Kind, kinds: Mapping[str, Kind]) -> Kind:
+    if not is_builtin(kind.plugin):
+        return kind
     current = {old: new.partition(":") for old, new in former_modes(kind.name).items()}
-    classes = {old: kinds[name].of(mode or None) for old, (name, _, mode) in current.items() if name in kinds}
+    classes = {
+        old: kinds[name].of(mode or None)
+        for old, (name, _, mode) in current.items()
+        if name in kinds and is_builtin(kinds[name].plugin)
+    }
     return dataclasses.replace(kind, former_modes=classes)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import (
@@ -135,7 +136,7 @@ def _explains(history: History, request: Event, exited: Event) -> bool:
         or exited["status"] not in (_statuses(request) or [exited["status"]])
     ):
         return False
-    if request["fault_kind"] not in HALTING_FAULTS:
+    if builtin_kind(request) not in HALTING_FAULTS:
         return not _reached_before(history, request, exited, FaultSkipped)
     if exited["status"] != HALT_STATUS or not _is_builtin(history, exited["node"]):
         return not _reached_before(history, request, exited, FaultHealed, FaultSkipped)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from kcontroller_chaos.checking import node_of
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.progress.impairments import Impairment, Part, both_ways
 from kcontroller_chaos.progress.stretches import FOREVER
@@ -49,7 +50,7 @@ def fault_impairments(history: History, *, session_timeout_us: int, message_byte
         )
         if healed_us == start_us and not asked["nodes"]:
             continue  # it found no target
-        if not _is_known(asked["fault_kind"]):
+        if not _is_known(builtin_kind(asked)):
             for part in Part:
                 yield Impairment(part, None, None, start_us, healed_us + session_timeout_us)
             continue

@@ -11,6 +11,7 @@ from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
 from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.progress.actions import action_impairments
 from kcontroller_chaos.progress.backlogs import backlogs
@@ -252,7 +253,7 @@ def _end_us(history: History) -> int:
 
 def _processes(history: History, node: int) -> Iterator[Process]:
     starts = [event for event in history.of(NodeStarted) if event["node"] == node]
-    stops = [e["t_us"] for e in history.of(FaultAsked) if e["fault_kind"] in STOPPING and node in e["nodes"]]
+    stops = [e["t_us"] for e in history.of(FaultAsked) if builtin_kind(e) in STOPPING and node in e["nodes"]]
     stops += [
         event["t_us"]
         for event in history.of(TestAction)

@@ -11,6 +11,7 @@ from math import inf
 from typing import Any
 
 from kcontroller_chaos.checking import WRITES, accepted, assigned_replicas, is_topic, partition_state, terms
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultHealed
@@ -218,6 +219,6 @@ def _data_losses(history: History) -> list[_DataLoss]:
     return [
         _DataLoss(node, event["zxid"], healed_us.get(key, inf))
         for event in history.of(FaultAsked)
-        if event["fault_kind"] in DATA_LOSS_FAULTS and (key := (event["fault"], event.get("node"))) in applied
+        if builtin_kind(event) in DATA_LOSS_FAULTS and (key := (event["fault"], event.get("node"))) in applied
         for node in event.get("nodes") or [event["node"]]
     ]

@@ -15,7 +15,7 @@ from kcontroller_chaos.catalogue.placement import interrupts, is_crash_point, is
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.faults import Fault
 from kcontroller_chaos.feed import Feed
-from kcontroller_chaos.history.operations import COMMAND, OperationLog
+from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.history.transactions import ZkTxn
 from kcontroller_chaos.injection import NO_NODE, NO_SESSION, PROGRAM_READY_TIMEOUT_S, Injection, asked_event
@@ -27,6 +27,7 @@ from kcontroller_chaos.runner.rest import record_recovery
 from kcontroller_chaos.runner.triggers import wait_for
 from kcontroller_chaos.runner.workload_runner import WorkloadRunner
 from kcontroller_chaos.runner.znode_triggers import explain_missed
+from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.process import OperationRecorder
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.cluster.capabilities import BROKERS, CRASH_POINTS, ZOOKEEPERS
@@ -115,7 +116,7 @@ class Engine:
             await record_recovery(self.cluster, self.feed, self.clock, self.record)
             await self.settle()
             self.feed.poll()
-            self._record_overload(outside_clients=any(spec.does.kind == COMMAND for spec in schedule.workloads))
+            self._record_overload(outside_clients=any(isinstance(spec.does, Command) for spec in schedule.workloads))
             await record_state(self.cluster, self.record)
             self.record(RunEnded())
             if unread is not None:  # only now, because the final state may show a violation that explains it

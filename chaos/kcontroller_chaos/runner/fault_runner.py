@@ -15,6 +15,8 @@ from traceback import extract_tb
 from typing import Any, TypeVar
 
 from kcontroller_chaos.faults import Fault
+from kcontroller_chaos.faults._replacing import replaces_builtin
+from kcontroller_chaos.history.fault_kinds import REPLACED_BY
 from kcontroller_chaos.injection import NO_NODE, Evidence, Injectable, Injection, asked_event, target_fields
 from kcontroller_chaos.runner.wrappers import AtPoint, Group, Noop
 from pytest_kcontroller.cluster.network.watch import LinkWatch
@@ -34,7 +36,7 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.model.history.faults import LinkNote
 from pytest_kcontroller.model.text import safe_repr
-from pytest_kcontroller.runtime.loading import BUILTIN_PREFIXES
+from pytest_kcontroller.plugin.precedence import is_builtin
 from pytest_kcontroller.runtime.nursery import Nursery, shielded
 from pytest_kcontroller.runtime.plugin_guard import (
     CANCEL_GRACE_S,
@@ -90,7 +92,10 @@ class FaultRunner:
     ) -> None:
         self._write, self._members, self._on = record, members, members[0]
         self._fields = identity_fields(self._on.fault, fault, target) | target_fields(members)
-        self._parameters, self._if_possible, self._may_miss = fault.parameters, if_possible, fault.may_miss and not noop
+        self._parameters = fault.parameters | (
+            {REPLACED_BY: type(fault).__module__} if replaces_builtin(type(fault)) else {}
+        )
+        self._if_possible, self._may_miss = if_possible, fault.may_miss and not noop
         self.nodes = tuple(member.node for member in members if member.node != NO_NODE)
         self.exit_statuses = fault.allowed_exit_statuses(self._on.cluster)
         restarts = fault.on_zookeeper or self.exit_statuses is not None
@@ -175,7 +180,7 @@ class FaultRunner:
             timeout_s: Any = call_guarded(lambda: self._fault.within_s(self._on))
         except (Exception, SystemExit, CallAborted) as error:
             raise _StepFailedError(describe_exception("within_s", error)) from error
-        limit_s = math.inf if type(self._fault).__module__.startswith(BUILTIN_PREFIXES) else MAX_OBSERVE_S
+        limit_s = math.inf if is_builtin(type(self._fault).__module__) else MAX_OBSERVE_S
         if isinstance(timeout_s, bool) or not isinstance(timeout_s, int | float) or not 0 < timeout_s <= limit_s:
             raise _StepFailedError(
                 f"within_s() returned {safe_repr(timeout_s)}, not a number of seconds up to {MAX_OBSERVE_S:g}"

@@ -7,8 +7,8 @@ from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
 from kcontroller_chaos.campaign.specs import WorkloadSpec
-from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.runner.fault_runner import describe_exception
+from kcontroller_chaos.workloads.command.workload import Command
 from kcontroller_chaos.workloads.final_reads import FinalRead
 from kcontroller_chaos.workloads.process import OperationRecorder, Process
 from kcontroller_chaos.workloads.workload import Workload, recorded_keys
@@ -107,7 +107,7 @@ async def _read(read: FinalRead) -> None:
 
 async def _call(spec: WorkloadSpec, name: str, method: Callable[[Process], Awaitable[None]], process: Process) -> None:
     """Calls a method of the workload. Raises EnvironmentFailure, naming the plugin, for anything that it raises."""
-    plugin = "" if spec.does.kind == COMMAND else f" (plugin {spec.plugin})"
+    plugin = "" if isinstance(spec.does, Command) else f" (plugin {spec.plugin})"
     failed = f"the workload {spec.id}{plugin} failed"
     try:
         await await_guarded(lambda: method(process), grace_s=scaled(CANCEL_GRACE_S))

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import seconds
 from kcontroller_chaos.znode_invariants.znodes import end_us
@@ -117,7 +118,7 @@ def _faults(history: History) -> Iterator[Disruption]:
         yield Disruption(
             name=f"fault {fault} ({kind}{target})",
             fault=fault,
-            kind=applied["fault_kind"],
+            kind=builtin_kind(asked),
             mode=applied["mode"],
             nodes=nodes,
             parameters=parameters,

@@ -8,6 +8,7 @@ from math import inf
 from typing import Literal, TypedDict
 
 from kcontroller_chaos.checking import nodes_of_sessions
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.znodes import Ownership, Pattern, end_us, ownerships
 from pytest_kcontroller.model.history import (
@@ -95,7 +96,7 @@ def failovers(history: History, *patterns: Pattern) -> list[Failover]:
 
 def _affects(fault: AppliedFault, node: int | None) -> bool:
     """A wipe of ZooKeeper targets no node, but takes the znode from every owner."""
-    return fault.targets(node) or (node is not None and fault.request["fault_kind"] == "zookeeper_wipe")
+    return fault.targets(node) or (node is not None and builtin_kind(fault.request) == "zookeeper_wipe")
 
 
 def _during(fault: AppliedFault, owner: Ownership) -> bool:

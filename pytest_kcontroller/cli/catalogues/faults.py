@@ -33,6 +33,7 @@ def run(args: argparse.Namespace) -> int:
 
 def _entry(kind: Kind) -> Entry:
     from kcontroller_chaos.catalogue.placement import FAULT_KEYS, TARGETS
+    from pytest_kcontroller.plugin.precedence import is_builtin
 
     common = [
         key for key in FAULT_KEYS if key.name != "kind" and (kind.modes or kind.former_modes or key.name != "mode")
@@ -42,11 +43,13 @@ def _entry(kind: Kind) -> Entry:
         for mode, text in kind.mode_help.items()
     ]
     former = {mode: f"alias of the fault {one.kind}" for mode, one in kind.former_modes.items()}
+    plugin = (("plugin", kind.plugin),)
+    in_list, in_full = ((), plugin) if is_builtin(kind.plugin) else (plugin, ())
     return Entry(
         name=kind.name,
         description=kind.summary,
-        facts=(*modes, *((f"key {key.name}", _describe_key(key)) for key in kind.keys)),
-        details=(*((f"key {key.name}", _describe_key(key)) for key in common), ("plugin", kind.plugin)),
+        facts=(*modes, *((f"key {key.name}", _describe_key(key)) for key in kind.keys), *in_list),
+        details=(*((f"key {key.name}", _describe_key(key)) for key in common), *in_full),
         example=kind.example,
         data={
             "modes": kind.mode_help | former,

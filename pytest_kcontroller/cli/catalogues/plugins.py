@@ -61,8 +61,9 @@ def run(args: argparse.Namespace) -> int:
 
 
 def _record(plugin: FoundPlugin) -> dict[str, object]:
-    offers = [{"kind": kind, "name": name} for kind, name in plugin.offers]
-    return {**dataclasses.asdict(plugin), "offers": offers}
+    pairs = {"offers": plugin.offers, "replaces": plugin.replaces}
+    named = {key: [{"kind": kind, "name": name} for kind, name in offers] for key, offers in pairs.items()}
+    return dataclasses.asdict(plugin) | named
 
 
 def _text(plugin: FoundPlugin) -> str:
@@ -71,6 +72,7 @@ def _text(plugin: FoundPlugin) -> str:
     rows = [("found as", plugin.origin)]
     rows += [("hook", hook) for hook in plugin.hooks]
     rows += [("offers", f"{kind} {name}") for kind, name in plugin.offers]
+    rows += [("replaces", f"the built-in {kind} {name}") for kind, name in plugin.replaces]
     if plugin.problem:
         rows.append(("BROKEN", plugin.problem))
     rows = [(label, printable(text)) for label, text in rows]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
@@ -81,5 +82,5 @@ def _data_cuts(history: History) -> Iterator[tuple[int, Span]]:
     for event in history.of(FaultAsked):
         key, parameters = (event["fault"], event["node"]), event["parameters"]
         total = parameters.get("direction") == "both" and parameters.get("peer", -1) < 0
-        if (event["fault_kind"], event["mode"]) == ("partition", "data") and total and key in observed and key in ends:
+        if (builtin_kind(event), event["mode"]) == ("partition", "data") and total and key in observed and key in ends:
             yield event["node"], (starts[key], ends[key])
