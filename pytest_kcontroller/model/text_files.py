@@ -40,7 +40,7 @@ def peek_text(path: Path) -> str:
     """Returns the start of a file, with undecodable bytes replaced, to detect its format. Raises OSError."""
     with path.open("rb") as file:
         data = file.read(MAX_BYTES)
-    return _normalized(data.decode(_encoding(data), errors="replace"))
+    return _normalized(data.decode(detect_encoding(data), errors="replace"))
 
 
 def read_bytes(path: Path, *, max_bytes: int = MAX_BYTES, hint: str = "") -> bytes:
@@ -66,7 +66,7 @@ def stored_size(path: Path) -> int:
 
 def decode(data: bytes, path: Path, *, hint: str = "") -> str:
     """Decodes a file's content. Legacy encodings such as Windows-1252 are rejected, because they cannot be detected."""
-    encoding = _encoding(data)
+    encoding = detect_encoding(data)
     try:
         return _normalized(data.decode(encoding))
     except UnicodeDecodeError as error:
@@ -97,7 +97,8 @@ def parse_toml(text: str, path: Path) -> dict[str, Any]:
         raise _parser_limit_error(error, path) from None
 
 
-def _encoding(data: bytes) -> str:
+def detect_encoding(data: bytes) -> str:
+    """Returns the encoding of a text that starts with `data`."""
     for mark, encoding in _BYTE_ORDER_MARKS:
         if data.startswith(mark):
             return encoding

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.cluster import MAX_LOG_DIRS, MAX_SESSION_MS, Address
 from pytest_kcontroller.model.kafka_config import find_invalid
 from pytest_kcontroller.model.text_files import parse_json, read_text
@@ -108,6 +109,11 @@ class NodeSettings:
     @classmethod
     def load(cls, path: Path) -> NodeSettings:
         """Reads a settings file. Raises a UsageError that names the file and the invalid key."""
+        with file_kinds.expecting(path, "a node's settings (JSON)"):
+            return cls._load(path)
+
+    @classmethod
+    def _load(cls, path: Path) -> NodeSettings:
         value = parse_json(read_text(path), path)
         try:
             for names in ("plugins", "kafka_compat"):

@@ -43,6 +43,7 @@ from kcontroller_chaos.znode_invariants.client_writes import NoLostWrites
 from pytest_kcontroller.cluster.capabilities import CRASH_POINTS, ZOOKEEPERS, Capability
 from pytest_kcontroller.cluster.program import InvalidProgramError, Program, parse_program
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text_files import decode, parse_toml, read_bytes
 from pytest_kcontroller.model.topology import TopologyError, topology_of
@@ -182,7 +183,8 @@ def load_campaign(path: Path, catalogue: Catalogue | None = None, *, directory: 
 def read_campaign(source: str | Path) -> bytes:
     """Reads a campaign file or `builtin:NAME`, and expands its layout, so that the result needs no other file."""
     path = campaign_path(source)
-    return expand_layout(read_bytes(path, max_bytes=keys.MAX_FILE_BYTES), path)
+    with file_kinds.expecting(path, "a campaign file", file_kinds.CAMPAIGN):
+        return expand_layout(read_bytes(path, max_bytes=keys.MAX_FILE_BYTES), path)
 
 
 def parse_campaign(

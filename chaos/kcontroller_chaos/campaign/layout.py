@@ -11,6 +11,7 @@ from typing import Any
 from kcontroller_chaos.catalogue.key import short_repr
 from pytest_kcontroller.cluster.admin.reassignments import replica_list_error
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.text_files import MIB, parse_json, read_text
 from pytest_kcontroller.model.topic_names import RULE, topic_name_error
 
@@ -51,6 +52,11 @@ class _Partition:
 
 def read_layout(path: Path) -> Layout:
     """Reads a layout file in either format. Raises UsageError with the place of the first error."""
+    with file_kinds.expecting(path, "a layout file"):
+        return _read_layout(path)
+
+
+def _read_layout(path: Path) -> Layout:
     text = read_text(path, max_bytes=MAX_LAYOUT_BYTES)
     if text.lstrip().startswith("{"):
         return _layout(_from_json(parse_json(text, path), path), {}, path)

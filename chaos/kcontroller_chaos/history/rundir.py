@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.history.operations import FILE_NAME
 from kcontroller_chaos.history.upgrade import SCHEMA, NewerSchemaError, legacy_invariants, upgrade_document
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.runtime.real import RunStart
 
 
@@ -61,7 +62,8 @@ class RunDirectory:
     def open(cls, path: Path) -> RunDirectory:
         """Opens a run directory. Raises UsageError if run.json is missing or unreadable, or has a newer schema."""
         run = cls(path)
-        run.read_run()
+        with file_kinds.expecting(path, "a run directory", file_kinds.RUN):
+            run.read_run()
         return run
 
     def read_run(self) -> dict[str, Any]:

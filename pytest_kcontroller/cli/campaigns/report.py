@@ -106,10 +106,18 @@ def _checked_request(args: argparse.Namespace, submitted: bool) -> _Request:
     return _Request(inputs, out, store, args.all or not inputs, args.plugin, spark_options, submitted)
 
 
+def _is_empty(path: Path) -> bool:
+    return path.is_dir() and not any(path.iterdir())
+
+
 def _check_store(store: Location, out: Location, *, must_exist: bool) -> None:
+    from pytest_kcontroller.model.file_kinds import STORE, wrong_kind
+
     if f"{store.url}/".startswith(f"{out.url}/") or out.url.startswith(f"{store.url}/"):
         hint = "use separate directories for --store and -o"
         raise UsageError("the store and the report overlap", where=str(store), hint=hint)
+    if store.local and (error := wrong_kind(store.local, "a report store", STORE)) and not _is_empty(store.local):
+        raise error
     if store.local and not store.is_dir() and (must_exist or store.exists()):
         problem = "this is not a directory" if store.exists() else "there is no such store"
         raise UsageError(problem, where=str(store), hint="pass an existing store, or runs and a new directory")

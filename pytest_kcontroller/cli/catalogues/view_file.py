@@ -9,6 +9,7 @@ from types import MappingProxyType
 from typing import Any, NoReturn
 
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import BrokerTable, BrokerView, ElectionReason, LogEnd, PartitionView
 from pytest_kcontroller.model.selection import partition_view, with_log_ends
@@ -20,6 +21,11 @@ _ABSENT: Any = object()
 
 def load_view(path: Path, reason: ElectionReason = ElectionReason.OFFLINE) -> PartitionView:
     """Returns the view that a selector gets for a view file (docs/cli.md). Raises UsageError naming the invalid key."""
+    with file_kinds.expecting(path, "a view file (JSON)"):
+        return _load_view(path, reason)
+
+
+def _load_view(path: Path, reason: ElectionReason) -> PartitionView:
     top = _Table(str(path), "", parse_json(read_text(path), path))
     assignment = top.table("assignment")
     brokers, log_ends = _brokers(top)

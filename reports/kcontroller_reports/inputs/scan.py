@@ -15,6 +15,7 @@ from kcontroller_chaos.history.shard_summary import SUFFIX
 from kcontroller_reports.inputs import walk
 from kcontroller_reports.inputs.run_files import read_run
 from pytest_kcontroller.errors import UsageError
+from pytest_kcontroller.model import file_kinds
 
 DRIVER_LIMIT = 300
 """The driver reads up to this many runs itself, because that is faster than starting Python on the executors."""
@@ -61,7 +62,8 @@ def check_directories(directories: Iterable[Path]) -> None:
             if error.errno == errno.ENOTDIR and top.name.endswith(SUFFIX) and top.is_file():
                 continue
             message = _ERRNO_MESSAGES.get(error.errno or 0, f"this directory cannot be read ({error.strerror})")
-            raise UsageError(message, where=str(top), hint="pass directories that contain runs, at any depth") from None
+            unreadable = UsageError(message, where=str(top), hint="pass directories that contain runs, at any depth")
+            raise file_kinds.wrong_kind(top, "a directory with runs, or a shard summary") or unreadable from None
 
 
 _ERRNO_MESSAGES = {errno.ENOENT: "there is no such directory", errno.ENOTDIR: "this is not a directory"}

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kcontroller_chaos.history.shard_summary import SUFFIX
+from pytest_kcontroller.model import file_kinds
 
 RUN, SUMMARY, COMPARISON, REMARK, REPEATED = "run", "summary", "comparison", "remark", "repeated"
 COMPARISON_FILE = "comparison.json"
@@ -46,6 +47,8 @@ def expand(inputs: Sequence[Path], limit: float) -> tuple[list[Found], list[Fold
         if given.is_dir():
             root = os.path.realpath(given)
             folders.append(Folder(top, 0, str(given), root, root))
+            if (error := file_kinds.without_runs(given)) is not None:
+                found.append(_remark(folders[-1], "", f"{error.what}; {error.hint}"))
         else:
             parent = os.path.realpath(given.parent)
             found.append(_summary(Folder(top, 0, str(given.parent), parent, parent), given.name))
