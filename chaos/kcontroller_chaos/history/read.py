@@ -15,7 +15,7 @@ from kcontroller_chaos.history.committed import read_all
 from kcontroller_chaos.history.lines import read_lines
 from kcontroller_chaos.history.operations import FILE_NAME, Operation, OperationsFile
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
-from kcontroller_chaos.history.upgrade import complete_events, is_legacy_history
+from kcontroller_chaos.history.upgrade import SCHEMA, complete_events, is_legacy_history, stored_schema
 from pytest_kcontroller.model.history import NodeMetadata, NodeStatus, ZkTree, encoded
 from pytest_kcontroller.model.history.event import TOPICS, BatchLine, HistoryEvent, rows
 from pytest_kcontroller.runtime.real import RunStart
@@ -38,6 +38,8 @@ class History:
     log_error: str | None = None
     operation_source: Iterable[Operation] = field(default=(), repr=False)
     """What `operations` iterates over, once per call: a file reader, or a list in a test."""
+    schema: int = SCHEMA
+    """The schema in which the run was written, or 0 for 0.1.0. Events of a later schema are missing, whatever happened."""
 
     def operations(self) -> Iterator[Operation]:
         """Yields the steps of the client operations in order, without loading them all (docs/workloads.md).
@@ -119,7 +121,8 @@ def read_history(directory: Path, *, log_error: str | None = None) -> History:
         cut += [file.cut] if file.cut else []
     if legacy:
         complete_events(sorted(events, key=_ORDER), directory)
-    return build_history(events, tuple(cut), log_error, OperationsFile(directory.parent / FILE_NAME))
+    history = build_history(events, tuple(cut), log_error, OperationsFile(directory.parent / FILE_NAME))
+    return replace(history, schema=0 if legacy else stored_schema(directory.absolute().parent))
 
 
 def build_history(

@@ -258,16 +258,26 @@ _DOCUMENTS = {
 """File name -> a key that the legacy format lacks, and the upgrade from that format."""
 
 
+def stored_schema(run: Path) -> int:
+    """Returns the schema in which a run was written, or the current one if it has no readable run.json."""
+    return int(_stored_run(run).get("schema", SCHEMA))
+
+
 def _is_legacy_run(run: Path) -> bool | None:
     """Whether a run has the legacy format. None if there is no readable run.json. Raises NewerSchemaError."""
+    document = _stored_run(run)
+    return document["schema"] == 1 and _DOCUMENTS["run.json"][0] not in document if document else None
+
+
+def _stored_run(run: Path) -> Json:
+    """Returns run.json as it was written, or {} if it is unreadable or has no schema. Raises NewerSchemaError."""
     file = run / "run.json"
     document = json_or_none(_bytes(file).decode(errors="replace"))
-    schema = document.get("schema") if isinstance(document, dict) else None
-    if type(schema) is not int:
-        return None
+    if not isinstance(document, dict) or type(schema := document.get("schema")) is not int:
+        return {}
     if schema > SCHEMA:
         raise NewerSchemaError(schema, file)
-    return schema == 1 and _DOCUMENTS[file.name][0] not in document
+    return document
 
 
 def _actions(run: Path) -> list[Json]:

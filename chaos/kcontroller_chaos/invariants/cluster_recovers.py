@@ -9,8 +9,8 @@ from collections.abc import Iterator
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
 from kcontroller_chaos.progress.health import health
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
@@ -19,14 +19,13 @@ from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
-class ClusterRecovers(Invariant):
+class ClusterRecovers(TimedInvariant):
     name = "cluster-recovers"
     kind = LIVENESS
-    timed = True
     expected = "the cluster converges, with every live replica in its ISR, and then stops writing to ZooKeeper"
     source = "this project: wait_until_converged; KIP-497 for the return to the ISR"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         if not history.of(RunRecovery):
             return Verdict.of(0, "only the end of a campaign's run is checked")
         if history.of(FaultNotHealed):

@@ -4,21 +4,20 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER
 from pytest_kcontroller.model.history import ControllerFailover
 
 
-class ControllerInTime(Invariant):
+class ControllerInTime(TimedInvariant):
     name = "controller-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a healthy node becomes the controller in time when there is none, and finishes its failover in time"
     source = "kafka.controller.KafkaController.elect, onControllerFailover"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         vacant = ALWAYS.without((one.start_us, one.end_us) for one in model.controllers)

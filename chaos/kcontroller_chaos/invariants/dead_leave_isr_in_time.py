@@ -6,20 +6,19 @@ from functools import partial
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.partitions import Phase, partition_lives
 
 
-class DeadLeaveIsrInTime(Invariant):
+class DeadLeaveIsrInTime(TimedInvariant):
     name = "dead-leave-isr-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a dead broker stops being a leader in time, and leaves every ISR that has another member"
     source = "kafka.controller.KafkaController.onBrokerFailure"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         lives = partition_lives(history)

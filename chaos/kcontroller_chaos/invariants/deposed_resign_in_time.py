@@ -4,21 +4,20 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.history import ControllerElected, ControllerResigned
 
 
-class DeposedResignInTime(Invariant):
+class DeposedResignInTime(TimedInvariant):
     name = "deposed-resign-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a controller that has lost /controller resigns in time"
     source = "kafka.controller.KafkaController.maybeResign; KAFKA-2437 (fixed in Kafka 0.9)"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         resigned = {(e["writer"], e["epoch"]): e["t_us"] for e in history.of(ControllerResigned)}

@@ -8,20 +8,19 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 
 
-class DueWorkIsDone(Invariant):
+class DueWorkIsDone(TimedInvariant):
     name = "due-work-is-done"
     kind = LIVENESS
-    timed = True
     expected = "requested and periodic work is done in time whenever the controller and the nodes involved are healthy"
     source = "kafka.controller.KafkaController (its events and timers); KIP-112, KIP-455, KIP-460, KIP-497"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         facts = Facts(history)
         deadlines = Deadlines(bound_us := facts.health.bound_us)
         deadlines.checks = sum(map(len, facts.periods.partitions.values())) + len(facts.periods.requests)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
@@ -15,14 +15,13 @@ from kcontroller_chaos.progress.unclean import unclean_allowed
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
 
 
-class LeadersInTime(Invariant):
+class LeadersInTime(TimedInvariant):
     name = "leaders-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a partition with a live replica that may lead gets a live leader in time"
     source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.lag import Step, check_lag
@@ -15,14 +15,13 @@ from pytest_kcontroller.model.history import BrokerMetadata
 _STATE = "(leader, leader epoch, ISR, version)"
 
 
-class MetadataInTime(Invariant):
+class MetadataInTime(TimedInvariant):
     name = "metadata-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a reachable broker's metadata catches up with each change in ZooKeeper in time"
     source = "kafka.controller.ControllerBrokerRequestBatch (UpdateMetadata to every live broker)"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         # The controller may skip a registration that another client wrote.

@@ -11,6 +11,8 @@ from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.history import NodeInternalError, NodeStarted
 
+FIRST_SCHEMA = 4
+
 
 class NoInternalErrors(Invariant):
     name = "no-internal-errors"
@@ -19,6 +21,8 @@ class NoInternalErrors(Invariant):
     source = 'Kafka logs these as "Unexpected error handling request" and "Error processing event"'
 
     def check(self, history: History) -> Verdict:
+        if history.schema < FIRST_SCHEMA:
+            return Verdict.of(0, "the release that stored the run did not record `node.internal-error`")
         checks = len(history.of(NodeStarted))
         for event in history.of(NodeInternalError):
             node = node_of(event)

@@ -8,6 +8,8 @@ from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
 
+FIRST_SCHEMA = 3
+
 
 class OfflineSelectorElects(Invariant):
     name = "offline-selector-elects"
@@ -16,6 +18,8 @@ class OfflineSelectorElects(Invariant):
     source = "kafka.controller.PartitionLeaderElectionAlgorithms.offlinePartitionLeaderElection"
 
     def check(self, history: History) -> Verdict:
+        if history.schema < FIRST_SCHEMA:
+            return Verdict.of(0, "the release that stored the run did not record `selector.no-leader`")
         checks = sum(one["calls"] for one in history.of(SelectorCalled) if one["reason"] == ElectionReason.OFFLINE)
         missed = history.of(SelectorNoLeader)
         if not missed:

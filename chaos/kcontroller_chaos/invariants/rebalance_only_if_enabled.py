@@ -5,7 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
 from kcontroller_chaos.progress.health import health
 from pytest_kcontroller.model.election import ElectionReason
@@ -21,14 +21,13 @@ NOT_ELECTING = (
 """The prefixes of the admin actions that send no ElectLeaders request for a preferred election."""
 
 
-class RebalanceOnlyIfEnabled(Invariant):
+class RebalanceOnlyIfEnabled(TimedInvariant):
     name = "rebalance-only-if-enabled"
     kind = SAFETY
-    timed = True
     expected = "with automatic rebalancing disabled, no preferred leader is elected without a request"
     source = "kafka.controller.KafkaController.onControllerFailover (auto.leader.rebalance.enable)"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         if not history.of(RunRecovery) or any(event["name"] == COMMAND for event in history.of(WorkloadStarted)):
             return Verdict.of(0, "the requests of a test or of a user's client are not recorded")
         if AUTO_LEADER_REBALANCE.of(health(history).config):

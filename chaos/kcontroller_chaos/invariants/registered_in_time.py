@@ -4,20 +4,19 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import FOREVER
 
 
-class RegisteredInTime(Invariant):
+class RegisteredInTime(TimedInvariant):
     name = "registered-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a healthy node whose id is free registers in time"
     source = "kafka.controller.KafkaController.processRegisterBrokerAndReelect; KAFKA-7165 (fixed in Kafka 2.2)"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
         deadlines = Deadlines(model.bound_us)
         for node in model.nodes:

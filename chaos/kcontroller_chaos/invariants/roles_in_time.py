@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.lag import Step, check_lag
@@ -14,14 +14,13 @@ from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeL
 from pytest_kcontroller.wire.errors import ErrorCode
 
 
-class RolesInTime(Invariant):
+class RolesInTime(TimedInvariant):
     name = "roles-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a reachable broker takes the role and leader epoch that ZooKeeper has for each of its replicas in time"
     source = "kafka.controller.ControllerBrokerRequestBatch (LeaderAndIsr to every live replica); KAFKA-7235"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model, views = health(history), _views(history)
         deadlines = Deadlines(model.bound_us)
         able = {node: model.to_broker(node) & model.eligible(node) for node in model.nodes}

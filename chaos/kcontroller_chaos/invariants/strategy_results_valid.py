@@ -16,6 +16,8 @@ class StrategyResultsValid(Invariant):
     source = "this project: AssignmentStrategy.assign; the striped strategy replaces an invalid result"
 
     def check(self, history: History) -> Verdict:
+        if not history.schema:
+            return Verdict.of(0, "the release that stored the run did not record `strategy.bad-answer`")
         invalid = history.of(StrategyBadAnswer)
         if chosen := strategy_calls(history):
             checks = sum(chosen.values())
