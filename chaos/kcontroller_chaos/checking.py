@@ -66,6 +66,7 @@ class InvariantEntry(TypedDict):
     witness: Mapping[str, Any] | None
     began_us: NotRequired[int | None]
     known: NotRequired[str]
+    follows_from: NotRequired[list[str]]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

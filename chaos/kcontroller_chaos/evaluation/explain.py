@@ -66,7 +66,7 @@ def format_failures(findings: Findings, windows: Iterable[FailureWindow]) -> str
 
 
 def _new_first(findings: Findings) -> list[InvariantEntry]:
-    return sorted(findings.get("invariants", ()), key=lambda entry: bool(entry.get("known")))
+    return sorted(findings.get("invariants", ()), key=lambda entry: (bool(entry.get("known")), "follows_from" in entry))
 
 
 def log_excerpts(directory: Path, times: WallClockConverter, from_us: int, to_us: int) -> list[tuple[str, str]]:

@@ -2,41 +2,73 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from kcontroller_chaos.checking import Outcome
+from kcontroller_chaos.evaluation.attribution import Attribution, attribute
 from kcontroller_chaos.evaluation.documents import KnownFailure, Verdicts
 from kcontroller_chaos.evaluation.outcome import overall_verdict
+from kcontroller_chaos.evaluation.windows import violation_start_us
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
 
 
-def mark_known(verdicts: Verdicts, run: Mapping[str, Any], shortfall: str = "") -> None:
+def mark_known(
+    verdicts: Verdicts,
+    run: Mapping[str, Any],
+    shortfall: str = "",
+    history: History | None = None,
+    invariants: Sequence[Invariant] = (),
+) -> None:
     """Sets `unexpected`, `expected`, `lapsed`, `did_not_come` and each violation's `known` (see docs/formats.md).
 
     `run` is run.json. A known failure applies if every kind of fault that it names was applied, and if it had not expired on
     the day of the run. `shortfall` explains why too few invariants were exercised; known violations do not hide that.
+    With the `history` and the `invariants` that checked it, violations that follow from a known failure are known too.
     """
     today = str(run.get("started"))[:10]
     applied = {fault["kind"] for fault in verdicts["faults"] if fault["applied_us"] is not None}
     matching: list[KnownFailure] = [known for known in run.get("expected", ()) if applied.issuperset(known["faults"])]
     valid = [known for known in matching if today <= known["until"]]
-    violated: list[str] = []
-    reasons: dict[str, str] = {}
-    for entry in verdicts["invariants"]:
-        if entry["verdict"] == Outcome.VIOLATED:
-            violated.append(name := entry["name"])
-            entry["known"] = next((_reason(known) for known in valid if known["invariant"] == name), "")
-            if entry["known"]:
-                reasons[name] = entry["known"]
-    if shortfall and violated and all(name in reasons for name in violated):
+    reasons = {known["invariant"]: _reason(known) for known in reversed(valid)}
+    violated = [entry for entry in verdicts["invariants"] if entry["verdict"] == Outcome.VIOLATED]
+    for entry in violated:
+        entry["known"] = reasons.get(entry["name"], "")
+    if history is not None and reasons:
+        bugs = [*run.get("kafka_compat", ()), *filter(None, [run.get("mutant")])]
+        _mark_consequences(verdicts, reasons, history, attribute(history, invariants, violated, reasons, bugs))
+    if shortfall and violated and all(entry["known"] for entry in violated):
         verdicts["parts"]["invariants"].update({"verdict": Outcome.UNKNOWN, "detail": shortfall})
-    verdicts["unexpected"] = overall_verdict(verdicts, ignore=reasons)
-    if verdicts["unexpected"] == Outcome.HELD:
-        verdicts["expected"] = [f"{name}: {reason}" for name, reason in reasons.items()]
-    else:
-        verdicts["expected"] = []
-    verdicts["lapsed"] = [_label(known) for known in matching if known not in valid and known["invariant"] in violated]
-    verdicts["did_not_come"] = [_label(known) for known in valid if known["invariant"] not in violated]
+    verdicts["unexpected"] = overall_verdict(verdicts, ignore=[entry["name"] for entry in violated if entry["known"]])
+    occurred = sorted({name for entry in violated for name in (entry["name"], *entry.get("follows_from", ()))})
+    passed = verdicts["unexpected"] == Outcome.HELD
+    verdicts["expected"] = [f"{name}: {reasons[name]}" for name in occurred if passed and name in reasons]
+    verdicts["lapsed"] = [_label(known) for known in matching if known not in valid and known["invariant"] in occurred]
+    verdicts["did_not_come"] = [_label(known) for known in valid if known["invariant"] not in occurred]
+
+
+def _mark_consequences(
+    verdicts: Verdicts, reasons: Mapping[str, str], history: History, attributions: Mapping[str, Attribution]
+) -> None:
+    """Marks an invariant as known if all its violations are attributed. Otherwise its entry shows one that is not."""
+    for entry in verdicts["invariants"]:
+        if (attribution := attributions.get(name := entry["name"])) is None:
+            continue
+        causes = "; ".join(f"{cause}: {reasons[cause]}" for cause in attribution.known)
+        if (new := attribution.unexplained) is None:
+            entry["known"], entry["follows_from"] = f"follows from {causes}", attribution.known
+            continue
+        part = verdicts["parts"]["invariants"]
+        part["detail"] = part["detail"].replace(f"{name}: {entry['seen']}", f"{name}: {new.seen}")
+        entry.update({"seen": new.seen, "where": new.where, "witness": new.witness})
+        entry["began_us"] = violation_start_us(history, entry)
+        count = (
+            "1 other violation that follows"
+            if attribution.explained == 1
+            else f"{attribution.explained:,} other violations that follow"
+        )
+        verdicts["notes"].append(f"{name} has {count} from the known failure {causes}")
 
 
 def _reason(known: KnownFailure) -> str:

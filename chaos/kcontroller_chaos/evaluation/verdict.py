@@ -42,7 +42,7 @@ from kcontroller_chaos.history.rundir import RunDirectory, write_json
 from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
-from kcontroller_chaos.invariants import Invariant, check_all, for_run
+from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
 from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
@@ -123,6 +123,7 @@ def evaluate_history(
     run, faults, admin, elected = run or {}, fault_records(history), operations(history), elections(history)
     errors = [str(event["error"]) for event in history.of(RunFailed)]
     unstarted = bool(errors) and not history.of(RunStarted)  # then the events so far prove nothing
+    invariants = [cls() for cls in kcontroller_invariants()] if invariants is None else invariants
     entries = check_all(History(()) if unstarted else history, invariants)
     for entry in entries:
         if unstarted:
@@ -193,7 +194,7 @@ def evaluate_history(
     if run.get("system"):
         verdicts["failovers"], verdicts["respawns"] = failovers, respawned
     verdicts["overall"] = overall_verdict(verdicts)
-    mark_known(verdicts, run, shortfall)
+    mark_known(verdicts, run, shortfall, history, invariants)
     return verdicts
 
 

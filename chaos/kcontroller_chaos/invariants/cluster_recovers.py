@@ -5,6 +5,7 @@ Converged means what it means to `wait_until_converged`, except for work that is
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
@@ -13,10 +14,33 @@ from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
 from kcontroller_chaos.progress.health import health
+from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES, Violation, first_of
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery, SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS
 from pytest_kcontroller.wire.errors import ErrorCode
+
+METADATA = "metadata-agrees-after-healing"
+_KEPT = ("removed-replicas-are-gone", "deleted-topics-are-gone")
+_OUT_OF_SYNC = (
+    METADATA,
+    "replicas-hosted-after-healing",
+    "nodes-stay-up:unregistered",
+    "dead-leave-isr-in-time",
+    *WRONG_WRITES,
+)
+_FOLLOWS_FROM = {
+    r"^the deletion of ": ("deleted-topics-are-gone",),
+    r"^the (request to reassign|reassignment of) ": ("reassignments-end-in-target", *_OUT_OF_SYNC),
+    r"^the preferred election of ": ("preferred-elections-end",),
+    r" has no state| is led by ": ("all-led-after-healing", *WRONG_WRITES),
+    r" has the ISR ": ("reassignments-end-in-target", *_OUT_OF_SYNC),
+    r"/controller ": ("one-controller-after-healing", "failovers-end"),
+    r" metadata": (METADATA,),
+    r"^the registered brokers |^nodes that (are not connected|do not) ": ("nodes-stay-up",),
+}
+"""Maps the reasons of `Cluster.unfinished` to the invariants from whose violation each can follow."""
 
 
 class ClusterRecovers(TimedInvariant):
@@ -32,26 +56,53 @@ class ClusterRecovers(TimedInvariant):
             return Verdict.of(0, "a fault was not healed")
         event = history.of(RunRecovery)[-1]
         unrecoverable = _unrecoverable(history)
-        for subject, why in (
-            *event["unfinished"].items(),
-            *_wrong_replica_lists(history),
-            *_left_on_disk(history, event),
+        found: list[Verdict] = []
+        for subject, why, nodes, causes in (
+            *_unfinished(history, event),
+            *((name, why, (node,), (METADATA,)) for name, node, why in _wrong_replica_lists(history)),
+            *((name, why, (node,), _KEPT) for name, node, why in _left_on_disk(history, event)),
         ):
             if subject not in unrecoverable:
                 topic, _, number = subject.rpartition("-")
-                witness = {"topic": topic, "partition": int(number)} if topic else {}
-                seen = f"the cluster did not converge: {why}"
-                return Verdict.violated(1, seen=seen, where=f"{subject} at the end", witness=witness)
+                found.append(
+                    Violation(
+                        checks=1,
+                        seen=f"the cluster did not converge: {why}",
+                        where=f"{subject} at the end",
+                        witness={"topic": topic, "partition": int(number)} if topic else {},
+                        follows_from=causes,
+                        nodes=nodes,
+                        span=(health(history).end_us, FOREVER),
+                    )
+                )
         if (zxid := event["restless"]) is not None:
             paths = [write.path for write in writes(history) if write.zxid == zxid]
             last = f"wrote {paths[0]}" if paths else "changed no znode"
             seen = f"the cluster did not come to rest: ZooKeeper's transactions went on, and the last one {last}"
-            return Verdict.violated(1, seen=seen, where=f"zxid {zxid:#x}", witness={"zxid": hex(zxid)})
-        return Verdict.of(1)
+            witness = {"zxid": hex(zxid)}
+            found.append(
+                Violation(
+                    checks=1, seen=seen, where=f"zxid {zxid:#x}", witness=witness, follows_from=("failovers-end",)
+                )
+            )
+        return first_of(found, 1)
 
 
-def _wrong_replica_lists(history: History) -> Iterator[tuple[str, str]]:
-    """Yields (partition, reason) where a node's metadata has other replicas than ZooKeeper, or a live one as offline."""
+def _unfinished(history: History, recovery: Event) -> Iterator[tuple[str, str, tuple[int, ...], tuple[str, ...]]]:
+    """Yields (subject, reason, nodes, possible causes). A wrong ISR concerns the leader and the replicas out of sync."""
+    partitions = history.tree["partitions"] if history.tree else ()
+    nodes = {
+        f"{one['topic']}-{one['partition']}": {*one["replicas"]} ^ {*(one["isr"] or ())} | {one["leader"]}
+        for one in partitions
+    }
+    for subject, why in recovery["unfinished"].items():
+        causes = next((causes for words, causes in _FOLLOWS_FROM.items() if re.search(words, why)), ())
+        involved = nodes.get(subject, set()) - {None, NO_LEADER} if re.search(" has the ISR |not in sync", why) else ()
+        yield subject, why, tuple(sorted(involved)), (*causes, STALLED_CONTROLLER)
+
+
+def _wrong_replica_lists(history: History) -> Iterator[tuple[str, int, str]]:
+    """Yields (partition, node, reason) where a node's metadata has the wrong replicas, or a live one as offline."""
     live = history.tree["brokers"] if history.tree else []
     end_us = history.tree["t_us"] if history.tree else 0
     for last in periods(history).each_partition():
@@ -64,13 +115,17 @@ def _wrong_replica_lists(history: History) -> Iterator[tuple[str, str]]:
             if (known := report["metadata"]["partitions"].get(name)) is None:
                 continue
             if known["replicas"] != replicas:
-                yield name, f"node {node} has the replicas {known['replicas']} for {name}, ZooKeeper has {replicas}"
+                yield (
+                    name,
+                    node,
+                    f"node {node} has the replicas {known['replicas']} for {name}, ZooKeeper has {replicas}",
+                )
             elif wrong := [replica for replica in known["offline_replicas"] if replica in live]:
-                yield name, f"node {node} has the live replicas {wrong} of {name} as offline"
+                yield name, node, f"node {node} has the live replicas {wrong} of {name} as offline"
 
 
-def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, str]]:
-    """Yields (partition, reason) where a broker still stores a replica, a checkpoint after it confirmed its deletion."""
+def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, int, str]]:
+    """Yields (partition, node, reason) where a broker stores a replica, a checkpoint after it confirmed its deletion."""
     model, replayed = health(history), periods(history)
     checkpoint_us = REPLICA_CHECKPOINT_INTERVAL_MS.of(model.config) * 1000 + model.bound_us
     for row in history.rows(BrokerStopReplica):
@@ -86,7 +141,7 @@ def _left_on_disk(history: History, recovery: Event) -> Iterator[tuple[str, str]
         ):
             continue
         if model.running(node).overdue(row["t_us"], recovery["t_us"], checkpoint_us):
-            yield str(tp), f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
+            yield str(tp), node, f"node {node} has confirmed the deletion of {tp}, but still has it on disk"
 
 
 def _unrecoverable(history: History) -> list[str]:

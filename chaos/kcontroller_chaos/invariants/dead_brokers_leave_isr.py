@@ -13,6 +13,7 @@ from typing import Any
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, accepted, assigned_replicas, is_topic, partition_state
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import ControllerFailover
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, broker_of, parse_state_path
@@ -27,6 +28,7 @@ class DeadBrokersLeaveIsr(Invariant):
     def check(self, history: History) -> Verdict:
         failovers = {int(event["epoch"]): event for event in history.of(ControllerFailover)}
         checks = 0
+        found: list[Verdict] = []
         for epoch, tree in _at_failovers(history, failovers):
             checks += len(tree.dead)
             for path, state in sorted(tree.states.items()):
@@ -38,8 +40,10 @@ class DeadBrokersLeaveIsr(Invariant):
                 where = f"{path}, at the end of the failover of epoch {epoch}"
                 witness = {"zxid": hex(tree.zxid), "path": path, "epoch": epoch, "dead": sorted(tree.dead), **state}
                 witness |= {"t_us": int(failovers[epoch]["t_us"])}
-                return Verdict.violated(checks, seen=seen, where=where, witness=witness)
-        return Verdict.of(checks)
+                found.append(
+                    Violation(checks=checks, seen=seen, where=where, witness=witness, nodes=tuple(sorted(tree.dead)))
+                )
+        return first_of(found, checks)
 
 
 @dataclass(slots=True)

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 from functools import partial
+from itertools import pairwise
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.partitions import Phase, partition_lives
+from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
+
+FOLLOWS_FROM = ("dead-leave-isr-at-failover", "all-led-after-healing", STALLED_CONTROLLER, *WRONG_WRITES)
 
 
 class DeadLeaveIsrInTime(TimedInvariant):
@@ -20,7 +24,7 @@ class DeadLeaveIsrInTime(TimedInvariant):
 
     def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         lives = partition_lives(history)
         for broker in sorted({broker for life in lives for broker in life.brokers}):
             absent = model.absent(broker)
@@ -30,8 +34,21 @@ class DeadLeaveIsrInTime(TimedInvariant):
             for life in (life for life in lives if broker in life.brokers):
                 seen = f"the dead broker {broker} is still the leader or in the ISR of {life.tp}"
                 for span in absent.within(life.spans(partial(_must_leave, broker))).spans:
-                    deadlines.check(model.controller, *span, seen, broker=broker, **life.witness)
+                    same_as = ("relieved-stay-out-of-isr",) if _rejoined(life, broker, span[0]) else ()
+                    deadlines.check(model.controller, *span, seen, same_as=same_as, broker=broker, **life.witness)
         return deadlines.verdict()
+
+
+def _rejoined(life: Life, broker: int, t_us: int) -> bool:
+    """Whether the write at this time added the broker to the ISR: the controller accepts members that are not eligible."""
+    return any(
+        now.start_us == t_us
+        and before.state
+        and now.state
+        and broker not in before.state.isr
+        and now.state.leader != broker
+        for before, now in pairwise(life.phases)
+    )
 
 
 def _must_leave(broker: int, phase: Phase) -> bool:

@@ -12,6 +12,7 @@ from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, assigned_repli
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
 from pytest_kcontroller.zookeeper.znodes import topic_path
 
@@ -29,10 +30,11 @@ class DeletedTopicsAreGone(Invariant):
         leftovers = _undeleted(tree) | _leftover_configs(history, deleted)
         leftovers |= _leftover_replicas(history, tree, deleted)
         checks = len(deleted.keys() | dict.fromkeys(tree["deleting"]).keys())
+        found: list[Verdict] = []
         for topic, seen in sorted(leftovers.items()):
             witness = {"topic": topic, "deleted_at": hex(deleted[topic]) if topic in deleted else None}
-            return Verdict.violated(checks, seen=seen, where=f"topic {topic} at the end", witness=witness)
-        return Verdict.of(checks)
+            found.append(Verdict.violated(checks, seen=seen, where=f"topic {topic} at the end", witness=witness))
+        return first_of(found, checks)
 
 
 def _deleted(history: History) -> dict[str, int]:

@@ -10,6 +10,8 @@ from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.history import ControllerElected, ControllerResigned
 
+FOLLOWS_FROM = ("one-controller-after-healing:stale",)
+
 
 class DeposedResignInTime(TimedInvariant):
     name = "deposed-resign-in-time"
@@ -19,7 +21,7 @@ class DeposedResignInTime(TimedInvariant):
 
     def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         resigned = {(e["writer"], e["epoch"]): e["t_us"] for e in history.of(ControllerResigned)}
         elected = {(e["session"], e["epoch"]): e for e in history.of(ControllerElected)}
         for term in model.terms:

@@ -12,6 +12,7 @@ from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER
 
 
 class DueWorkIsDone(TimedInvariant):
@@ -24,7 +25,7 @@ class DueWorkIsDone(TimedInvariant):
         facts = Facts(history)
         deadlines = Deadlines(bound_us := facts.health.bound_us)
         deadlines.checks = sum(map(len, facts.periods.partitions.values())) + len(facts.periods.requests)
-        for duty in DUTIES:
+        for duty, follows_from in DUTIES.items():
             for due in duty(facts):
                 (start_us, end_us), subject = due.span, due.subject
                 deadlines.bound_us = end_us - start_us - 1 if due.wait_us is None else bound_us + due.wait_us
@@ -33,5 +34,15 @@ class DueWorkIsDone(TimedInvariant):
                     if isinstance(subject, str)
                     else {"topic": subject.topic, "partition": subject.partition}
                 )
-                deadlines.check(due.needs, start_us, end_us, f"{due.what} was not done", duty=duty.__name__, **where)
+                deadlines.follows_from = (*follows_from, *due.follows_from, STALLED_CONTROLLER)
+                deadlines.check(
+                    due.needs,
+                    start_us,
+                    end_us,
+                    f"{due.what} was not done",
+                    nodes=due.nodes,
+                    same_as=due.same_as,
+                    duty=duty.__name__,
+                    **where,
+                )
         return deadlines.verdict()

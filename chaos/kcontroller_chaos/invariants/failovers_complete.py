@@ -6,14 +6,17 @@ is elected.
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._failovers import FAILOVER_FAILED
+from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned
 
 MAX_CONSECUTIVE_FAILURES = 2
-FAILOVER_FAILED = "its failover failed"
-"""The start of the reason that `Controller.elect` records when it resigns because its failover raised."""
 
 
 class FailoversComplete(Invariant):
@@ -24,15 +27,22 @@ class FailoversComplete(Invariant):
 
     def check(self, history: History) -> Verdict:
         terms = sorted(history.of(ControllerFailover, ControllerResigned), key=lambda event: int(event["epoch"]))
-        checks, failed = 0, list[Event]()
+        checks, found, failed = 0, list[Verdict](), list[Event]()
         for term in terms:
             if term["kind"] == ControllerFailover.kind:
+                found += _violations(checks, failed, term["t_us"])
                 checks, failed = checks + 1, []
             elif str(term["reason"]).startswith(FAILOVER_FAILED):
                 failed.append(term)
-            if len(failed) > MAX_CONSECUTIVE_FAILURES:
-                epochs = [event["epoch"] for event in failed]
-                seen = f"the controllers of epochs {epochs} resigned: {term['reason']}"
-                witness = {"epochs": epochs, "reason": term["reason"]}
-                return Verdict.violated(checks + 1, seen=seen, where=f"epoch {epochs[0]}", witness=witness)
-        return Verdict.of(checks)
+        return first_of([*found, *_violations(checks, failed, FOREVER)], checks)
+
+
+def _violations(checks: int, failed: list[Event], until_us: int) -> Iterator[Violation]:
+    """Yields a violation if there are too many of these consecutive failures. `until_us` is the next success."""
+    if len(failed) > MAX_CONSECUTIVE_FAILURES:
+        epochs = [event["epoch"] for event in failed[: MAX_CONSECUTIVE_FAILURES + 1]]
+        reason, span = failed[MAX_CONSECUTIVE_FAILURES]["reason"], (failed[0]["t_us"], until_us)
+        seen, witness = f"the controllers of epochs {epochs} resigned: {reason}", {"epochs": epochs, "reason": reason}
+        yield Violation(
+            checks=checks + 1, seen=seen, where=f"epoch {epochs[0]}", witness=witness, span=span, stall=span
+        )

@@ -9,6 +9,7 @@ from typing import Any
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 Replicas = dict[str, list[int]]
@@ -24,6 +25,7 @@ class IsrKeepsAReplica(Invariant):
     def check(self, history: History) -> Verdict:
         assigned, in_sync = Replicas(), Replicas()
         checks = 0
+        found: list[Verdict] = []
         for write in writes(history):
             for name in _apply(write, assigned, in_sync):
                 replicas, isr = assigned.get(name), in_sync.get(name)
@@ -33,8 +35,8 @@ class IsrKeepsAReplica(Invariant):
                 if not any(member in replicas for member in isr):
                     witness = write.witness(partition=name, isr=isr, assignment=replicas)
                     seen = f"{name} is assigned to {replicas}, but its ISR is {isr}"
-                    return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
-        return Verdict.of(checks)
+                    found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+        return first_of(found, checks)
 
 
 def _apply(write: Write, assigned: Replicas, in_sync: Replicas) -> list[str]:

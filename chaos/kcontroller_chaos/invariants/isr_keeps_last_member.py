@@ -5,6 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 
 
 class IsrKeepsLastMember(Invariant):
@@ -15,11 +16,12 @@ class IsrKeepsLastMember(Invariant):
 
     def check(self, history: History) -> Verdict:
         checks = 0
+        found: list[Verdict] = []
         for write in writes(history):
             if write.type not in WRITES or not is_state(write.path) or (state := write.state) is None:
                 continue
             checks += 1
             if not state["isr"]:
                 seen, witness = "an empty ISR", write.witness(leader=state["leader"], isr=[])
-                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+        return first_of(found, checks)

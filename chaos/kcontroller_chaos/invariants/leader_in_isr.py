@@ -8,6 +8,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.text import format_item, format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
@@ -23,6 +24,7 @@ class LeaderInIsr(Invariant):
         assigned: dict[str, dict[int, list[int]]] = {}
         in_sync: dict[tuple[str, int], list[int]] = {}
         checks = 0
+        found: list[Verdict] = []
         for write in writes(history):
             if write.type not in WRITES:
                 in_sync.pop(parse_state_path(write.path) or ("", 0), None)
@@ -39,5 +41,5 @@ class LeaderInIsr(Invariant):
             if (leader != NO_LEADER and leader not in isr) or any(r not in replicas and r not in before for r in isr):
                 seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, assignment {format_item(replicas)}"
                 witness = write.witness(leader=leader, isr=isr, assignment=replicas)
-                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+        return first_of(found, checks)

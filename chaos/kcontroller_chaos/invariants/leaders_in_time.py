@@ -12,7 +12,10 @@ from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
 from kcontroller_chaos.progress.stretches import ALWAYS, Span, Stretches
 from kcontroller_chaos.progress.unclean import unclean_allowed
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
+
+FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES)
 
 
 class LeadersInTime(TimedInvariant):
@@ -23,7 +26,7 @@ class LeadersInTime(TimedInvariant):
 
     def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
@@ -73,4 +76,6 @@ def _check_candidate(
         for start_us, end_us in may_lead.spans:
             since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
             seen = f"{life.tp} {reason} {node}, but no live leader"
-            deadlines.check(model.controller, since_us, end_us, seen, broker=node, **life.witness)
+            deadlines.check(
+                model.controller, since_us, end_us, seen, nodes=tuple(life.brokers), broker=node, **life.witness
+            )

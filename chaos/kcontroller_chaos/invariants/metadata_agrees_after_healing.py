@@ -5,6 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.cluster.tree import metadata_pairs
 from pytest_kcontroller.model.history import NodeStarted
 from pytest_kcontroller.model.text import format_value
@@ -24,6 +25,7 @@ class MetadataAgreesAfterHealing(Invariant):
         if tree is None or not reports:
             return Verdict.unknown("the run did not finish: no node.metadata or zk.tree event")
         checks = 0
+        found: list[Verdict] = []
         for event in reports:
             for subject, expected, seen in metadata_pairs(tree, event["metadata"]):
                 checks += 1
@@ -31,5 +33,6 @@ class MetadataAgreesAfterHealing(Invariant):
                     message = f"node {event['node']} has {format_value(seen)} for {subject}, "
                     message += f"but ZooKeeper has {format_value(expected)}"
                     witness = {"node": event["node"], "what": subject, "told": seen, "zookeeper": expected}
-                    return Verdict.violated(checks, seen=message, where=subject, witness=witness)
-        return Verdict.of(checks)
+                    aspect = "cluster" if subject in ("controller", "brokers") else "partition"
+                    found.append(Violation(checks=checks, seen=message, where=subject, witness=witness, aspect=aspect))
+        return first_of(found, checks)

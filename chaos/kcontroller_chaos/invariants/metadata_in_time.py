@@ -10,9 +10,13 @@ from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.lag import Step, check_lag
 from kcontroller_chaos.progress.partitions import Life, partition_lives
 from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"
+FOLLOWS_FROM = ("metadata-agrees-after-healing", STALLED_CONTROLLER, *WRONG_WRITES)
+"""For the state of a partition."""
+CLUSTER_FOLLOWS_FROM = ("metadata-agrees-after-healing:cluster", STALLED_CONTROLLER)
 
 
 class MetadataInTime(TimedInvariant):
@@ -31,9 +35,23 @@ class MetadataInTime(TimedInvariant):
         views = _views(history, own)
         for node in model.nodes:
             able, starts = model.to_broker(node), [(process.start_us, None) for process in model.processes[node]]
+            deadlines.follows_from = CLUSTER_FOLLOWS_FROM
             for what, truth in truths.items():
                 seen = f"node {node} has {{view}} as the {what}, but ZooKeeper has {{truth}}"
-                check_lag(deadlines, able, truth, starts + views.get((node, what, -1), []), seen, node=node, what=what)
+                view = starts + views.get((node, what, -1), [])
+                # A controller whose own broker has the wrong brokers has not handled the change itself.
+                stalls = [term for term in model.terms if term.node == node and what == "brokers"]
+                check_lag(
+                    deadlines,
+                    able,
+                    truth,
+                    view,
+                    seen,
+                    stalls=[(one.start_us, one.end_us) for one in stalls],
+                    node=node,
+                    what=what,
+                )
+            deadlines.follows_from = FOLLOWS_FROM
             for life, steps in states:
                 seen = f"node {node} has {{view}} as the {_STATE} of {life.tp}, but ZooKeeper has {{truth}}"
                 view = starts + views.get((node, life.tp.topic, life.tp.partition), [])

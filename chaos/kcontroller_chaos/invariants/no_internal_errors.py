@@ -6,12 +6,30 @@ later failover then often hides that work was left undone.
 
 from __future__ import annotations
 
+import re
+
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._failovers import failover_errors
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import NodeInternalError, NodeStarted
 
 FIRST_SCHEMA = 4
+EFFECT_US = 1_000_000
+"""The time in which an exception makes its node exit, or its controller resign."""
+_LEFT_UNDONE = {
+    "a task": ("nodes-stay-up",),
+    "a request handler": ("replicas-hosted-after-healing", "metadata-agrees-after-healing"),
+    "[Rr]eassignment": ("reassignments-end-in-target",),
+    "TopicDeletion": ("deleted-topics-are-gone",),
+    "ReplicaElection|ReplicaLeaderElection": ("preferred-elections-end",),
+    "Broker(Change|Modifications)|TopicChange|PartitionModifications": (
+        *("all-led-after-healing", "replicas-hosted-after-healing", "metadata-agrees-after-healing"),
+    ),
+    "Reelect|ControllerChange|Expire": ("one-controller-after-healing",),
+}
+"""Maps what the node was doing to the invariants that report the same failure, as work that was left undone."""
 
 
 class NoInternalErrors(Invariant):
@@ -24,9 +42,19 @@ class NoInternalErrors(Invariant):
         if history.schema < FIRST_SCHEMA:
             return Verdict.of(0, "the release that stored the run did not record `node.internal-error`")
         checks = len(history.of(NodeStarted))
+        found, fatal = list[Verdict](), failover_errors(history)
         for event in history.of(NodeInternalError):
-            node = node_of(event)
-            seen = f"{event['doing']} raised {event['error']} on node {node}"
-            witness = {"node": node, "t_us": event["t_us"], "error": event["error"]}
-            return Verdict.violated(max(checks, 1), seen=seen, where=event["raised_at"], witness=witness)
-        return Verdict.of(checks, "no built-in node was started")
+            node, doing, t_us = node_of(event), event["doing"], event["t_us"]
+            found.append(
+                Violation(
+                    checks=max(checks, 1),
+                    seen=f"{doing} raised {event['error']} on node {node}",
+                    where=event["raised_at"],
+                    witness={"node": node, "t_us": t_us, "error": event["error"]},
+                    follows_from=next((names for work, names in _LEFT_UNDONE.items() if re.search(work, doing)), ()),
+                    same_as=("failovers-end",) if event["error"] in fatal else (),
+                    nodes=None if doing in ("a task", "a request handler") else (),  # a controller works for all nodes
+                    onset=(t_us, t_us + EFFECT_US),
+                )
+            )
+        return first_of(found, checks, "no built-in node was started")

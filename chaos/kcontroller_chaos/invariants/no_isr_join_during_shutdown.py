@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, accepted, partition_state
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.history import ControllerControlledShutdown
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, broker_of, parse_state_path
 
@@ -25,6 +26,7 @@ class NoIsrJoinDuringShutdown(Invariant):
     def check(self, history: History) -> Verdict:
         shutdowns = history.of(ControllerControlledShutdown)
         checks = sum(len(shutdown["relieved"]) for shutdown in shutdowns)
+        found: list[Verdict] = []
         for joined in _changes(history):
             for shutdown in shutdowns:
                 removed_at = shutdown["relieved"].get(joined.partition)
@@ -43,8 +45,8 @@ class NoIsrJoinDuringShutdown(Invariant):
                 witness = {"zxid": hex(joined.zxid), "path": joined.path, "isr": joined.isr, "broker": broker}
                 witness |= {"version": joined.version, "relieved_at": removed_at, "epoch": shutdown["epoch"]}
                 where = f"zxid {joined.zxid:#x}, {joined.path}"
-                return Verdict.violated(checks, seen=seen, where=where, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
+        return first_of(found, checks)
 
 
 @dataclass(slots=True, kw_only=True)

@@ -19,6 +19,7 @@ from kcontroller_chaos.checking import (
 )
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, TOPIC_CONFIGS
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, REASSIGN_PARTITIONS
 
@@ -31,6 +32,7 @@ class NoStaleEpochWrite(Invariant):
 
     def check(self, history: History) -> Verdict:
         checks, sizes = 0, dict[str, int]()
+        found: list[Verdict] = []
         for write in writes(history):
             if _adds_partitions(write, sizes) or write.own is None or not _is_controller_write(write):
                 continue
@@ -38,15 +40,17 @@ class NoStaleEpochWrite(Invariant):
             if write.own < write.epoch:
                 seen = f"{write.session}, elected with epoch {write.own}, wrote after epoch {write.epoch}"
                 witness = write.witness(epoch=write.own, newest_epoch=write.epoch)
-                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
         for txn, epoch, own in terms(history):
             if own is not None and own < epoch and _passed_epoch_check(txn):
                 session, zxid = str(txn["session"]), hex(int(txn["zxid"]))
                 seen = f"{session}, elected with epoch {own}, passed the epoch check after epoch {epoch}"
                 witness = {"zxid": zxid, "session": session, "path": CONTROLLER_EPOCH}
                 witness |= {"epoch": own, "newest_epoch": epoch}
-                return Verdict.violated(checks, seen=seen, where=f"zxid {zxid}, {CONTROLLER_EPOCH}", witness=witness)
-        return Verdict.of(checks)
+                found.append(
+                    Verdict.violated(checks, seen=seen, where=f"zxid {zxid}, {CONTROLLER_EPOCH}", witness=witness)
+                )
+        return first_of(found, checks)
 
 
 def _adds_partitions(write: Write, sizes: dict[str, int]) -> bool:

@@ -8,6 +8,7 @@ from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
     BrokerLogDirFailed,
@@ -48,24 +49,34 @@ class NodesStayUp(Invariant):
         if tree is None and not ready and not history.of(RunEnded):
             return Verdict.unknown("the run did not finish: no zk.tree event")
         checks = max(len(history.statuses), len({event["node"] for event in ready}), 1)
+        found: list[Verdict] = []
         for event in unplanned_exits(history):
             seen = f"node {event['node']} exited with status {event['status']}{_last_output(history, event)}"
             where = f"{_files(history, event['node'])}, {event['t_us'] / 1e6:.3f} s into the run"
             witness = {"node": event["node"], "status": event["status"], "t_us": event["t_us"]}
-            return Verdict.violated(checks, seen=seen, where=where, witness=witness)
+            found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
         last = {event["node"]: event for event in ready if _is_relevant(history, event)}
         if unready := [event for event in last.values() if event["why"]]:
             seen = "; ".join(_not_ready(history, event) for event in unready)
             where = ", ".join(_files(history, event["node"]) for event in unready)
-            return Verdict.violated(checks, seen=seen, where=where, witness=dict(unready[0]))
+            found.append(Verdict.violated(checks, seen=seen, where=where, witness=dict(unready[0])))
         if tree is None:
-            return Verdict.of(checks)
+            return first_of(found, checks)
         missing = [node for node in sorted(history.statuses) if node not in tree["brokers"]]
         if missing:
             seen = f"running but not registered: {', '.join(f'node {node}' for node in missing)}"
             witness = {"missing": missing, "brokers": tree["brokers"]}
-            return Verdict.violated(checks, seen=seen, where="/brokers/ids", witness=witness)
-        return Verdict.of(checks)
+            found.append(
+                Violation(
+                    checks=checks,
+                    seen=seen,
+                    where="/brokers/ids",
+                    witness=witness,
+                    nodes=tuple(missing),
+                    aspect="unregistered",
+                )
+            )
+        return first_of(found, checks)
 
 
 def _files(history: History, node: int) -> str:

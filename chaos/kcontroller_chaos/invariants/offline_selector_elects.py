@@ -5,10 +5,12 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
 
 FIRST_SCHEMA = 3
+FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-at-failover")
 
 
 class OfflineSelectorElects(Invariant):
@@ -22,13 +24,14 @@ class OfflineSelectorElects(Invariant):
             return Verdict.of(0, "the release that stored the run did not record `selector.no-leader`")
         checks = sum(one["calls"] for one in history.of(SelectorCalled) if one["reason"] == ElectionReason.OFFLINE)
         missed = history.of(SelectorNoLeader)
-        if not missed:
-            return Verdict.of(checks)
-        first, count = missed[0], sum(event["affected"] for event in missed)
-        partition = f"{first['topic']}-{first['partition']}"
-        seen = (
-            f"{first['plugin']} chose no leader in {count} election{'' if count == 1 else 's'} with a live in-sync "
-            f"replica; the first: broker {first['candidate']} could have led {partition}"
-        )
-        witness = {key: first[key] for key in ("plugin", "topic", "partition", "candidate", "t_us", "writer")}
-        return Verdict.violated(checks, seen=seen, where=f"{partition}, on {first['writer']}", witness=witness)
+        count, found = sum(event["affected"] for event in missed), list[Verdict]()
+        for event in missed:
+            partition = f"{event['topic']}-{event['partition']}"
+            seen = (
+                f"{event['plugin']} chose no leader in {count} election{'' if count == 1 else 's'} with a live in-sync "
+                f"replica; {'one' if found else 'the first'}: broker {event['candidate']} could have led {partition}"
+            )
+            witness = {key: event[key] for key in ("plugin", "topic", "partition", "candidate", "t_us", "writer")}
+            where = f"{partition}, on {event['writer']}"
+            found.append(Violation(checks=checks, seen=seen, where=where, witness=witness, follows_from=FOLLOWS_FROM))
+        return first_of(found, checks)

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from pytest_kcontroller.model.history import NodeStarted
+from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import Violation, first_of
+from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned, NodeStarted
 
 
 class OneControllerAfterHealing(Invariant):
@@ -27,8 +31,16 @@ class OneControllerAfterHealing(Invariant):
         named = ", ".join(f"node {n} ({s})" for n, s in active.items()) or "none"
         seen = f"active controllers: {named}; owner of /controller: {owner or 'none'}"
         witness = {"active": sorted(active), "sessions": active, "controller_owner": owner}
-        checks = len(history.statuses)
-        return Verdict.violated(checks, seen=seen, where="the end", witness=witness)
+        violation = Violation(checks=len(history.statuses), seen=seen, where="the end", witness=witness)
+        stale = tuple(node for node, session in active.items() if session != owner)
+        found = [replace(violation, aspect="stale", nodes=stale)] if stale else []
+        if owner not in active.values():
+            changes = history.of(ControllerFailover, ControllerResigned)
+            since_us = (
+                changes[-1]["t_us"] if changes and changes[-1]["kind"] == ControllerResigned.kind else tree["t_us"]
+            )
+            found.append(replace(violation, aspect="none", stall=(since_us, FOREVER)))
+        return first_of(found or [violation], violation.checks)
 
     @staticmethod
     def _by_zookeeper(tree: Event) -> Verdict:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH
 
 
@@ -21,6 +22,7 @@ class OneWriterPerEpoch(Invariant):
     def check(self, history: History) -> Verdict:
         owner: dict[int, str] = {}
         checks = 0
+        found: list[Verdict] = []
         for write in writes(history):
             if write.path == CONTROLLER_EPOCH and write.own is not None:
                 owner.setdefault(write.epoch, write.session)
@@ -31,5 +33,5 @@ class OneWriterPerEpoch(Invariant):
             if owner.get(epoch) != write.session:
                 seen = f"epoch {epoch} belongs to {owner.get(epoch, 'no session')}, but {write.session} wrote with it"
                 witness = write.witness(epoch=epoch, owner=owner.get(epoch))
-                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
+        return first_of(found, checks)

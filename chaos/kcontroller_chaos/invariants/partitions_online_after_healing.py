@@ -5,6 +5,7 @@ from __future__ import annotations
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.text import format_item, format_value
 
 
@@ -18,6 +19,7 @@ class PartitionsOnlineAfterHealing(Invariant):
         if (tree := history.tree) is None:
             return Verdict.unknown("the run did not finish: no zk.tree event")
         live, checks = tree["brokers"], 0
+        found: list[Verdict] = []
         for partition in tree["partitions"]:
             if partition["topic"] in tree["deleting"]:
                 continue  # a topic that is being deleted has no leaders
@@ -29,5 +31,5 @@ class PartitionsOnlineAfterHealing(Invariant):
             name = f"{partition['topic']}-{partition['partition']}"
             seen = f"leader {format_value(leader)}, ISR {format_item(isr)}, live brokers {format_item(live)}"
             witness = {"topic": partition["topic"], "partition": partition["partition"], "leader": leader, "live": live}
-            return Verdict.violated(checks, seen=seen, where=name, witness=witness)
-        return Verdict.of(checks)
+            found.append(Verdict.violated(checks, seen=seen, where=name, witness=witness))
+        return first_of(found, checks)

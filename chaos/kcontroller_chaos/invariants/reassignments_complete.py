@@ -12,6 +12,7 @@ from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topi
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import with_replaced_ids
+from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 from pytest_kcontroller.zookeeper.znodes import (
     REASSIGN_PARTITIONS,
@@ -37,6 +38,7 @@ class ReassignmentsComplete(Invariant):
             return Verdict.unknown("the run did not finish: no zk.tree event")
         targets, requested = _requested_targets(history), tree.get("requested", {})
         checks, replaced = 0, with_replaced_ids(history)
+        found: list[Verdict] = []
         for partition in tree["partitions"]:
             name = f"{partition['topic']}-{partition['partition']}"
             in_progress = bool(partition.get("adding") or partition.get("removing") or name in requested)
@@ -50,8 +52,8 @@ class ReassignmentsComplete(Invariant):
                     "asked": targets.get(name),
                     "now": partition,
                 }
-                return Verdict.violated(checks, seen=f"{name} {seen}", where=name, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=f"{name} {seen}", where=name, witness=witness))
+        return first_of(found, checks)
 
 
 def _problem(partition: Event, target: list[int] | None, in_progress: bool, live: list[int]) -> str | None:

@@ -9,6 +9,8 @@ from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import FOREVER
 
+FOLLOWS_FROM = ("nodes-stay-up",)
+
 
 class RegisteredInTime(TimedInvariant):
     name = "registered-in-time"
@@ -18,7 +20,7 @@ class RegisteredInTime(TimedInvariant):
 
     def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         for node in model.nodes:
             # As in Kafka, a broker does not notice that another client has deleted its registration.
             registrations = model.registrations[node]

@@ -11,6 +11,7 @@ from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted, orphaned_replicas, with_failed_log_dirs, with_replaced_ids
+from kcontroller_chaos.progress.violations import first_of
 
 
 class ReplicasHostedAfterHealing(Invariant):
@@ -24,6 +25,7 @@ class ReplicasHostedAfterHealing(Invariant):
             return Verdict.unknown("the run did not finish: no zk.tree event")
         roles, orphans, failed = hosted(history), orphaned_replicas(history), with_failed_log_dirs(history)
         checks, replaced = 0, with_replaced_ids(history)
+        found: list[Verdict] = []
         for partition in tree["partitions"]:
             for node in partition["replicas"]:
                 if partition["leader"] not in tree["brokers"] or node not in history.statuses:
@@ -43,5 +45,5 @@ class ReplicasHostedAfterHealing(Invariant):
                 witness = {"node": node, "topic": partition["topic"], "partition": partition["partition"]}
                 witness |= {"leader_epoch": partition["leader_epoch"], "hosted": role.get("leader_epoch")}
                 where = f"node {node} at the end"
-                return Verdict.violated(checks, seen=seen, where=where, witness=witness)
-        return Verdict.of(checks)
+                found.append(Verdict.violated(checks, seen=seen, where=where, witness=witness))
+        return first_of(found, checks)

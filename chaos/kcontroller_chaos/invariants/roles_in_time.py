@@ -10,8 +10,16 @@ from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.lag import Step, check_lag
 from kcontroller_chaos.progress.partitions import Life, partition_lives
 from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
 from pytest_kcontroller.wire.errors import ErrorCode
+
+FOLLOWS_FROM = (
+    "replicas-hosted-after-healing",
+    "metadata-agrees-after-healing:cluster",
+    STALLED_CONTROLLER,
+    *WRONG_WRITES,
+)
 
 
 class RolesInTime(TimedInvariant):
@@ -22,7 +30,7 @@ class RolesInTime(TimedInvariant):
 
     def check_timed(self, history: History) -> Verdict:
         model, views = health(history), _views(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         able = {node: model.to_broker(node) & model.eligible(node) for node in model.nodes}
         for life in partition_lives(history):
             for node in life.brokers:

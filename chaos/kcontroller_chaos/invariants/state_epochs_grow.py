@@ -9,6 +9,7 @@ from typing import Any
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.progress.violations import first_of
 
 
 class StateEpochsGrow(Invariant):
@@ -20,6 +21,7 @@ class StateEpochsGrow(Invariant):
     def check(self, history: History) -> Verdict:
         before: dict[str, dict[str, Any]] = {}
         checks = 0
+        found: list[Verdict] = []
         for write in writes(history):
             if not is_state(write.path):
                 continue
@@ -31,9 +33,9 @@ class StateEpochsGrow(Invariant):
             checks += 1
             if (seen := _problem(before.get(write.path), now, write.epoch)) is not None:
                 witness = write.witness(before=before.get(write.path), now=now, newest_epoch=write.epoch)
-                return Verdict.violated(checks, seen=seen, where=write.where, witness=witness)
+                found.append(Verdict.violated(checks, seen=seen, where=write.where, witness=witness))
             before[write.path] = now
-        return Verdict.of(checks)
+        return first_of(found, checks)
 
 
 def _problem(before: dict[str, Any] | None, now: dict[str, Any], newest_epoch: int) -> str | None:

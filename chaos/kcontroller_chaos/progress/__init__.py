@@ -4,4 +4,5 @@
 and `backlogs` finds when work had to queue.
 `tenures`, `partitions` and `unclean` replay ZooKeeper's log. `health` combines them, `lag` compares a broker's view with
 ZooKeeper's, and `deadlines` builds a verdict. `timing` has the switch and the bound.
+`violations` lets an invariant report all its violations, and declare from which other failures they can follow.
 """

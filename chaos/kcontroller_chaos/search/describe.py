@@ -95,8 +95,10 @@ def plugin_lines(entries: Iterable[PluginCalls], scope: str = "") -> Iterator[st
 
 
 def _by_importance(run: RunSummary) -> list[InvariantEntry]:
-    """Sorts violations: new before known, and safety before liveness, which often fails as a consequence."""
-    return sorted(run.invariants, key=lambda one: (bool(one.get("known")), one["kind"] != SAFETY))
+    """Sorts violations: new, known, then what follows from those. Safety precedes liveness, which often depends on it."""
+    return sorted(
+        run.invariants, key=lambda one: (bool(one.get("known")), "follows_from" in one, one["kind"] != SAFETY)
+    )
 
 
 def _invariant_lines(run: RunSummary) -> Iterator[str]:

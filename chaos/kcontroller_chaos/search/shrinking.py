@@ -226,7 +226,8 @@ def _target_invariant(stored: StoredRun) -> str:
         )
     safety = {one.name for one in stored.spec.load_campaign().invariants if one.kind == SAFETY}
     known = _known(stored.verdicts or {})
-    for name in sorted(stored.violated, key=lambda name: (name in known, name not in safety)):
+    consequences = [entry["name"] for entry in (stored.verdicts or {})["invariants"] if "follows_from" in entry]
+    for name in sorted(stored.violated, key=lambda name: (name in known, name in consequences, name not in safety)):
         if name in safety or stored.verdict == Outcome.VIOLATED:
             return name
     raise UsageError(f"the verdict is {stored.verdict}, so there is nothing to shrink", where=str(stored.path))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import random  # noqa: TID251 - any stream will do
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -27,8 +26,17 @@ from pytest_kcontroller.fixtures.cluster.kcluster import KCluster
 
 HEAD = '[campaign]\nname = "x"\nduration_s = 20\n'
 ENTRY = '[[workload]]\nkind = "admin"\naction = "{}"\nat_s = 1\n'
-SITUATION = Situation(number=7, nodes=3, up=2, topics={"a": 2, "b": 4}, deleted=("c",))
-SITUATION = replace(SITUATION, standing={"s": 3}, before=(Reassign(topic="a", partition=1, replicas=(0, 2)),))
+EARLIER = Reassign(topic="a", partition=1, replicas=(0, 2))
+
+
+def situation(*before: AdminAction) -> Situation:
+    at = Situation(number=7, nodes=3, up=2, topics={"a": 2, "b": 4}, deleted=("c",), standing={"s": 3})
+    for action in before:
+        at.add(action)
+    return at
+
+
+SITUATION = situation(EARLIER)
 SEEDS = range(50)
 
 
@@ -86,13 +94,10 @@ def test_reassigns_any_topic_and_usually_cancels_the_latest() -> None:
     assert {one.whole_topic for one in reassignments} == {True, False}
     assert {node for one in reassignments for node in one.replicas} == {0, 1, 2}, "dead ones too"
     last = reassignments[0]
-    cancelled = [
-        CancelReassignment.generate_random(replace(SITUATION, before=(*SITUATION.before, last)), random.Random(s))
-        for s in SEEDS
-    ]
+    cancelled = [CancelReassignment.generate_random(situation(EARLIER, last), random.Random(s)) for s in SEEDS]
     of_last = [(one.topic, one.partition) == (last.topic, last.partition) for one in cancelled]
     assert len(SEEDS) > sum(of_last) > len(SEEDS) / 2
-    assert not CancelReassignment.possible(replace(SITUATION, before=()))
+    assert not CancelReassignment.possible(situation())
 
 
 def test_deletes_only_existing_topics_and_may_recreate_them() -> None:

@@ -1,10 +1,12 @@
 """Campaigns above the size limits are rejected, and planning does linear work below them."""
 
 import cProfile
+import json
 import pstats
 
 import pytest
 
+from kcontroller_chaos.admin import ACTIONS
 from kcontroller_chaos.campaign.file import load_campaign
 from kcontroller_chaos.campaign.schedule import build_schedule
 from kcontroller_chaos.campaign.tables import MAX_ENTRIES
@@ -21,25 +23,35 @@ def load(tmp_path, text):
 
 
 def test_too_many_entries_are_rejected_with_the_limit(tmp_path):
-    with pytest.raises(UsageError, match=r"big.toml:10004: `faults`: has 10,001 entries; the limit is 10,000"):
+    with pytest.raises(UsageError, match=r"big.toml:\d+: `faults`: has 100,001 entries; the limit is 100,000"):
         load(tmp_path, "[[faults]]\n" * (MAX_ENTRIES + 1))
 
 
+def test_a_generator_that_would_produce_too_much_is_rejected(tmp_path):
+    with pytest.raises(UsageError, match="about 863,950 actions per seed; the limit is 500,000"):
+        load(tmp_path, '[generator]\nfaults = ["kill"]\nevery_s = [0.1, 0.1]\nlasting_s = [0, 0]\n')
+
+
 @pytest.mark.parametrize(
-    ("keys", "message"),
-    [
-        ("every_s = [0.1, 0.1]\nlasting_s = [0, 0]", "about 863,950 actions per seed; the limit is 100,000"),
-        ('every_s = [5, 5]\nadmin = ["create_topic"]', "about 8,640 admin actions per seed; the limit is 5,000"),
-    ],
+    "keys", ["", "every_s = [0.01, 0.01]\nlasting_s = [10, 20]", 'admin = ["create_topic", "reassign", "delete_topic"]']
 )
-def test_a_generator_that_would_produce_too_much_is_rejected(tmp_path, keys, message):
-    with pytest.raises(UsageError, match=message):
-        load(tmp_path, f'[generator]\nfaults = ["kill"]\n{keys}\n')
-
-
-@pytest.mark.parametrize("keys", ["", "every_s = [0.01, 0.01]\nlasting_s = [10, 20]"])
 def test_a_day_of_faults_at_a_moderate_rate_is_accepted(tmp_path, keys):
     assert load(tmp_path, f'[generator]\nfaults = ["kill"]\n{keys}\n').generator is not None
+
+
+def test_a_file_of_several_megabytes_is_accepted(tmp_path):
+    assert load(tmp_path, f"# {'x' * 3_000_000}\n").name == "big"
+
+
+def test_generating_admin_actions_makes_a_linear_number_of_calls(tmp_path):
+    def calls_per_action(every_s):
+        keys = f'faults = ["kill"]\nevery_s = [{every_s}, {every_s}]\nadmin = {json.dumps(list(ACTIONS))}'
+        campaign = load(tmp_path, f"[generator]\n{keys}\n")
+        with cProfile.Profile() as profile:
+            actions = build_schedule(campaign, 1).actions
+        return pstats.Stats(profile).total_calls / len(actions)
+
+    assert calls_per_action(40) < 1.1 * calls_per_action(200)
 
 
 @pytest.mark.parametrize(

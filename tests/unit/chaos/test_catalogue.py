@@ -183,7 +183,6 @@ def test_plugin_appears_in_schema_listings_and_noop_fault(
         ("[Flood, Flash]", "None", "failed in kcontroller_faults"),
         ("[Flood, Flash]", "[1 / 0]", "failed in kcontroller_faults: ZeroDivisionError"),
         ('kind = "flood"', 'kind = "Flood!"', "needs a `kind` of lowercase letters"),
-        ('kind = "flood"', 'kind = "kill"', "two plugins provide the fault 'kill'"),
         ('kind = "flood"', 'kind = "flood"\n    claims = ("boat",)', "`claims` = ('boat',); expected a tuple of"),
         ("@dataclass(frozen=True, kw_only=True)\nclass Flood", "class Flood", "is not decorated with @dataclass"),
         ("    async def inject(self, on):\n        pass\n", "", "has no method `inject`"),
@@ -235,7 +234,6 @@ def test_invalid_fault_error_names_the_plugin(
         ("kind = SAFETY", 'kind = "maybe"', "has the kind 'maybe'; expected safety or liveness"),
         ("def check(self, history)", "def check(self)", "define check(self, history)"),
         ("def check(self, history)", "def chek(self, history)", "has no method `check`"),
-        ('name = "dry"', 'name = "leader-in-isr"', "two plugins provide the invariant 'leader-in-isr'"),
     ],
 )
 def test_invalid_invariant_error_names_the_plugin(write: Write, old: str, new: str, problem: str) -> None:

@@ -25,6 +25,8 @@ from pytest_kcontroller.model.history import (
 )
 from pytest_kcontroller.zookeeper.partition_lists import PREFERRED_ELECTION, decode_partitions
 
+REASSIGNMENTS = "reassignments-end-in-target"
+
 Led = tuple[PartitionPeriod, Assignment, LeaderAndIsr]
 
 
@@ -39,6 +41,10 @@ class Due:
     needs: Stretches
     wait_us: int | None = 0
     """None for work that is attempted only once, which is overdue if the whole span lies in one stretch."""
+    nodes: tuple[int, ...] | None = None
+    same_as: tuple[str, ...] = ()
+    follows_from: tuple[str, ...] = ()
+    """See `Violation` for these three. `follows_from` adds to the invariants that `DUTIES` lists."""
 
 
 class Facts:

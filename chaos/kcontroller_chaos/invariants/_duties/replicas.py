@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of
+from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts, contains, span_of
 from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model.cluster import NO_LEADER
@@ -44,7 +44,8 @@ def isr_expansions(facts: Facts) -> Iterator[Due]:
             if all(facts.periods.orphans.get((one, period.tp), FOREVER) > period.start_us for one in pair):
                 needs = facts.serving(*pair) & facts.health.replication(*pair)
                 what = f"the return of replica {node} to the ISR {list(state.isr)} of {period.tp}"
-                yield Due(what, period.tp, span_of(period), needs, wait_us)
+                awaited = (REASSIGNMENTS,) if assignment.reassigning and node in assignment.target else ()
+                yield Due(what, period.tp, span_of(period), needs, wait_us, nodes=pair, follows_from=awaited)
 
 
 def failed_log_dirs(facts: Facts) -> Iterator[Due]:

@@ -7,10 +7,12 @@ from functools import reduce
 from operator import and_
 
 from kcontroller_chaos.checking import node_of
-from kcontroller_chaos.invariants._duties.facts import Due, Facts, span_of, to_elect
+from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts, span_of, to_elect
+from kcontroller_chaos.invariants._failovers import failover_errors
 from kcontroller_chaos.invariants._znode_periods import RequestPeriod
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import (
+    ControllerEventFailed,
     ReassignmentFailed,
     ReassignmentRequested,
 )
@@ -25,9 +27,43 @@ def request_znodes(facts: Facts) -> Iterator[Due]:
         if path.startswith(DELETE_TOPICS):
             topic = path.rpartition("/")[2]
             needs = facts.serving(*_replicas(facts, topic, request))
-            yield Due(f"the deletion of the topic {topic}", path, span_of(request), needs)
+            yield Due(
+                f"the deletion of the topic {topic}",
+                path,
+                span_of(request),
+                needs,
+                follows_from=("deleted-topics-are-gone",),
+            )
         elif path != REASSIGN_PARTITIONS and (path != PREFERRED_ELECTION or to_elect(request) is not None):
-            yield Due(f"the removal of {path}", path, span_of(request), facts.health.controller)
+            causes = ("preferred-elections-end",) if path == PREFERRED_ELECTION else ()
+            same_as = _defects(facts, request)
+            yield Due(
+                f"the removal of {path}",
+                path,
+                span_of(request),
+                facts.health.controller,
+                follows_from=causes,
+                same_as=same_as,
+            )
+
+
+def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
+    """Recognises a request that raised an error on arrival, with which every later failover fails too."""
+    arrival = range(request.start_us, request.start_us + facts.health.bound_us)
+    errors = [event["error"] for event in facts.history.of(ControllerEventFailed) if event["t_us"] in arrival]
+    if errors and not failover_errors(facts.history).isdisjoint(errors):
+        return ("failovers-end",)
+    no_leader = request.opened.path == PREFERRED_ELECTION and any("None.get" in error for error in errors)
+    return ("failovers-end:PREFERRED-ELECTION-LOOP",) if no_leader else ()
+
+
+def _ignored_change(facts: Facts, t_us: int) -> tuple[str, ...]:
+    """Recognises a plan that a client wrote into the existing znode."""
+    plans = (one for one in facts.periods.requests if one.opened.path == REASSIGN_PARTITIONS)
+    changed = any(
+        one.opened.type == "set" and one.opened.own is None and one.start_us <= t_us < one.end_us for one in plans
+    )
+    return (f"{REASSIGNMENTS}:KAFKA-9478",) if changed else ()
 
 
 def _replicas(facts: Facts, topic: str, request: RequestPeriod) -> list[int]:
@@ -51,7 +87,9 @@ def reassignments(facts: Facts) -> Iterator[Due]:
         target = assignment.target if assignment and assignment.reassigning else None
         if period.requested not in (None, target):
             what = f"the request in {REASSIGN_PARTITIONS} to move {tp} to {list(period.requested or ())}"
-            yield Due(what, tp, span_of(period), facts.health.controller)
+            yield Due(
+                what, tp, span_of(period), facts.health.controller, same_as=_ignored_change(facts, period.start_us)
+            )
         if target and state and all(node in state.isr for node in target):
             what = f"the completion of the reassignment of {tp}, whose target {list(target)} is in sync,"
             yield Due(what, tp, span_of(period), reduce(and_, map(facts.electable, target)))

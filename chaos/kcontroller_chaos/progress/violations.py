@@ -1,0 +1,60 @@
+"""Violations that declare how they relate to those of other invariants.
+
+A newer default invariant often reports a failure that an older one reports too. Its violations name the older invariant
+in `follows_from`, so that a campaign's `[[expected]]` entry for the older one covers them (evaluation/attribution.py).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from kcontroller_chaos.checking import Outcome, Verdict
+from kcontroller_chaos.progress.stretches import Span
+
+STALLED_CONTROLLER = "a stalled controller"
+"""In `follows_from`: any violation with a `stall` at that time, whatever its node or partition."""
+WRONG_WRITES = (
+    *("isr-keeps-a-replica", "isr-keeps-last-member", "leader-in-isr", "relieved-stay-out-of-isr"),
+    *("no-stale-epoch-write", "one-writer-per-epoch", "state-epochs-grow", "topic-ids-stay"),
+)
+"""The invariants whose violation is a write that can leave its partition in a state that no controller repairs."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Violation(Verdict):
+    """A violation. Its witness names its subject: a topic, partition, node or znode."""
+
+    verdict: Outcome | str = Outcome.VIOLATED
+    follows_from: tuple[str, ...] = ()
+    """The invariants, as NAME or NAME:ASPECT, whose violation with the same subject can cause this one."""
+    same_as: tuple[str, ...] = ()
+    """The invariants that report the same defect, whatever the subject and time. The history must show that defect.
+
+    NAME:BUG applies if the run enables that bug and expects NAME, even if the cluster recovered before NAME was checked.
+    """
+    aspect: str = ""
+    """The way in which the invariant is violated, if there are several."""
+    nodes: tuple[int, ...] | None = None
+    """The nodes that the failure concerns. The default is the witness's `node` or `broker`."""
+    span: Span | None = None
+    """When the failure existed. The default is from the witness's time on, or always if the witness has no time."""
+    onset: Span | None = None
+    """A cause must have existed at some time in this span. The default is `span`."""
+    stall: Span | None = None
+    """When this failure kept the cluster from having a working controller."""
+    others: tuple[Verdict, ...] = ()
+    """The invariant's further violations in this run."""
+
+
+def first_of(violations: Sequence[Verdict], checks: int, why: str = "") -> Verdict:
+    """Returns the first violation with the others attached, or `Verdict.of(checks, why)` if there is none."""
+    if not violations:
+        return Verdict.of(checks, why)
+    return replace(as_violation(violations[0]), others=tuple(violations[1:]))
+
+
+def as_violation(verdict: Verdict) -> Violation:
+    if isinstance(verdict, Violation):
+        return verdict
+    return Violation(checks=verdict.checks, seen=verdict.seen, where=verdict.where, witness=verdict.witness)
