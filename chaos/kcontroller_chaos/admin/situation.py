@@ -7,17 +7,20 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from random import Random  # noqa: TID251 - the type only
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from pytest_kcontroller.model.topology import MAX_NODE_ID
-
-if TYPE_CHECKING:
-    from kcontroller_chaos.admin.action import AdminAction
 
 SAME_TOPIC, UNKNOWN_BROKER = 0.4, 0.15
 """The shares of unchecked requests that repeat the last action's topic, and that name a broker that never exists."""
 UNKNOWN_ID_OFFSET = 100
 """The distance of that broker's id from the highest, which is beyond the ids of added nodes."""
+
+
+class _Action(Protocol):
+    """An `AdminAction`."""
+
+    def topics_after(self, topics: Mapping[str, int]) -> dict[str, int]: ...
 
 
 @dataclass(kw_only=True)
@@ -48,15 +51,15 @@ class Situation:
         self.names, self.generated_names = sorted(self.all_topics), sorted(self.topics)
         """The sorted keys of `all_topics` and of `topics`."""
         self.without_clients = [name for name in self.names if name not in self.with_clients]
-        self.before: list[AdminAction] = []
+        self.before: list[_Action] = []
         """The admin actions generated so far, in order."""
         self.deleted = self._deleted = list(self.deleted)
         self._created = {name: rank for rank, name in enumerate((*self.deleted, *self.topics))}
-        self._latest: dict[type[AdminAction], int] = {}
+        self._latest: dict[type[_Action], int] = {}
         self._by_topic: defaultdict[str, list[int]] = defaultdict(list)
-        self._current: defaultdict[type[AdminAction], list[int]] = defaultdict(list)
+        self._current: defaultdict[type[_Action], list[int]] = defaultdict(list)
 
-    def add(self, action: AdminAction) -> None:
+    def add(self, action: _Action) -> None:
         """Applies an action, which changes no topic other than its own."""
         topic, index = getattr(action, "topic", ""), len(self.before)
         existed = topic in self.topics
@@ -87,11 +90,11 @@ class Situation:
         for index in self._by_topic[topic]:
             _set_member(self._current[type(self.before[index])], index, exists)
 
-    def current(self, kind: type[AdminAction]) -> Sequence[int]:
+    def current(self, kind: type[_Action]) -> Sequence[int]:
         """Returns the indexes in `before` of the actions of this class, except those whose topic does not exist now."""
         return self._current[kind]
 
-    def latest(self, *kinds: type[AdminAction]) -> AdminAction | None:
+    def latest(self, *kinds: type[_Action]) -> _Action | None:
         """Returns the last action that is an instance of one of these classes."""
         indexes = [index for kind, index in self._latest.items() if issubclass(kind, kinds)]
         return self.before[max(indexes)] if indexes else None

@@ -47,13 +47,12 @@ PLUGIN = """
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
-from pytest_kcontroller.model.election import NoLeader
 from pytest_kcontroller.seams import Mutant
 
 class Declines:
     name = "declines"
-    def select(self, view):
-        return NoLeader("never")
+    def select(self, partition, reason):
+        return None
 
 class NoRequestsLeft(Invariant):
     name, kind, expected, source = "no-requests-left", LIVENESS, "no request is left", "ours"

@@ -62,7 +62,7 @@ def kcontroller_mutants():
     "leader selector preferred": """
 class Stays:
     name = "preferred"
-    def select(self, view):
+    def select(self, partition, reason):
         return None
 @hookimpl
 def kcontroller_leader_selectors():

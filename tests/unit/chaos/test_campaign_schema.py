@@ -56,7 +56,7 @@ def test_rejects_invalid_seeds(seeds: object) -> None:
 
 def test_shared_key_describes_each_kind() -> None:
     (key,) = (key for key in faults_section(BUILTIN).keys if key.name == "delay_ms")
-    assert (key.default, key.minimum, key.maximum) == (None, 0, 220_000)
+    assert (key.default, key.minimum, key.maximum) == (None, 0, 86_400_000)
     assert key.help == (
         "for late_ephemerals: delay between the end of the session and the deletion (default 1000); "
         "for latency: delay in each direction (default 200); "

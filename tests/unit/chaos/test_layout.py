@@ -103,7 +103,11 @@ def test_a_reassignment_in_progress_counts_as_completed(tmp_path: Path) -> None:
         pytest.param("".join(row(f"{n:0240}") for n in range(8000)), "the limit of 2 MiB", id="bytes"),
     ],
 )
-def test_an_invalid_layout_is_reported_at_its_key(tmp_path: Path, text: str, message: str) -> None:
+def test_an_invalid_layout_is_reported_at_its_key(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, message: str
+) -> None:
+    monkeypatch.setattr("kcontroller_chaos.campaign.expansion.MAX_ENTRIES", 10_000)  # smaller input is faster to read
+    monkeypatch.setattr("kcontroller_chaos.campaign.expansion.MAX_FILE_BYTES", 2 * 2**20)
     with pytest.raises(UsageError) as raised:
         load_campaign(written(tmp_path, text))
     assert "c.toml:5: `cluster." in str(raised.value)

@@ -90,6 +90,7 @@ def test_a_good_plugin_is_listed_with_its_hook(write: Write, capsys: pytest.Capt
         "origin": "option",
         "hooks": ["kcontroller_leader_selectors"],
         "offers": [{"kind": "leader selector", "name": "mine"}],
+        "replaces": [],
         "problem": "",
     }
 
@@ -115,7 +116,6 @@ def test_a_good_plugin_is_listed_with_its_hook(write: Write, capsys: pytest.Capt
         ("kct_argument", GOOD.replace("selectors():", "selectors(config):"), "Argument(s) {'config'}"),
         ("kct_raises", GOOD.replace("[Mine]", "[1 / 0]"), "failed in kcontroller_leader_selectors: ZeroDivisionError"),
         ("kct_nameless", GOOD.replace("[Mine]", "[object()]"), "offers a leader selector without a name"),
-        ("kct_double", GOOD.replace('"mine"', '"offline"'), "which kcontroller_plugins.selectors.offline offers too"),
     ],
 )
 def test_a_broken_plugin_is_named_and_the_others_are_listed(
@@ -130,6 +130,12 @@ def test_a_broken_plugin_is_named_and_the_others_are_listed(
     assert f"{name}\n    found as  option\n" in output
     assert "    BROKEN " in output
     assert output.endswith(" plugins, 1 broken\n")
+
+
+def test_a_name_that_two_plugins_offer_is_reported(write: Write, capsys: pytest.CaptureFixture[str]) -> None:
+    status, found = listed(capsys, write("kct_first", GOOD), write("kct_double", GOOD))
+    assert (status, found["kct_first"]["problem"]) == (2, "")
+    assert "which kct_first offers too" in found["kct_double"]["problem"]
 
 
 def install(folder: Path, name: str, entry_points: str) -> None:
