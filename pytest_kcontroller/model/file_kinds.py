@@ -23,12 +23,13 @@ class FileKind(NamedTuple):
     hint: str
 
 
-_REPLAY = "kcontroller replay {path}"
 _FROM_SEED = "to repeat a run, use its run directory, or: kcontroller replay CAMPAIGN_FILE --seed N"
 _UNPACK = "unpack it, and pass a file or directory from it"
 
 CAMPAIGN = FileKind("a campaign file", "to run it: kcontroller campaign run {path}")
-RUN = FileKind("a run directory", f"to repeat the run: {_REPLAY}")
+RUN = FileKind(
+    "a run directory", "to repeat the run: kcontroller replay {path}; to report it: kcontroller report {path}"
+)
 RUNS = FileKind("a directory of runs", "pass one of the run directories in it, or run: kcontroller report {path}")
 STORE = FileKind("a report store", f"to report its runs: kcontroller report --store {{path}}; {_FROM_SEED}")
 REPORT = FileKind("a report", f"open its report.html in a browser; {_FROM_SEED}")
@@ -46,6 +47,8 @@ _RUN_FILES = {
     "schedule.jsonl": "the schedule of a run",
     "operations.jsonl": "the client operations of a run",
 }
+_USERS_SUFFIXES = (".toml", ".json", ".txt")
+"""Those of the files that users write. An error in such a file is reported as that, wherever the file is."""
 _REPORT_FILES = ("report.html", "report.md", "junit.xml", "summary.json")
 
 _CONTENTS = tuple(
@@ -67,6 +70,7 @@ _CONTENTS = tuple(
         (rb'\{\s*"schema": \d+,\s*"started_us":', _RUN_FILES["timeline.json"], _WITHOUT_RUN),
         (rb'\{\s*"schema": \d+,\s*"verdict":', "the summary of a report", REPORT.hint),
         (rb"(?i)<!doctype html", "an HTML page, such as a report", f"open it in a browser; {_FROM_SEED}"),
+        (rb"(<\?xml[^>]*>\s*)?<testsuite", "a JUnit report", _FROM_SEED),
         (rb'"""A regression test from pytest-kcontroller', "a regression test", "to run it: pytest {path}"),
         (rb"(.*\n)?\[campaign\]", *CAMPAIGN),
     )
@@ -127,10 +131,10 @@ def _of_file(path: Path) -> tuple[FileKind | None, Path]:
         return _SHARD_SUMMARY, path
     if path.name == "comparison.json":
         return _COMPARISON, path.parent
-    if kind is CAMPAIGN or (kind is None and path.suffix.lower() == ".toml" and not _is_binary(head)):
-        return CAMPAIGN, path
     if kind is None and _is_binary(head):
         kind = _BINARY
+    if kind is None and path.suffix.lower() in _USERS_SUFFIXES and path.name not in (*_RUN_FILES, *_REPORT_FILES):
+        return None, path
     if "{path}" not in (kind.hint if kind else ""):
         part, whole = _as_part(path, kind.name if kind else _RUN_FILES.get(path.name, "a file"))
         if part is not None:
@@ -141,7 +145,7 @@ def _of_file(path: Path) -> tuple[FileKind | None, Path]:
 def _as_part(path: Path, name: str) -> tuple[FileKind | None, Path]:
     """Describes a path by the run directory, store or report that contains it."""
     for parent in (*path.parents, *path.absolute().parents):
-        if (parent / "run.json").is_file():
+        if (parent / "run.json").is_file() and (parent / "history").is_dir():
             return FileKind(f"{name} in a run directory", RUN.hint), parent
         if parent.name.startswith("kcontroller-store-v"):
             return FileKind(f"{name} in a report store", STORE.hint), parent.parent

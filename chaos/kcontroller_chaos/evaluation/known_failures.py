@@ -38,9 +38,11 @@ def mark_known(
     if history is not None and reasons:
         bugs = [*run.get("kafka_compat", ()), *filter(None, [run.get("mutant")])]
         _mark_consequences(verdicts, reasons, history, attribute(history, invariants, violated, reasons, bugs))
-    if shortfall and violated and all(entry["known"] for entry in violated):
+    if shortfall and violated and all(entry.get("known") for entry in violated):
         verdicts["parts"]["invariants"].update({"verdict": Outcome.UNKNOWN, "detail": shortfall})
-    verdicts["unexpected"] = overall_verdict(verdicts, ignore=[entry["name"] for entry in violated if entry["known"]])
+    verdicts["unexpected"] = overall_verdict(
+        verdicts, ignore=[entry["name"] for entry in violated if entry.get("known")]
+    )
     occurred = sorted({name for entry in violated for name in (entry["name"], *entry.get("follows_from", ()))})
     passed = verdicts["unexpected"] == Outcome.HELD
     verdicts["expected"] = [f"{name}: {reasons[name]}" for name in occurred if passed and name in reasons]

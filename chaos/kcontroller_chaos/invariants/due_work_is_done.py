@@ -6,6 +6,8 @@ notifications, failed log directories, controlled shutdowns and the operations o
 
 from __future__ import annotations
 
+from typing import Any
+
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties import DUTIES
@@ -29,7 +31,7 @@ class DueWorkIsDone(TimedInvariant):
             for due in duty(facts):
                 (start_us, end_us), subject = due.span, due.subject
                 deadlines.bound_us = end_us - start_us - 1 if due.wait_us is None else bound_us + due.wait_us
-                where = (
+                where: dict[str, Any] = (
                     {"path": subject}
                     if isinstance(subject, str)
                     else {"topic": subject.topic, "partition": subject.partition}

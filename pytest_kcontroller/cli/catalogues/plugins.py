@@ -63,7 +63,7 @@ def run(args: argparse.Namespace) -> int:
 def _record(plugin: FoundPlugin) -> dict[str, object]:
     pairs = {"offers": plugin.offers, "replaces": plugin.replaces}
     named = {key: [{"kind": kind, "name": name} for kind, name in offers] for key, offers in pairs.items()}
-    return dataclasses.asdict(plugin) | named
+    return {**dataclasses.asdict(plugin), **named}
 
 
 def _text(plugin: FoundPlugin) -> str:

@@ -5,6 +5,8 @@ from dataclasses import replace
 import pytest
 
 from kcontroller_chaos.campaign.file import read_campaign
+from kcontroller_chaos.history.read import read_history
+from kcontroller_chaos.invariants import named
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, describe, hunt, run
 
 REASSIGNMENTS, ONE_CONTROLLER = "reassignments-end-in-target", "one-controller-after-healing"
@@ -44,6 +46,7 @@ kafka_compat = ["KAFKA-9478"]
 """
 WITH_FAILOVER = IGNORED_REQUEST.replace("4 }]", '4 }, { kind = "depose", target = "controller", at_s = 4.2 }]')
 PLUGIN = """
+from kcontroller_chaos import mutants
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
@@ -72,7 +75,8 @@ def kcontroller_invariants():
 @hookimpl
 def kcontroller_mutants():
     seam = ("controller.may-be-in-sync", lambda _, node: node != 2)
-    return [Mutant("NO-RETURN", "Node 2 never joins an ISR.", "ours", (seam,))]
+    copies = [Mutant(f"LIKE-{one.name}", "A regression.", "ours", one.replacements) for one in mutants.kcontroller_mutants()]
+    return [Mutant("NO-RETURN", "Node 2 never joins an ISR.", "ours", (seam,)), *copies]
 """
 
 
@@ -132,6 +136,31 @@ def test_an_enabled_bug_is_known_even_if_a_failover_repairs_its_effect():
     summary = simulate(WITH_FAILOVER + expecting(REASSIGNMENTS))
     assert (summary.violated, summary.exit_code, summary.missing_failures) == (("due-work-is-done",), 0, ())
     assert simulate(WITH_FAILOVER + expecting(LED)).exit_code == 1
+
+
+@pytest.mark.parametrize(
+    ("bug", "enabled", "status"),
+    [
+        ("KAFKA-13407", "KAFKA-13407", 0),
+        ("UNWATCHED-CONTROLLER", "UNWATCHED-CONTROLLER", 0),
+        ("PREFERRED-ELECTION-LOOP", "PREFERRED-ELECTION-LOOP", 0),
+        ("UNWATCHED-CONTROLLER", "KAFKA-13407", 1),
+        ("KAFKA-13407", "UNWATCHED-CONTROLLER", 1),
+    ],
+)
+def test_without_the_expected_violation_only_the_enabled_bugs_own_symptom_is_known(plugins, bug, enabled, status):
+    text = read_campaign(f"builtin:mutants/{bug}").decode() + expecting(KAFKA_BUGS[enabled][0])
+    text = text.replace("[cluster]\n", f'[cluster]\nkafka_compat = ["{enabled}"]\n')
+    invariants = ("controller-in-time", "due-work-is-done", "epochs-grow")
+    summary = simulate(text, plugins=plugins, mutant=f"LIKE-{bug}", invariants=invariants)
+    assert (summary.verdict, summary.exit_code) == ("violated", status)
+
+
+@pytest.mark.parametrize(("mutant", "same_as"), [("KAFKA-14140", ("relieved-stay-out-of-isr",)), ("KAFKA-3143", ())])
+def test_a_dead_broker_in_an_isr_is_a_known_rejoin_only_if_it_was_added(tmp_path, mutant, same_as):
+    spec = RunSpec.from_file(f"builtin:mutants/{mutant}", backend="sim", mutant=mutant, out=tmp_path)
+    (summary,) = run(spec, executor=InProcessExecutor())
+    assert named("dead-leave-isr-in-time").check(read_history(summary.directory / "history")).same_as == same_as
 
 
 def test_a_plugins_invariant_covers_the_partition_that_it_names(plugins):

@@ -13,7 +13,6 @@ from pytest_kcontroller.errors import UsageError
 from tests.tools.stored_runs import CURRENT, LEGACY, RUNS
 
 REJECTED = {
-    "generated actions": '[generator]\nfaults = ["kill"]\nevery_s = [0.01, 0.01]\nlasting_s = [0, 0]\n',
     "latency": '[[faults]]\nkind = "latency"\ndelay_ms = 300000\nat_s = 1\n',
     "missing partition": '[[faults]]\nkind = "kill"\ntarget = "leader-of:none-0"\nat_s = 1\n',
     "reserved id": '[[faults]]\nid = "admin-7"\nkind = "kill"\nat_s = 1\n',
@@ -28,7 +27,7 @@ def stored_with(tmp_path, text):
     return path
 
 
-@pytest.mark.parametrize("name", [name for name in REJECTED if name != "generated actions"])
+@pytest.mark.parametrize("name", REJECTED)
 def test_a_stored_campaign_loads_although_it_is_rejected_as_new_input(tmp_path, name):
     path = stored_with(tmp_path, REJECTED[name])
     with pytest.raises(UsageError):
@@ -39,7 +38,7 @@ def test_a_stored_campaign_loads_although_it_is_rejected_as_new_input(tmp_path, 
 def test_a_run_above_the_limits_is_replayed_and_shrunk(tmp_path, monkeypatch):
     monkeypatch.setattr("kcontroller_chaos.campaign.checks.MAX_GENERATED", 1)
     monkeypatch.setattr("kcontroller_chaos.campaign.tables.MAX_ENTRIES", 1)
-    path = stored_with(tmp_path, REJECTED["generated actions"] + "heal_before_end_s = 1\n")
+    path = stored_with(tmp_path, '[generator]\nfaults = ["kill"]\nevery_s = [0.1, 0.1]\nheal_before_end_s = 1\n')
     options = {"out": tmp_path / "again", "executor": InProcessExecutor()}
     assert replay(path, **options).violated == StoredRun.load(path).violated
     result = shrink(path, **options)

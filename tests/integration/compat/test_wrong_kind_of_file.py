@@ -109,3 +109,8 @@ def test_a_search_for_runs_names_a_store(error):
 def test_a_campaign_in_a_legacy_encoding_is_still_reported_as_that(error, files):
     (files / "latin").write_bytes("# caf\xe9\n".encode("latin-1"))
     assert "is not UTF-8" in error("replay", "latin")
+
+
+def test_a_mistake_in_a_users_file_inside_a_run_directory_is_still_reported(error, files):
+    (next(files.glob("runs/small/*")) / "view.json").write_text("{,}")
+    assert "is not valid JSON" in error("run-selector offline", "runs/small/*/view.json")

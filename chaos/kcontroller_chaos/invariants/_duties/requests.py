@@ -51,10 +51,9 @@ def _defects(facts: Facts, request: RequestPeriod) -> tuple[str, ...]:
     """Recognises a request that raised an error on arrival, with which every later failover fails too."""
     arrival = range(request.start_us, request.start_us + facts.health.bound_us)
     errors = [event["error"] for event in facts.history.of(ControllerEventFailed) if event["t_us"] in arrival]
-    if errors and not failover_errors(facts.history).isdisjoint(errors):
-        return ("failovers-end",)
+    fatal = bool(errors) and not failover_errors(facts.history).isdisjoint(errors)
     no_leader = request.opened.path == PREFERRED_ELECTION and any("None.get" in error for error in errors)
-    return ("failovers-end:PREFERRED-ELECTION-LOOP",) if no_leader else ()
+    return (*(["failovers-end"] if fatal else ()), *(["failovers-end:PREFERRED-ELECTION-LOOP"] if no_leader else ()))
 
 
 def _ignored_change(facts: Facts, t_us: int) -> tuple[str, ...]:
