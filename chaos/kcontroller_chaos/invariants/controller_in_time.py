@@ -56,6 +56,6 @@ def _failover_us(history: History, term: Tenure) -> int:
 
 def _deleted_during_failover(history: History, model: Health) -> list[int]:
     """Returns the times at which a client deleted /controller before its owner had set the watch again."""
-    ends = [term.end_us for term in model.terms if term.end_us < _failover_us(history, term) + model.bound_us]
+    ends = {term.end_us for term in model.terms if term.end_us < _failover_us(history, term) + model.bound_us}
     txns = (txn for txn in history.txns if txn["t_us"] in ends and txn["type"] != "close-session")
     return [txn["t_us"] for txn in txns] if ends else []

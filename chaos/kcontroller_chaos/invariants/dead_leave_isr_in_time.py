@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from bisect import bisect_left, bisect_right
 from functools import partial
 from itertools import pairwise
+from operator import attrgetter
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
@@ -41,14 +43,9 @@ class DeadLeaveIsrInTime(TimedInvariant):
 
 def _rejoined(life: Life, broker: int, t_us: int) -> bool:
     """Whether the write at this time added the broker to the ISR: the controller accepts members that are not eligible."""
-    return any(
-        now.start_us == t_us
-        and before.state
-        and now.state
-        and broker not in before.state.isr
-        and now.state.leader != broker
-        for before, now in pairwise(life.phases)
-    )
+    first, last = (find(life.phases, t_us, key=attrgetter("start_us")) for find in (bisect_left, bisect_right))
+    states = [phase.state for phase in life.phases[max(first - 1, 0) : last] if phase.state is not None]
+    return any(broker not in before.isr and now.leader != broker for before, now in pairwise(states))
 
 
 def _must_leave(broker: int, phase: Phase) -> bool:
