@@ -9,25 +9,27 @@ from collections.abc import Iterator
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
 from kcontroller_chaos.progress.stretches import ALWAYS, Span, Stretches
 from kcontroller_chaos.progress.unclean import unclean_allowed
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
 
+FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES)
 
-class LeadersInTime(Invariant):
+
+class LeadersInTime(TimedInvariant):
     name = "leaders-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a partition with a live replica that may lead gets a live leader in time"
     source = "kafka.controller.PartitionStateMachine.triggerOnlinePartitionStateChange"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         # `offline-selector-elects` judges a selector that declines. Any selector may decline an unclean election.
         declined = [event["t_us"] for event in history.of(SelectorNoLeader)]
         default_selector = all(event["reason"] != "offline" for event in history.of(PluginChosen))
@@ -77,4 +79,6 @@ def _check_candidate(
         for start_us, end_us in may_lead.spans:
             since_us = min((t_us for t_us in triggers if t_us >= start_us), default=end_us)
             seen = f"{life.tp} {reason} {node}, but no live leader"
-            deadlines.check(model.controller, since_us, end_us, seen, broker=node, **life.witness)
+            deadlines.check(
+                model.controller, since_us, end_us, seen, nodes=tuple(life.brokers), broker=node, **life.witness
+            )

@@ -7,22 +7,23 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import health
 from kcontroller_chaos.progress.stretches import FOREVER
 
+FOLLOWS_FROM = ("nodes-stay-up",)
 
-class RegisteredInTime(Invariant):
+
+class RegisteredInTime(TimedInvariant):
     name = "registered-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a healthy node whose id is free registers in time"
     source = "kafka.controller.KafkaController.processRegisterBrokerAndReelect; KAFKA-7165 (fixed in Kafka 2.2)"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model = health(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         for node in model.nodes:
             # As in Kafka, a broker does not notice that another client has deleted its registration.
             registrations = model.registrations[node]

@@ -7,26 +7,33 @@ from __future__ import annotations
 
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.invariants import Invariant
+from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.progress.deadlines import Deadlines
 from kcontroller_chaos.progress.health import Health, health
 from kcontroller_chaos.progress.lag import Step, check_lag
 from kcontroller_chaos.progress.partitions import Life, partition_lives
 from kcontroller_chaos.progress.stretches import FOREVER
+from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import BrokerBecomeFollower, BrokerBecomeLeader, BrokerStopReplica
 from pytest_kcontroller.wire.errors import ErrorCode
 
+FOLLOWS_FROM = (
+    "replicas-hosted-after-healing",
+    "metadata-agrees-after-healing:cluster",
+    STALLED_CONTROLLER,
+    *WRONG_WRITES,
+)
 
-class RolesInTime(Invariant):
+
+class RolesInTime(TimedInvariant):
     name = "roles-in-time"
     kind = LIVENESS
-    timed = True
     expected = "a reachable broker takes the role and leader epoch that ZooKeeper has for each of its replicas in time"
     source = "kafka.controller.ControllerBrokerRequestBatch (LeaderAndIsr to every live replica); KAFKA-7235"
 
-    def check(self, history: History) -> Verdict:
+    def check_timed(self, history: History) -> Verdict:
         model, views = health(history), _views(history)
-        deadlines = Deadlines(model.bound_us)
+        deadlines = Deadlines(model.bound_us, FOLLOWS_FROM)
         able = {node: model.to_broker(node) & model.eligible(node) for node in model.nodes}
         for life in partition_lives(history):
             for node in life.brokers:
