@@ -26,6 +26,25 @@ from pathlib import Path
 
 from pytest_kcontroller.compat.imports import add_former_names, with_former_names
 
+__all__ = [
+    "BypassError",
+    "EnvironmentFailure",
+    "ExitCode",
+    "InvariantError",
+    "KControllerError",
+    "LeakWarning",
+    "MissingExtraError",
+    "NeverExercisedWarning",
+    "NoControllerWarning",
+    "NotOnThisBackend",
+    "StartError",
+    "UnknownVerdictWarning",
+    "UsageError",
+    "WaitTimeoutError",
+    "install_hint",
+    "write_failure",
+]
+
 add_former_names(__name__)
 
 

@@ -34,6 +34,22 @@ from pytest_kcontroller.model.assignment import AssignmentRequest
 from pytest_kcontroller.model.election import ElectionReason, LeaderChoice, PartitionView
 from pytest_kcontroller.seams import Mutant
 
+__all__ = [
+    "PROJECT",
+    "AssignmentStrategy",
+    "LeaderSelector",
+    "ReportSection",
+    "hookimpl",
+    "hookspec",
+    "kcontroller_assignment_strategies",
+    "kcontroller_faults",
+    "kcontroller_invariants",
+    "kcontroller_leader_selectors",
+    "kcontroller_mutants",
+    "kcontroller_report_sections",
+    "kcontroller_workloads",
+]
+
 PROJECT = "kcontroller"
 hookspec = pluggy.HookspecMarker(PROJECT)
 hookimpl = pluggy.HookimplMarker(PROJECT)

@@ -17,6 +17,19 @@ from typing import Any, ParamSpec, TypeVar
 from pytest_kcontroller.compat.plugins import with_current_parameters, with_former_parameters
 from pytest_kcontroller.model.suggestions import nearest
 
+__all__ = [
+    "Mutant",
+    "MutantDoesNotApplyError",
+    "P",
+    "R",
+    "check_applies",
+    "counts",
+    "installed",
+    "original",
+    "seam",
+    "unchanged",
+]
+
 P = ParamSpec("P")
 R = TypeVar("R")
 

@@ -27,6 +27,31 @@ from pytest_kcontroller.zookeeper.znodes import (
     parse_state_path,
 )
 
+__all__ = [
+    "LIVENESS",
+    "NEVER_EXERCISED",
+    "SAFETY",
+    "TERMINATING_ACTIONS",
+    "VERDICTS",
+    "WRITES",
+    "InvariantEntry",
+    "Outcome",
+    "Verdict",
+    "Write",
+    "accepted",
+    "assigned_replicas",
+    "controller_id",
+    "ended_by_test",
+    "is_request_znode",
+    "is_state",
+    "is_topic",
+    "node_of",
+    "nodes_of_sessions",
+    "partition_state",
+    "terms",
+    "writes",
+]
+
 add_former_names(__name__)
 
 

@@ -14,6 +14,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Protocol
 
+__all__ = ["POLL_S", "SUFFIX", "Event", "EventSource", "Feed", "Tail", "writer_is"]
+
 Event = dict[str, Any]
 
 POLL_S = 0.02

@@ -14,6 +14,28 @@ from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.model.history import FaultAsked, ProcessExited
 from pytest_kcontroller.runtime.ports import Clock
 
+__all__ = [
+    "CLAIMS",
+    "EVERYTHING",
+    "NETWORK",
+    "NO_NODE",
+    "NO_SESSION",
+    "PROCESS",
+    "PROGRAM_READY_TIMEOUT_S",
+    "SESSION",
+    "TASKS",
+    "Evidence",
+    "Injectable",
+    "Injection",
+    "KeyProblem",
+    "Placement",
+    "asked_event",
+    "format_ids",
+    "is_wipe",
+    "session_problem",
+    "target_fields",
+]
+
 add_former_names(__name__)
 
 Evidence = dict[str, Any]

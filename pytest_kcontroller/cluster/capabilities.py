@@ -18,6 +18,46 @@ if TYPE_CHECKING:
     from pytest_kcontroller.model.cluster import Address
     from pytest_kcontroller.runtime.ports import Transport
 
+__all__ = [
+    "BROKERS",
+    "CLIENTS",
+    "CLOCKS",
+    "CONTAINERS",
+    "CRASH_POINTS",
+    "DATA_LINKS",
+    "DISKS",
+    "HOLDS",
+    "MAIN_PROCESSES",
+    "OPTIONAL",
+    "PEERS",
+    "PROGRAM_CAPABILITIES",
+    "REPORTS",
+    "SESSION_CLOSE",
+    "SIMULATOR_FAULTS",
+    "SIZED_DISKS",
+    "ZOOKEEPERS",
+    "ZOOKEEPER_BYTES",
+    "Brokers",
+    "Capability",
+    "Clients",
+    "Clocks",
+    "Containers",
+    "CrashPoints",
+    "DataLinks",
+    "Disks",
+    "Holds",
+    "MainProcesses",
+    "NodeStatus",
+    "Peers",
+    "Reports",
+    "SessionClose",
+    "SimulatorFaults",
+    "SizedDisks",
+    "T_co",
+    "ZooKeeperBytes",
+    "ZooKeepers",
+]
+
 T_co = TypeVar("T_co", covariant=True)
 
 

@@ -22,6 +22,26 @@ from pytest_kcontroller.runtime.ports import Transport
 from pytest_kcontroller.wire.message import Request, Response
 from pytest_kcontroller.zookeeper.session import ZkSession
 
+__all__ = [
+    "CLIENT",
+    "CLIENT_PLANE",
+    "CONTROL_PLANE",
+    "DATA_PLANE",
+    "REQUEST_S",
+    "ZOOKEEPER",
+    "Cluster",
+    "Coordination",
+    "LinkState",
+    "Links",
+    "NodeSession",
+    "Nodes",
+    "Processes",
+    "R",
+    "Sessions",
+    "T",
+    "peer_planes",
+]
+
 CONTROL_PLANE, DATA_PLANE, CLIENT_PLANE = "control", "data", "client"
 """The kinds of traffic to a node: to and from the controller, replication, and from clients."""
 ZOOKEEPER = "zookeeper"

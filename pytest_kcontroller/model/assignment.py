@@ -12,6 +12,24 @@ from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.cluster import are_broker_ids
 
+__all__ = [
+    "MAX_LISTED",
+    "AdminOperationError",
+    "AssignableBroker",
+    "AssignmentError",
+    "AssignmentRequest",
+    "BrokerNotAvailableError",
+    "InvalidPartitionsError",
+    "InvalidReplicaAssignmentError",
+    "InvalidReplicationFactorError",
+    "Load",
+    "PartialRacksError",
+    "RackMode",
+    "assignable_brokers",
+    "check_request",
+    "rejection_reason",
+]
+
 add_former_names(__name__)
 
 MAX_LISTED = 10

@@ -13,6 +13,30 @@ from typing import Any, NamedTuple
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.values import fast_constructor, value
 
+__all__ = [
+    "EPOCH_DURING_DELETE",
+    "INITIAL_LEADER_EPOCH",
+    "INITIAL_PARTITION_EPOCH",
+    "LEADER_DURING_DELETE",
+    "MAX_EPOCH",
+    "MAX_LOG_DIRS",
+    "MAX_PORT",
+    "MAX_SESSION_MS",
+    "NO_LEADER",
+    "UNKNOWN_EPOCH",
+    "Address",
+    "Assignment",
+    "Broker",
+    "LeaderAndIsr",
+    "TopicPartition",
+    "TopicState",
+    "are_broker_ids",
+    "as_tuple",
+    "make_state",
+    "next_epoch",
+    "why_unavailable",
+]
+
 add_former_names(__name__)
 
 NO_LEADER = -1

@@ -14,6 +14,17 @@ from typing import NamedTuple
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, are_broker_ids
 
+__all__ = [
+    "BrokerTable",
+    "BrokerView",
+    "ElectionReason",
+    "ElectionType",
+    "LeaderChoice",
+    "LogEnd",
+    "PartitionView",
+    "default_recipients",
+]
+
 add_former_names(__name__)
 
 

@@ -7,6 +7,8 @@ from traceback import walk_tb
 from pytest_kcontroller.model.history import NodeInternalError, Record
 from pytest_kcontroller.model.text import safe_repr
 
+__all__ = ["BUGS", "record_if_bug"]
+
 BUGS = (
     ArithmeticError,
     AssertionError,

@@ -17,6 +17,40 @@ from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.kafka_names import KAFKA_NAMES
 from pytest_kcontroller.model.text import printable, safe_repr
 
+__all__ = [
+    "AUTO_LEADER_REBALANCE",
+    "CONTROLLED_SHUTDOWN",
+    "CONTROLLED_SHUTDOWN_BACKOFF_MS",
+    "CONTROLLED_SHUTDOWN_TRIES",
+    "CONTROLLER_SOCKET_TIMEOUT_MS",
+    "DEFAULT_REPLICATION_FACTOR",
+    "DELETE_TOPIC",
+    "DYNAMIC",
+    "KAFKA_CONFIG",
+    "LEADER_IMBALANCE_CHECK_INTERVAL_SECONDS",
+    "LEADER_IMBALANCE_PER_BROKER_PERCENTAGE",
+    "LOG_FLUSH_INTERVAL_MESSAGES",
+    "LOG_FLUSH_INTERVAL_MS",
+    "MAX_INT",
+    "MAX_LONG",
+    "MESSAGE_MAX_BYTES",
+    "MIN_INSYNC_REPLICAS",
+    "NUM_PARTITIONS",
+    "REPLICA_CHECKPOINT_INTERVAL_MS",
+    "REPLICA_FETCH_BACKOFF_MS",
+    "REPLICA_FETCH_WAIT_MAX_MS",
+    "REPLICA_LAG_TIME_MAX_MS",
+    "UNCLEAN_LEADER_ELECTION",
+    "ZOOKEEPER_CONNECTION_TIMEOUT_MS",
+    "InvalidSetting",
+    "KafkaSetting",
+    "Value",
+    "docs_table",
+    "find_invalid",
+    "unknown_setting",
+    "unquoted_name",
+]
+
 add_former_names(__name__)
 
 Value = TypeVar("Value", bool, int)

@@ -5,6 +5,8 @@ Source: kafka.server.KafkaConfig.configDef() and LogConfig.configNames(), withou
 
 from __future__ import annotations
 
+__all__ = ["KAFKA_NAMES"]
+
 _NAMES = """
 advertised.listeners alter.config.policy.class.name alter.log.dirs.replication.quota.window.num
 alter.log.dirs.replication.quota.window.size.seconds authorizer.class.name auto.create.topics.enable

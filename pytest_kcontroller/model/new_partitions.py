@@ -19,6 +19,16 @@ from pytest_kcontroller.model.assignment import (
 )
 from pytest_kcontroller.model.topic_names import RULE, collide, topic_name_error
 
+__all__ = [
+    "InvalidTopicError",
+    "Replicas",
+    "TopicExistsError",
+    "add_partitions_request",
+    "check_added_replicas",
+    "check_new_topic",
+    "check_replicas",
+]
+
 add_former_names(__name__)
 
 Replicas = Mapping[int, Sequence[int]]

@@ -16,6 +16,16 @@ from pytest_kcontroller.model.election import BrokerTable, ElectionReason, Leade
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import safe_repr
 
+__all__ = [
+    "LogEndsNeed",
+    "Recommended",
+    "check_reason",
+    "declared_reasons",
+    "partition_view",
+    "rejection_reason",
+    "with_log_ends",
+]
+
 
 class Recommended(tuple[str, ...]):
     """`reasons` that are not enforced. Kafka's own selectors use it, since a campaign may misuse one on purpose."""

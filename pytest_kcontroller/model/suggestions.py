@@ -5,6 +5,8 @@ from __future__ import annotations
 import difflib
 from collections.abc import Iterable
 
+__all__ = ["nearest"]
+
 
 def nearest(name: str, known: Iterable[str], *, before: str = "") -> str:
     """Returns a hint with the known name closest to `name`, or with all known names if none is close.

@@ -13,6 +13,20 @@ from typing import Any
 
 from pytest_kcontroller.compat.imports import add_former_names
 
+__all__ = [
+    "MAX_DIGITS",
+    "MAX_LENGTH",
+    "NUMBER",
+    "format_item",
+    "format_value",
+    "int_or_none",
+    "json_or_none",
+    "printable",
+    "printable_lines",
+    "safe_repr",
+    "without_numbers",
+]
+
 add_former_names(__name__)
 
 # Longer strings are truncated with a note, so that a single name cannot fill a report.

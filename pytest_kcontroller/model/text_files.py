@@ -16,6 +16,8 @@ from typing import Any
 
 from pytest_kcontroller.errors import UsageError
 
+__all__ = ["MAX_BYTES", "MIB", "decode", "parse_json", "parse_toml", "peek_text", "read_bytes", "read_text"]
+
 MIB = 1024 * 1024
 MAX_BYTES = 2 * MIB
 

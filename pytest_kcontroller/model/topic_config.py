@@ -31,6 +31,23 @@ from pytest_kcontroller.model.kafka_config import (
 )
 from pytest_kcontroller.model.text import safe_repr
 
+__all__ = [
+    "BROKER_KEYS",
+    "DYNAMIC_BROKER_KEYS",
+    "NO_EFFECT",
+    "THROTTLES",
+    "TOPIC_KEYS",
+    "ConfigKey",
+    "ConfigType",
+    "ValueType",
+    "find_conflict",
+    "find_invalid_topic_config",
+    "format_config",
+    "key_of",
+    "split_list",
+    "unknown_topic_config",
+]
+
 NO_EFFECT = "validated and stored, but without an effect on built-in nodes"
 
 

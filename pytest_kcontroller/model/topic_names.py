@@ -7,6 +7,8 @@ import re
 from pytest_kcontroller.compat.imports import add_former_names
 from pytest_kcontroller.model.text import safe_repr
 
+__all__ = ["MAX_LENGTH", "RULE", "collide", "is_topic_name", "topic_name_error"]
+
 add_former_names(__name__)
 
 MAX_LENGTH = 249

@@ -8,6 +8,8 @@ from dataclasses import dataclass
 
 from pytest_kcontroller.errors import UsageError
 
+__all__ = ["MAX_NODES", "MAX_NODE_ID", "MAX_RACK_LENGTH", "Topology", "TopologyError", "topology_of"]
+
 MAX_NODES = 200
 """The largest cluster. Each link needs its own loopback address, 127.plane.source.target."""
 MAX_NODE_ID = 2**31 - 1

@@ -19,6 +19,24 @@ from typing import Final, Literal
 
 from pytest_kcontroller.compat.imports import add_former_names
 
+__all__ = [
+    "BANDWIDTH",
+    "LATENCY",
+    "LIMIT_DATA",
+    "RESET_PEER",
+    "SLICER",
+    "SLOW_CLOSE",
+    "STREAMS",
+    "TIMEOUT",
+    "Direction",
+    "Stream",
+    "Toxic",
+    "contains_toxic",
+    "cut_toxics",
+    "slow_toxics",
+    "streams_of",
+]
+
 add_former_names(__name__)
 
 Stream = Literal["upstream", "downstream"]

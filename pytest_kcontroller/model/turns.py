@@ -13,6 +13,8 @@ from typing import Generic, Self, TypeVar
 
 from pytest_kcontroller.compat.imports import add_former_names
 
+__all__ = ["CHUNK_SIZE", "MAX_REQUEST_PARTITIONS", "Chunks", "T", "Yielder"]
+
 add_former_names(__name__)
 
 T = TypeVar("T")

@@ -20,6 +20,46 @@ from typing import ClassVar, Protocol
 
 from pytest_kcontroller.model.values import value
 
+__all__ = [
+    "ANY_VERSION",
+    "CLOSE_GRACE_S",
+    "BadVersionError",
+    "Check",
+    "Children",
+    "ConnectionLossError",
+    "Create",
+    "Created",
+    "Delete",
+    "Exists",
+    "GetChildren",
+    "GetData",
+    "Listener",
+    "Multi",
+    "MultiRead",
+    "NoChildrenForEphemeralsError",
+    "NoNodeError",
+    "Node",
+    "NodeExistsError",
+    "NotEmptyError",
+    "ReadOp",
+    "Request",
+    "RequestTooBigError",
+    "RolledBackError",
+    "SessionEvent",
+    "SessionExpiredError",
+    "SessionState",
+    "SetData",
+    "Stat",
+    "StateEvent",
+    "UnexpectedZkError",
+    "WatchEvent",
+    "WatchKind",
+    "WriteOp",
+    "ZkConnector",
+    "ZkError",
+    "ZkSession",
+]
+
 ANY_VERSION = -1
 
 

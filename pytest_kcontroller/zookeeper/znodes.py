@@ -26,6 +26,47 @@ from pytest_kcontroller.model.cluster import (
 )
 from pytest_kcontroller.model.text import int_or_none
 
+__all__ = [
+    "BROKER_IDS",
+    "CLUSTER_ID",
+    "CONTROLLER",
+    "CONTROLLER_EPOCH",
+    "DELETE_TOPICS",
+    "ISR_CHANGE_NOTIFICATION",
+    "LOG_DIR_EVENT",
+    "LOG_DIR_EVENT_NOTIFICATION",
+    "PERSISTENT_PATHS",
+    "REASSIGN_PARTITIONS",
+    "TOPICS",
+    "CorruptZnodeError",
+    "NoPlaintextListenerError",
+    "broker_of",
+    "broker_path",
+    "decode_broker",
+    "decode_cluster_id",
+    "decode_controller",
+    "decode_controller_epoch",
+    "decode_log_dir_event",
+    "decode_reassignments",
+    "decode_state",
+    "decode_topic",
+    "delete_topic_path",
+    "encode_broker",
+    "encode_cluster_id",
+    "encode_controller",
+    "encode_controller_epoch",
+    "encode_log_dir_event",
+    "encode_reassignments",
+    "encode_state",
+    "encode_topic",
+    "json_bytes",
+    "json_object",
+    "parse_state_path",
+    "state_parents",
+    "state_path",
+    "topic_path",
+]
+
 CONTROLLER = "/controller"
 CONTROLLER_EPOCH = "/controller_epoch"
 BROKER_IDS = "/brokers/ids"

@@ -5,18 +5,17 @@ An entry is `MODULE`, `MODULE:NAME` or `MODULE:CLASS.MEMBER`, followed by a sign
 
 from __future__ import annotations
 
-import ast
 import dataclasses
 import importlib
 import importlib.util
 import inspect
-import pkgutil
 import re
 from collections.abc import Iterator
 from functools import cache
 from inspect import Parameter, Signature
 from pathlib import Path
 
+from pytest_kcontroller import model
 from pytest_kcontroller.compat import aliases
 
 ROOT = Path(__file__).parents[3]
@@ -28,6 +27,7 @@ MODULES = (
     "pytest_kcontroller.errors",
     "pytest_kcontroller.hookspecs",
     "pytest_kcontroller.model",
+    *(f"pytest_kcontroller.model.{name}" for name in model.__all__),
     "pytest_kcontroller.seams",
     "pytest_kcontroller.testing",
     "pytest_kcontroller.wire.messages",
@@ -44,7 +44,7 @@ MODULES = (
     "kcontroller_chaos.znode_invariants",
     "kcontroller_reports",
 )
-"""Public with their `__all__`, or else with every name that they define. So are the direct submodules of `model`."""
+"""The names in their `__all__` are public."""
 SINGLE = (
     "pytest_kcontroller.cluster.base:ClusterSettings",
     "pytest_kcontroller.cluster.base:ObservedCluster",
@@ -66,26 +66,14 @@ _NOT_CALLABLE = object()
 
 
 def entries() -> Iterator[str]:
-    model = importlib.import_module("pytest_kcontroller.model")
-    models = [found.name for found in pkgutil.iter_modules(model.__path__, f"{model.__name__}.")]
     yield from (*SINGLE, *aliases.MODULES, *aliases.NAMES)
     for path in RETURNED:
         yield from _entries_of(path)
-    for name in (*MODULES, *models):
+    for name in MODULES:
         yield name
-        module = importlib.import_module(name)
-        for own in getattr(module, "__all__", None) or _defined_in(module):
-            yield from _entries_of(f"{name}:{own}")
-
-
-def _defined_in(module: object) -> list[str]:
-    names = []
-    for node in ast.parse(inspect.getsource(module)).body:
-        if isinstance(node, ast.ClassDef | ast.FunctionDef | ast.AsyncFunctionDef):
-            names.append(node.name)
-        for target in getattr(node, "targets", None) or filter(None, [getattr(node, "target", None)]):
-            names += [one.id for one in ast.walk(target) if isinstance(one, ast.Name)]
-    return [name for name in names if not name.startswith("_") and len(name) > 1]  # one letter: a type variable
+        for own in importlib.import_module(name).__all__:
+            if f"{name}.{own}" not in MODULES:
+                yield from _entries_of(f"{name}:{own}")
 
 
 def _entries_of(path: str) -> Iterator[str]:

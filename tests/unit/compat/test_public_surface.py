@@ -1,7 +1,11 @@
 """The public surface is what tests/data/compat/public_surface.txt pins, and the check notices a break."""
 
+import importlib
+import re
+
 import pytest
 
+from pytest_kcontroller import model
 from tests.tools.public_surface import python_api, snapshot
 
 
@@ -9,6 +13,23 @@ def test_nothing_public_is_removed_or_changed_incompatibly():
     pinned = snapshot.read()
     assert len(pinned) > 3000
     assert snapshot.broken(pinned) == [], "restore these, or add an alias (docs/compatibility.md)"
+
+
+@pytest.mark.parametrize("name", python_api.MODULES)
+def test_a_public_module_lists_its_names(name):
+    imported = {}
+    exec(f"from {name} import *", imported)
+    assert imported.keys() - {"__builtins__"} == set(importlib.import_module(name).__all__)
+
+
+def test_the_documented_modules_are_the_pinned_ones():
+    page = (python_api.ROOT / "docs/compatibility.md").read_text()
+    table = page.partition("| Module | Contents |")[2].partition("\n\n")[0]
+    documented = {f"{model.__name__}.{name}" for name in model.__all__}
+    for cell in re.findall(r"(?m)^\| (`.*?) \|", table):
+        first, *siblings = re.findall(r"`([\w.]+)`", cell)
+        documented |= {first, *(first.rpartition(".")[0] + name for name in siblings if name.startswith("."))}
+    assert documented == set(python_api.MODULES)
 
 
 @pytest.mark.parametrize(
