@@ -3,7 +3,7 @@
     python benchmarks/report.py [--only SECTION ...] [--cache DIR] [--rounds 3] [--json]
 
     small        3 runs, against a bare Spark session that runs one query and writes one Parquet file
-    directories  10,000 run directories, against the release 10768fa, on runs that the release made
+    directories  10,000 run directories, against release 0.2.0, on runs that the release made
     shards       10,000 and 100,000 runs in shard summaries
     store        adding 100 runs to a store of 100,000, against a report on those 100 alone
     duckdb       the same SQL aggregates in Spark and DuckDB, on the tables of 100,000 runs
@@ -40,7 +40,7 @@ from revisions import ROOT, environment_of, worktree
 from kcontroller_chaos.history.shard_summary import SUFFIX, SummaryWriter, has_passed
 from kcontroller_reports.spark.session import ARCHIVE_AFTER_REPORTS
 
-RELEASE = "10768fa"
+RELEASE = "0.2.0"
 RUNS_PER_NIGHT = 500
 SAMPLE_EVERY_S = 0.1
 KCONTROLLER = [sys.executable, "-P", "-c", "import sys; from pytest_kcontroller.cli import main; sys.exit(main())"]

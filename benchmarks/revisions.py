@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 import tempfile
@@ -15,13 +16,19 @@ from typing import Any
 ROOT = Path(__file__).parents[1]
 
 
+def commit_of(revision: str) -> str:
+    """The commit of a release in the table of docs/compatibility.md. Any other revision is returned unchanged."""
+    found = re.search(rf"(?m)^\| {re.escape(revision)} \| `(\w+)`", (ROOT / "docs/compatibility.md").read_text())
+    return found[1] if found else revision
+
+
 @contextmanager
 def worktree(revision: str) -> Iterator[Path]:
-    """Yields a temporary checkout of the revision."""
+    """Yields a temporary checkout of the revision, which may be the number of a release."""
     with tempfile.TemporaryDirectory() as directory:
         tree = Path(directory) / "tree"
         git = ["git", "-C", str(ROOT), "worktree"]
-        subprocess.run([*git, "add", "--quiet", "--detach", str(tree), revision], check=True)
+        subprocess.run([*git, "add", "--quiet", "--detach", str(tree), commit_of(revision)], check=True)
         try:
             yield tree
         finally:

@@ -1,4 +1,4 @@
-"""Plugins in the forms of the first release: modules without hooks, and mutants for a seam that has changed.
+"""Plugins in the forms of release 0.1.0: modules without hooks, and mutants for a seam that has changed.
 
 A fault or an invariant used to be a module that was found by its location. `kcontroller_chaos.compat.plugins` converts
 what such a module declares.

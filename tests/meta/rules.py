@@ -47,10 +47,3 @@ def folders_without_init(roots: Iterable[Path]) -> list[str]:
 def unexpected_top_level_files(package: Path, allowed: Iterable[str]) -> list[str]:
     files = {file.name for file in package.iterdir() if file.is_file()}
     return sorted(files - set(allowed))
-
-
-def premature_fragments(root: Path) -> list[str]:
-    """Changelog fragments that exist before the first release, when changes go directly into CHANGELOG.md."""
-    text = (root / "CHANGELOG.md").read_text(encoding="utf-8")
-    released = [line for line in text.splitlines() if line.startswith("## ") and "(not released yet)" not in line]
-    return [] if released else sorted(path.name for path in (root / "changes").glob("*.md") if path.name != "README.md")

@@ -29,16 +29,6 @@ def test_a_file_unexpected_top_level_files_is_found(tmp_path: Path) -> None:
     assert rules.unexpected_top_level_files(tmp_path, TOP_LEVEL_FILES["pytest_kcontroller"]) == ["relay.py"]
 
 
-def test_no_changelog_fragments_before_the_first_release(tmp_path: Path) -> None:
-    assert rules.premature_fragments(ROOT) == []
-    (tmp_path / "changes").mkdir()
-    (tmp_path / "changes/+links.fix.md").touch()
-    (tmp_path / "CHANGELOG.md").write_text("# Changes\n## 0.1.0 (not released yet)\n")
-    assert rules.premature_fragments(tmp_path) == ["+links.fix.md"]
-    (tmp_path / "CHANGELOG.md").write_text("# Changes\n## 0.2.0 (not released yet)\n## 0.1.0 (2027-01-01)\n")
-    assert rules.premature_fragments(tmp_path) == []
-
-
 def test_deterministic_code_iterates_over_no_set() -> None:
     assert [str(one) for one in set_iteration.find(rules.deterministic_sources())] == []
 

@@ -21,7 +21,7 @@ from pytest_kcontroller.model.history.event import Batch, field_names, kinds
 from pytest_kcontroller.model.history.fields import COLUMNS
 
 DATA = Path(__file__).parents[1] / "data" / "stored_runs"
-LEGACY = DATA / "schema-1-824345e"
+LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
@@ -31,7 +31,7 @@ _FREE_FORM = ("evidence", "witness", "parameters", "versions", "plugin_versions"
 
 def new_run(directory: Path) -> Path:
     """Runs the campaign of the stored runs in `directory`."""
-    shutil.copy(DATA / "schema-1-10768fa" / "campaign.toml", directory / "stored.toml")
+    shutil.copy(DATA / "schema-1-release-0.2.0" / "campaign.toml", directory / "stored.toml")
     with contextlib.chdir(directory):
         assert main(["campaign", "run", "stored.toml", "--backend", "sim", "--mutant", "KAFKA-3143"]) == 1
     (run,) = directory.glob("runs/stored/*")

@@ -1,4 +1,4 @@
-"""Converts faults and invariants in the forms of the first release to the current classes.
+"""Converts faults and invariants in the forms of release 0.1.0 to the current classes.
 
 A fault was a declaration with `work = {mode: class}`; an instance of that class injected, observed and healed once. An
 invariant was a module with `KIND`, `EXPECTED`, `SOURCE` and a function `check`.

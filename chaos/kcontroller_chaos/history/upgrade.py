@@ -3,7 +3,7 @@
 This is the only module that knows older formats. Readers call it, and everything else sees the current format. Files are
 upgraded in memory and never rewritten.
 
-Schema 1 covers two formats. Release 10768fa wrote what is now schema 2. Release 824345e wrote the *legacy* format, which
+Schema 1 covers two formats. Release 0.2.0 wrote what is now schema 2. Release 0.1.0 wrote the *legacy* format, which
 is recognised by the keys that it lacks. Schemas 3 and 4 only add keys and events. The functions here accept damaged input
 and leave it to their callers to reject.
 """

@@ -110,7 +110,7 @@ def _copy(place: RunLocation, target: Path) -> None:
     verdicts = target / "verdicts.json"
     with suppress(UsageError):  # a damaged file stays as it is
         if (stored := read_json(verdicts)).get("schema") == 1 and "ended" not in stored:
-            write_json(verdicts, read_document(verdicts))  # a report cannot upgrade release 824345e at a URL
+            write_json(verdicts, read_document(verdicts))  # a report cannot upgrade release 0.1.0 at a URL
 
 
 def _name_by_content(file: Path) -> Path:

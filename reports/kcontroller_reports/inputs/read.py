@@ -26,7 +26,7 @@ __all__ = ["Sources", "find_sources", "read_rows", "reading_errors"]
 
 # Python has upgraded a local run by now. The upgrade of this release needs the run's other files.
 _READ_ERROR = """coalesce(read_error, if(result.schema = 1 and result.ended is null,
-    'a run of release 824345e cannot be read at a URL: use `kcontroller pack` on it before the upload', null))"""
+    'a run of release 0.1.0 cannot be read at a URL: use `kcontroller pack` on it before the upload', null))"""
 _BYTES_PER_PACKED_RUN = 1500
 _NAMES = "split(coalesce(location, directory), '/')"
 

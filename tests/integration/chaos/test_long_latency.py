@@ -1,4 +1,4 @@
-"""The first release accepted these delays and observed them in simulated time."""
+"""Release 0.1.0 accepted these delays and observed them in simulated time."""
 
 import pytest
 

@@ -33,7 +33,7 @@ def runs(tmp_path_factory: pytest.TempPathFactory) -> Path:
     (stored_run(root / "c/no-run") / "run.json").unlink()
     with (stored_run(root / "c/cut") / "history/engine.jsonl").open("a") as history:
         history.write('{"wri')
-    shutil.copytree(STORED / "schema-1-824345e", root / "old/legacy")
+    shutil.copytree(STORED / "schema-1-release-0.1.0", root / "old/legacy")
     (root / f"sample{SUFFIX}").write_bytes(gzip.compress(FORMAT_1.encode()))
     (root / "comparison.json").write_text("{}")
     return root

@@ -46,7 +46,7 @@ def change(file, **values):
 
 
 def by_name(verdicts):
-    """Release 824345e reported an invariant with nothing to check as held."""
+    """Release 0.1.0 reported an invariant with nothing to check as held."""
     return {entry["name"]: entry["verdict"].replace("never exercised", "held") for entry in verdicts["invariants"]}
 
 

@@ -53,7 +53,7 @@ def test_packing_packed_runs_changes_nothing(tmp_path: Path) -> None:
 
 
 def test_upgrades_the_verdicts_of_the_oldest_release(tmp_path: Path) -> None:
-    shutil.copytree(STORED / "schema-1-824345e", tmp_path / "runs/c/old")
+    shutil.copytree(STORED / "schema-1-release-0.1.0", tmp_path / "runs/c/old")
     pack([tmp_path / "runs"], tmp_path / "out")
     assert json.loads((tmp_path / "out/c/old/verdicts.json").read_text())["unexpected"] == "violated"
     assert find_runs([tmp_path / "out"]).remarks == ()
