@@ -9,6 +9,7 @@ import contextlib
 import json
 import shutil
 import sys
+import tarfile
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
@@ -25,8 +26,18 @@ LEGACY = DATA / "schema-1-release-0.1.0"
 CURRENT = DATA / f"schema-{SCHEMA}"
 FORMAT = DATA / f"schema-{SCHEMA}.txt"
 RUNS = sorted(path.parent for path in DATA.glob("*/run.json"))
+RELEASED = DATA / "release-0.3.0.tar.xz"
+RELEASED_VERDICTS = {"KAFKA-7128": "violated", "explore": "held", "records": "held", "smoke": "held"}
+"""RELEASED has one complete run of each of these campaigns. `smoke` ran on real processes, and the others on `sim`."""
 
 _FREE_FORM = ("evidence", "witness", "parameters", "versions", "plugin_versions", "selectors")
+
+
+def unpacked(archive: Path, directory: Path) -> Path:
+    with tarfile.open(archive) as members:
+        members.extraction_filter = getattr(tarfile, "data_filter", None)  # new in Python 3.11.4
+        members.extractall(directory)
+    return directory
 
 
 def new_run(directory: Path) -> Path:

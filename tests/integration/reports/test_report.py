@@ -495,10 +495,12 @@ DAMAGE: list[tuple[str, str | None, str, str]] = [  # None: a link to itself
 
 @pytest.mark.slow
 def test_stored_runs_of_every_schema_are_reported_alike(spark: SparkSession, tmp_path: Path) -> None:
-    result = report(spark, tmp_path / "out", stored_runs.DATA)
+    released = stored_runs.unpacked(stored_runs.RELEASED, tmp_path / "released")
+    result = report(spark, tmp_path / "out", stored_runs.DATA, released)
     assert result.remarks == ()
-    assert [run.verdict for run in result.summary.runs] == ["violated"] * len(stored_runs.RUNS)
-    faults = spark.read.parquet(str(tmp_path / "out" / "tables" / "faults.parquet")).collect()
+    expected = [("stored", "violated")] * len(stored_runs.RUNS) + list(stored_runs.RELEASED_VERDICTS.items())
+    assert sorted((run.campaign, run.verdict) for run in result.summary.runs) == sorted(expected)
+    faults = spark.read.parquet(str(tmp_path / "out/tables/faults.parquet")).where("campaign = 'stored'").collect()
     assert {(row["kind"], row["mode"]) for row in faults} == {("kill", None), ("graceful_stop", None)}
 
 

@@ -225,7 +225,7 @@ def test_a_damaged_file_is_named_and_its_write_can_be_dropped(
     assert Store.open(spark, Location.of(sample)).is_empty
 
 
-@pytest.mark.parametrize("store", sorted(stored_stores.DATA.iterdir()), ids=lambda path: path.name)
+@pytest.mark.parametrize("store", stored_stores.SAMPLES, ids=lambda path: path.name)
 def test_a_store_of_every_format_opens(spark: SparkSession, store: Path) -> None:
     merged = call(spark, store)
     (run,) = merged.scope.collect()
@@ -233,6 +233,27 @@ def test_a_store_of_every_format_opens(spark: SparkSession, store: Path) -> None
     (stored,) = merged.all.select("verdict", "cause_key").collect()
     assert stored["verdict"] == "violated"
     assert stored["cause_key"]
+
+
+def with_keys_of(expected: Any, actual: Any) -> Any:
+    """`actual` without the keys that later releases have added."""
+    if isinstance(expected, dict) and isinstance(actual, dict):
+        return {key: with_keys_of(expected[key], value) for key, value in actual.items() if key in expected}
+    if isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
+        return list(map(with_keys_of, expected, actual))
+    return actual
+
+
+def test_the_store_of_a_release_gives_its_summary_and_takes_new_runs(spark: SparkSession, tmp_path: Path) -> None:
+    stored_runs.unpacked(stored_stores.RELEASED, tmp_path)
+    store, out = tmp_path / "store", tmp_path / "report"
+    write_report(spark, None, out, store=store)
+    expected = json.loads((tmp_path / "expected-summary.json").read_text())
+    assert with_keys_of(expected, json.loads((out / "summary.json").read_text())) == expected
+
+    runs = stored_runs.unpacked(stored_runs.RELEASED, tmp_path / "runs")
+    merged = call(spark, store, tmp_path / "inputs/2026-12-15", runs)  # the store has those inputs
+    assert (merged.added, merged.stored) == (4, 74)
 
 
 def test_the_columns_of_the_current_format_keep_their_names_and_types(spark: SparkSession) -> None:

@@ -17,7 +17,18 @@ from kcontroller_reports.output.timelines import read_timeline
 from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.fixtures.cluster.khistory import KHistory
-from tests.tools.stored_runs import CURRENT, FORMAT, LEGACY, RUNS, format_of, key_paths, new_run
+from tests.tools.stored_runs import (
+    CURRENT,
+    FORMAT,
+    LEGACY,
+    RELEASED,
+    RELEASED_VERDICTS,
+    RUNS,
+    format_of,
+    key_paths,
+    new_run,
+    unpacked,
+)
 
 VIOLATED = "dead-leave-isr-at-failover"
 TOO_NEW = f"has schema {SCHEMA + 1}, but this version reads only up to schema {SCHEMA}"
@@ -31,6 +42,12 @@ def scratch_directory(tmp_path, monkeypatch):
 @pytest.fixture(params=RUNS, ids=lambda path: path.name)
 def run(request):
     return copy_of(request.param)
+
+
+@pytest.fixture(params=RELEASED_VERDICTS)
+def released_run(request):
+    (run,) = (unpacked(RELEASED, Path("released")) / request.param).iterdir()
+    return run
 
 
 def copy_of(stored):
@@ -51,7 +68,7 @@ def by_name(verdicts):
 
 
 def replayed():
-    (file,) = Path("runs").glob("stored/*/verdicts.json")
+    (file,) = Path("runs").glob("*/*/verdicts.json")
     return load(file)
 
 
@@ -86,6 +103,29 @@ def test_a_replay_gives_the_original_verdict_of_each_recorded_invariant(run, cap
     assert output.err == ""
     assert by_name(replayed()) == by_name(load(run / "verdicts.json"))
     assert [fault["kind"] for fault in replayed()["faults"]] == ["kill", "graceful_stop"]
+
+
+def test_a_run_of_a_release_opens_whole_and_keeps_its_verdicts(released_run):
+    history = read_history(released_run / "history")
+    lines = sum(len(path.read_text().splitlines()) for path in (released_run / "history").iterdir())
+    assert len(history.events) == lines
+    operations = [line for path in released_run.glob("operations.jsonl") for line in path.read_text().splitlines()]
+    assert len(list(history.operations())) == len(operations)
+    assert len(read_timeline(released_run).faults) == len(load(released_run / "timeline.json")["faults"])
+    assert find_runs([released_run]).remarks == ()
+
+    original = load(released_run / "verdicts.json")
+    again = evaluate_run(released_run)
+    assert again["overall"] == original["overall"] == RELEASED_VERDICTS[released_run.parent.name]
+    assert by_name(again) == by_name(original)
+    assert original["figures"].items() <= again["figures"].items()
+
+
+def test_a_run_of_a_release_replays_with_its_verdicts(released_run):
+    change(released_run / "run.json", backend="sim")  # `smoke` ran on real processes, which would take 20 s
+    original = load(released_run / "verdicts.json")
+    assert main(["replay", str(released_run)]) == (1 if original["overall"] == "violated" else 0)
+    assert by_name(replayed()) == by_name(original)
 
 
 def test_shrinking_leaves_the_fault_that_causes_the_violation(run):
