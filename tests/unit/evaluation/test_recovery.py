@@ -9,6 +9,7 @@ import pytest
 
 from kcontroller_chaos.search import InProcessExecutor, RunSpec
 from kcontroller_chaos.search.spec import StoredSchedule
+from tests.tools.stored_releases.recording import released_file
 
 DATA = Path(__file__).parents[2] / "data"
 HEAD = """
@@ -76,10 +77,11 @@ def test_each_fault_has_the_states_just_before_its_injection(outage):
     assert latency == ["broker down", "offline partitions", "under-replicated", "another fault"]
 
 
-def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered():
+def test_a_leader_whose_response_the_stopping_controller_missed_has_recovered(tmp_path):
     entries = map(json.loads, (DATA / "campaigns" / "explore_4.jsonl").read_text().splitlines())
     schedule = StoredSchedule(4, tuple({key: entry[key] for key in entry if key != "seed"} for entry in entries))
-    file = DATA / "compat" / "first_release" / "explore.toml"
+    file = tmp_path / "explore.toml"
+    file.write_text(released_file("0.1.0", "chaos/campaigns/explore.toml"))
     spec = RunSpec.from_file(file, seed=4, backend="sim", keep=False, schedule=schedule)
     (run,) = InProcessExecutor().run([spec])
     stops = [entry for entry in run.details["recovery"] if entry["kind"] == "graceful_stop"]

@@ -1,4 +1,4 @@
-"""The campaigns and plugins of the first release (tests/data/compat/first_release) still work, unchanged."""
+"""The kill modes and the plugin forms of release 0.1.0 still work, and have the effect that they had."""
 
 import importlib
 import json
@@ -16,8 +16,14 @@ from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.history import History
 from pytest_kcontroller.errors import UsageError
 from tests.tools.programs import run_kcontroller
+from tests.tools.stored_releases.recording import released_file
 
-DATA = Path(__file__).parents[2] / "data/compat/first_release"
+DOCUMENTED = (
+    "ghost.toml",
+    "lazy_mutant.py",
+    "chaos/kcontroller_chaos/faults/ghost_broker.py",
+    "chaos/kcontroller_chaos/invariants/isr_not_empty.py",
+)
 CAMPAIGNS = Path(__file__).parents[3] / "chaos/campaigns"
 STOP = """
 [campaign]
@@ -57,14 +63,40 @@ class Slow(Fault):
     def drawn(cls, draw, mode):
         return {"delay_ms": len(mode)}
 '''
+EMPTY_ISR = """
+from pytest_kcontroller.hookspecs import hookimpl
+from pytest_kcontroller.runtime.seams import Mutant, original, unchanged
+
+SEAM = "controller.isr-without"
+
+def without(isr, broker):
+    left = tuple(r for r in isr if r != broker)
+    if left == original(SEAM)(isr, broker):
+        unchanged(SEAM)
+    return left
+
+@hookimpl
+def kcontroller_mutants():
+    replaced, breaks = ((SEAM, without),), ("isr-keeps-last-member",)
+    return [Mutant(name="EMPTY-ISR", description="Empties the ISR.", source="ours", replacements=replaced, breaks=breaks)]
+"""
+
+
+@pytest.fixture(scope="module")
+def data(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("release")
+    for path in DOCUMENTED:
+        (folder / Path(path).name).write_text(released_file("0.1.0", path))
+    (folder / "empty_isr_mutant.py").write_text(EMPTY_ISR)
+    return folder
 
 
 @pytest.fixture
-def play(tmp_path):
+def play(tmp_path, data):
     """Runs one simulated seed with warnings as errors. Returns the exit status and verdicts.json."""
 
     def run(campaign, *options):
-        env = os.environ | {"PYTHONPATH": str(DATA), "PYTHONWARNINGS": "error", "PYTHONDONTWRITEBYTECODE": "1"}
+        env = os.environ | {"PYTHONPATH": str(data), "PYTHONWARNINGS": "error", "PYTHONDONTWRITEBYTECODE": "1"}
         arguments = ("campaign", "run", campaign, "--backend", "sim", "--seeds", "1", "--out", tmp_path / "runs")
         ran = run_kcontroller(*arguments, *options, env=env)
         written = list(tmp_path.glob("runs/*/*/verdicts.json"))
@@ -80,9 +112,10 @@ def stop_campaign(folder, mode, more=""):
     return path
 
 
-@pytest.mark.parametrize("name", ["explore.toml", "my-hunt.toml", "KAFKA-14140.toml"])
-def test_campaigns_with_kill_modes_load(name):
-    assert "graceful_stop" in load_campaign(DATA / name).fault_names
+@pytest.mark.parametrize("path", ["chaos/campaigns/explore.toml", "chaos/campaigns/mutants/KAFKA-14140.toml"])
+def test_campaigns_with_kill_modes_load(path, tmp_path):
+    (tmp_path / "campaign.toml").write_text(released_file("0.1.0", path))
+    assert "graceful_stop" in load_campaign(tmp_path / "campaign.toml").fault_names
 
 
 @pytest.mark.parametrize(("mode", "kind"), [("sigkill", "kill"), ("sigterm", "graceful_stop")])
@@ -115,15 +148,15 @@ def test_an_expected_failure_of_kill_covers_sigterm(mode, covered, tmp_path):
     assert [kind for entry in campaign.expected for kind in entry.faults] == covered
 
 
-def test_the_documented_fault_and_invariant_run_as_plugins(play):
-    status, verdicts = play(DATA / "ghost.toml", "--plugin", "ghost_broker", "--plugin", "isr_not_empty")
+def test_the_documented_fault_and_invariant_run_as_plugins(play, data):
+    status, verdicts = play(data / "ghost.toml", "--plugin", "ghost_broker", "--plugin", "isr_not_empty")
     (fault,) = verdicts["faults"]
     (entry,) = [entry for entry in verdicts["invariants"] if entry["name"] == "isr-not-empty"]
     assert (status, fault["kind"], entry["verdict"]) == (0, "ghost_broker", "held")
 
 
-def test_the_documented_fault_is_not_observed_without_its_injection(play):
-    status, _ = play(DATA / "ghost.toml", "--plugin", "ghost_broker", "--noop-fault", "ghost_broker")
+def test_the_documented_fault_is_not_observed_without_its_injection(play, data):
+    status, _ = play(data / "ghost.toml", "--plugin", "ghost_broker", "--noop-fault", "ghost_broker")
     assert status == 6
 
 
@@ -141,12 +174,12 @@ def test_a_mutant_is_found(plugin, mutant, campaign, violated, play):
 
 
 @pytest.fixture
-def in_checkout(tmp_path, monkeypatch):
-    """Puts a module into one of our packages, as the first release's docs told authors to."""
+def in_checkout(tmp_path, data, monkeypatch):
+    """Puts a module into one of our packages, as the docs of 0.1.0 told authors to."""
     added = []
 
     def add(package, name):
-        shutil.copy(DATA / f"{name}.py", tmp_path)
+        shutil.copy(data / f"{name}.py", tmp_path)
         monkeypatch.setattr(package, "__path__", [*package.__path__, str(tmp_path)])
         importlib.invalidate_caches()
         added.append((package, name))
@@ -167,9 +200,9 @@ def test_the_documented_invariant_is_found_in_the_package(isr, verdict, in_check
     assert (entry["verdict"], entry["expected"]) == (verdict, "at least one replica in every ISR that is written")
 
 
-def test_the_documented_fault_is_found_in_the_package(in_checkout):
+def test_the_documented_fault_is_found_in_the_package(in_checkout, data):
     in_checkout(faults, "ghost_broker")
-    (spec,) = load_campaign(DATA / "ghost.toml").faults
+    (spec,) = load_campaign(data / "ghost.toml").faults
     assert (spec.fault.kind, spec.fault.parameters) == ("ghost_broker", {"broker": 77})
 
 

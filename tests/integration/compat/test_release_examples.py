@@ -1,0 +1,77 @@
+"""The campaigns and documented examples of each release exit with the status that they had on that release."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import tomllib
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from pytest_kcontroller import cli
+from tests.tools.programs import run_kcontroller, run_pytest
+from tests.tools.stored_releases import recording
+from tests.tools.stored_releases.recording import Step
+
+FAST = {"chaos/campaigns/smoke.toml", "chaos/campaigns/mutants/KAFKA-3143.toml", "docs/ci.md"}
+
+
+def essence(step: Step, files: dict[str, str | None]) -> str:
+    """Equal for steps that differ only in file names, in comments of a campaign, or in options that keep the status."""
+    words = shlex.split(re.sub(r" --(out|jobs|max-seconds) \w+| -[qv]\b", "", step.command))
+    inputs = [text for path, text in files.items() if not path.endswith(".toml") or words[0] == "pytest"]
+    uses_code = words[0] == "pytest" or "--plugin" in words
+    parsed = [
+        repr(tomllib.loads(files[word])) if word.endswith(".toml") and files.get(word) else word for word in words
+    ]
+    return repr((sorted(parsed), step.status, files if "stored/" in step.command else uses_code and inputs))
+
+
+def examples() -> Iterator[Any]:
+    """A step that several examples share runs only in the first, unless a later step reads the run that it writes."""
+    seen = set()
+    for version in recording.versions():
+        for name, steps in recording.load(version).examples.items():
+            files, unwritten, new = {}, {}, []
+            for index, step in enumerate(steps):
+                files, unwritten = files | step.files, unwritten | step.files
+                later = " ".join(one.command for one in steps[index:])
+                is_read = re.search("campaign run|replay|shrink", step.command) and re.search("runs/|pack runs", later)
+                if (key := essence(step, files)) not in seen or is_read:
+                    seen.add(key)
+                    new.append(replace(step, files=unwritten))
+                    unwritten = {}
+            if new:
+                yield pytest.param(new, id=f"{version}-{name}", marks=() if name in FAST else pytest.mark.slow)
+
+
+@pytest.mark.parametrize("steps", list(examples()))
+def test_an_example_keeps_its_exit_status(steps: list[Step], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    for step in steps:
+        recording.write_files(tmp_path, step.files)
+        program, *arguments = recording.words_of(step.command, tmp_path)
+        if program == "kcontroller" and "--plugin" not in arguments:
+            assert cli.main(arguments) == step.status, step.command
+            continue
+        # A separate process, because the releases have different modules of the same name.
+        run, options = (run_pytest, recording.PYTEST_OPTIONS) if program == "pytest" else (run_kcontroller, [])
+        ran = run(*options, *arguments, env=recording.environment(tmp_path))
+        print(ran.stdout, ran.stderr)
+        assert ran.returncode == step.status, step.command
+        assert recording.passed_in(ran.stdout) >= step.passed, step.command  # a contract may gain tests
+
+
+@pytest.mark.parametrize("version", recording.versions())
+def test_every_documented_command_is_accepted_as_written(version: str) -> None:
+    """This includes the commands that are left out of the examples, or shortened there."""
+    parser = cli._parser(cli._commands())
+    for command in recording.load(version).documented:
+        try:
+            parser.parse_args(shlex.split(command)[1:])
+        except SystemExit:
+            pytest.fail(f"rejected: {command}")
