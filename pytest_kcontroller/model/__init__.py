@@ -1,5 +1,7 @@
 """Frozen values and small helpers that every layer shares. Only text_files.py does I/O."""
 
+# The public submodules. `import *` loads them, which pyright does not know.
+# pyright: reportUnsupportedDunderAll=false
 __all__ = [
     "assignment",
     "cluster",
