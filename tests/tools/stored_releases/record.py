@@ -81,7 +81,11 @@ class Example:
         return subprocess.run(command, cwd=self.folder, env=env, capture_output=True, text=True, check=False)
 
     def add(self, words: list[str], status: int, passed: int = 0) -> None:
-        if (command := shlex.join(words)) not in self.seen:
+        command, verb = shlex.join(words), shlex.join(words[:2])
+        recorded = (step.command for steps in self.recording.examples.values() for step in steps)
+        if verb in ("kcontroller hunt", "kcontroller compare") and any(one.startswith(verb) for one in recorded):
+            self.leave_out(command, "is slow, so only the first hunt without a finding and the first comparison run")
+        elif command not in self.seen:
             self.recording.examples[self.name].append(Step(command, status, self.unrecorded, passed))
             self.unrecorded = {}
             self.seen.add(command)
@@ -198,10 +202,10 @@ def _violated(run: Path) -> list[str]:
 
 
 def record_campaign(file: Path, example: Example) -> None:
-    """A mutant's campaign also runs with the mutant, and with the resulting violations as `[[expected]]` entries."""
+    """A mutant's campaign runs with the mutant, and again with the resulting violations as `[[expected]]` entries."""
     example.write(example.name, file.read_text())
-    example.kcontroller(run := ["kcontroller", "campaign", "run", example.name])
-    if file.parent.name == "mutants" and (violated := example.kcontroller([*run, "--mutant", file.stem])):
+    mutant = ["--mutant", file.stem] if file.parent.name == "mutants" else []
+    if (violated := example.kcontroller(["kcontroller", "campaign", "run", example.name, *mutant])) and mutant:
         command = shlex.split(example.recording.examples[example.name][-1].command)
         example.write("expected.toml", file.read_text() + "".join(map(EXPECTED.format, violated)))
         example.kcontroller(["expected.toml" if word == example.name else word for word in command])
