@@ -1,1 +1,24 @@
 """Frozen values and small helpers that every layer shares. Only text_files.py does I/O."""
+
+# The public submodules. `import *` loads them, which pyright does not know.
+# pyright: reportUnsupportedDunderAll=false
+__all__ = [
+    "assignment",
+    "cluster",
+    "election",
+    "history",
+    "internal_errors",
+    "kafka_config",
+    "kafka_names",
+    "new_partitions",
+    "selection",
+    "suggestions",
+    "text",
+    "text_files",
+    "topic_config",
+    "topic_names",
+    "topology",
+    "toxics",
+    "turns",
+    "values",
+]
