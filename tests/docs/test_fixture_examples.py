@@ -52,6 +52,7 @@ def test_a_walk_through_prints_what_it_shows(docs_project: Callable[..., Any], p
 
 
 @pytest.mark.slow
+@pytest.mark.jvm
 def test_the_kafka_guides_group_survives_its_coordinator(docs_project: Callable[..., Any]) -> None:
     pytest.importorskip("confluent_kafka")
     if shutil.which("mvn") is None:

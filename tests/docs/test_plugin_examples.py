@@ -59,6 +59,7 @@ def without_figures(text: str) -> str:
 
 
 @pytest.mark.slow
+@pytest.mark.simulated
 def test_the_guide_leads_from_a_new_plugin_to_a_comparison(docs_project: Callable[..., Any]) -> None:
     new, generated, failing, fixed, campaign, comparison = [
         block for block in blocks(GUIDE) if block.language == "console"

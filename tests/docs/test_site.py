@@ -13,6 +13,8 @@ from pages import ROOT
 
 from pytest_kcontroller.infra.timing import scaled
 
+pytestmark = pytest.mark.simulated
+
 TOO_WIDE = """() => [...document.querySelectorAll('.md-typeset table')].filter(
     table => table.scrollWidth > table.closest('.md-typeset__table, article').clientWidth + 2
       || table.getBoundingClientRect().right > innerWidth + 2

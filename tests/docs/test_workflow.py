@@ -68,6 +68,7 @@ def run_job(job, workspace, artifacts):
 
 
 @pytest.mark.slow
+@pytest.mark.jvm
 def test_every_shell_step_runs_as_written(tmp_path):
     for module in ("pip", "pyspark", "matplotlib", "toxiproxy"):
         pytest.importorskip(module, reason=f"the workflow needs {module}")

@@ -1,7 +1,20 @@
 """Finds the violations that only repeat a known failure under another name (docs/campaigns.md).
 
 A violation follows from another one if it declares that invariant in `follows_from`, their subjects agree, and they
-existed at the same time. An attributed violation can be the cause of further ones.
+existed at the same time. An attributed violation can be the cause of further ones. A violation of the final state
+counts for the whole run. A known failure that leaves the cluster without a working controller concerns every partition,
+but only while it lasts.
+
+Some violations show a defect directly (`same_as`), and are covered on any partition and at any time:
+
+- A dead broker that rejoins an ISR is covered by a known violation of `relieved-stay-out-of-isr`.
+- The error that makes failovers fail is covered by a known violation of `failovers-end`.
+- The delays that `KAFKA-9478`, `KAFKA-13407`, `UNWATCHED-CONTROLLER` and `PREFERRED-ELECTION-LOOP` cause are covered if
+  the run enables the bug and expects the invariant that it breaks, even if the cluster recovers before the end.
+
+A known failure of a plugin's invariant or of an `[[invariants]]` entry covers the subject of the one violation that it
+reports. That is the witness's `topic` and `partition`, `partitions`, `path` or `node`, or else the partitions named in
+`where` or `seen`. Without a subject it covers nothing.
 """
 
 from __future__ import annotations

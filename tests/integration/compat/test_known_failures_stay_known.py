@@ -9,6 +9,8 @@ from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.invariants import named
 from kcontroller_chaos.search import InProcessExecutor, RunSpec, describe, hunt, run
 
+pytestmark = pytest.mark.simulated
+
 REASSIGNMENTS, ONE_CONTROLLER = "reassignments-end-in-target", "one-controller-after-healing"
 METADATA, HOSTED, LED = "metadata-agrees-after-healing", "replicas-hosted-after-healing", "all-led-after-healing"
 KAFKA_BUGS = {

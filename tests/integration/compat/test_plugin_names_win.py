@@ -11,6 +11,8 @@ from pytest_kcontroller.cli import main
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.plugin.manager import load_plugins
 
+pytestmark = pytest.mark.simulated
+
 HEAD = """
 from dataclasses import dataclass
 from kcontroller_chaos.checking import SAFETY, Verdict

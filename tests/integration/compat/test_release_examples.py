@@ -17,6 +17,8 @@ from tests.tools.programs import run_kcontroller, run_pytest
 from tests.tools.stored_releases import recording
 from tests.tools.stored_releases.recording import Step
 
+pytestmark = pytest.mark.simulated
+
 FAST = {"chaos/campaigns/smoke.toml", "chaos/campaigns/mutants/KAFKA-3143.toml", "docs/ci.md"}
 
 

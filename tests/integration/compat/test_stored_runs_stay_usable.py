@@ -12,6 +12,8 @@ from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, repl
 from pytest_kcontroller.errors import UsageError
 from tests.tools.stored_runs import CURRENT, LEGACY, RUNS
 
+pytestmark = pytest.mark.simulated
+
 REJECTED = {
     "latency": '[[faults]]\nkind = "latency"\ndelay_ms = 300000\nat_s = 1\n',
     "missing partition": '[[faults]]\nkind = "kill"\ntarget = "leader-of:none-0"\nat_s = 1\n',

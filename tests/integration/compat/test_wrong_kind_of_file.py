@@ -8,6 +8,8 @@ import pytest
 from pytest_kcontroller.cli import main
 from tests.tools.stored_runs import CURRENT, DATA
 
+pytestmark = pytest.mark.simulated
+
 STORE = DATA.parent / "stored_stores" / "format-1"
 CAMPAIGN = """
 topics = [{ name = "orders", replication_factor = 2 }]
