@@ -17,7 +17,7 @@ def emit(**fields: str) -> None:
 def main(zookeeper: str, name: str, timeout_ms: str) -> None:
     client = KazooClient(zookeeper, timeout=int(timeout_ms) / 1000)
     client.start(timeout=30)
-    client.ensure_path("/my/members")
+    client.retry(client.ensure_path, "/my/members")
     leads = False
     while True:
         try:

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from pytest_kcontroller.fixtures.zk.zookeeper import TestZooKeeper
 
 
-@pytest.mark.kcontroller(nodes=3, session_timeout_ms=1000, selectors={"offline": "last-in-sync"})
+@pytest.mark.kcontroller(nodes=3, session_timeout_ms=3000, selectors={"offline": "last-in-sync"})
 def test_our_selector_decides(kcluster: KCluster) -> None:
     kcluster.create_topic("orders", assignment={0: (0, 1, 2)})
     kcluster.wait_until_converged()

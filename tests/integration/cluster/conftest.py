@@ -44,7 +44,7 @@ class OnBackend:
             await run.cluster.wait_until_converged(timeout_s=scaled(LIMIT_S))
             await script(run.cluster)
 
-        wanted_ms = settings.pop("session_timeout_ms", 1000)
+        wanted_ms = settings.pop("session_timeout_ms", 3000)
         if REPORTS in self.backend.lacks:
             wanted_ms = max(wanted_ms, JVM_SESSION_MS)
         cluster_settings = ClusterSettings(

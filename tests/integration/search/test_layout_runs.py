@@ -23,19 +23,21 @@ duration_s = 8
 
 [cluster]
 layout = "cluster/describe.txt"
-session_timeout_ms = 1000
+session_timeout_ms = 3000
 racks = { 7 = "a", 1001 = "b", 1003 = "b" }
 
 [[faults]]
+id = "pause"
 kind = "pause"
 target = "leader-of:orders-1"
-at_s = 0.5
+at_s = 0
 duration_s = 0.1
 
 [[faults]]
 kind = "kill"
 target = "rack:b"
-at_s = 2
+when = "healed:pause"
+after_ms = 1000
 duration_s = 3
 """
 DESCRIBE = """

@@ -26,7 +26,7 @@ pytestmark = pytest.mark.kcontroller(backends=["process"])
 
 def start(kc_system: KSystems, mode: str, **more: Any) -> KSystem:
     command = [sys.executable, FAMILY, mode, "{zk}", "{id}", "{session_timeout_ms}"]
-    return kc_system(command, nodes=1, ready="znode:/my/members/{id}", session_timeout_ms=1000, **more)
+    return kc_system(command, nodes=1, ready="znode:/my/members/{id}", session_timeout_ms=3000, **more)
 
 
 def pids(system: KSystem, role: str, count: int = 0) -> list[int]:

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 CRASHES = """\
 import os, sys, time
 from kazoo.client import KazooClient
-KazooClient(sys.argv[1], timeout=1).start()
+KazooClient(sys.argv[1], timeout=3).start()
 time.sleep(1.5)
 os._exit(3)
 """
@@ -23,7 +23,7 @@ name = "loop"
 duration_s = 7
 [cluster]
 nodes = 1
-session_timeout_ms = 1000
+session_timeout_ms = 3000
 [system]
 command = "{python} crashes.py {zk}"
 respawn = true
