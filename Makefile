@@ -69,8 +69,7 @@ demo: $(INSTALLED)
 	@echo "the report is $(abspath $(REPORT))/report.html"
 
 test: $(TOX)
-	$(BIN)/tox run-parallel -e types,lint,docs,bare
-	$(BIN)/tox run -e fast
+	$(BIN)/tox run -m fast
 
 test-slow: $(TOX)
 	$(BIN)/tox run -m slow

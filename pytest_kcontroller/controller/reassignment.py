@@ -67,7 +67,7 @@ from pytest_kcontroller.controller.transitions import (
     ReplicaState,
     ReplicaTransition,
 )
-from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition, next_epoch
+from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr, TopicPartition, next_epoch
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import ReassignmentFailed, ReplicasReassigned
 from pytest_kcontroller.model.internal_errors import record_if_bug
@@ -228,12 +228,27 @@ async def _prepare(term: Term, tp: TopicPartition) -> None:
     context = term.context
     has_state = tp in context.leadership
     if has_state:
+        await _elect_returning_replica(term, tp)
         await raise_leader_epoch(term, tp)
     adding = sorted(context.assignments[tp].adding)
     new = [r for r in adding if context.replica_state(tp, r) is ReplicaState.NON_EXISTENT]
     await term.replicas.transition({r: [tp] for r in new}, ReplicaTransition(target=ReplicaState.NEW, cause=CAUSE))
     if not has_state:
         raise CannotReassignError(f"{tp} has no leader yet")
+
+
+async def _elect_returning_replica(term: Term, tp: TopicPartition) -> None:
+    """Elects a replica that is being added if it is still in the ISR of a partition without a leader.
+
+    KAFKA-14424 leaves that state behind. Kafka elects no leader, so the reassignment would never finish.
+    """
+    context = term.context
+    if context.leadership[tp].leader == NO_LEADER and _in_sync_among(
+        context, tp, sorted(context.assignments[tp].adding)
+    ):
+        for target in (PartitionState.OFFLINE, PartitionState.ONLINE):
+            move = PartitionTransition(target=target, cause=CAUSE, election=ElectionReason.OFFLINE)
+            await term.partitions.transition([tp], move)
 
 
 async def raise_leader_epoch(term: Term, tp: TopicPartition) -> None:

@@ -135,7 +135,7 @@ def placeholders_table() -> str:
 def workloads_table(catalogue: Catalogue, *kinds: str) -> str:
     """Returns the table of the keys of these client workloads. With several, a description names its kinds."""
     declared = {kind: catalogue.workloads[kind].keys for kind in kinds}
-    return _table(merged(declared, "for") if len(kinds) > 1 else declared[kinds[0]])
+    return _table(merged(declared, "for") if len(declared) > 1 else next(iter(declared.values())))
 
 
 def actions_table() -> str:

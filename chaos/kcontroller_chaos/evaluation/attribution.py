@@ -12,19 +12,23 @@ Some violations show a defect directly (`same_as`), and are covered on any parti
 - The delays that `KAFKA-9478`, `KAFKA-13407`, `UNWATCHED-CONTROLLER` and `PREFERRED-ELECTION-LOOP` cause are covered if
   the run enables the bug and expects the invariant that it breaks, even if the cluster recovers before the end.
 
-A known failure of a plugin's invariant or of an `[[invariants]]` entry covers the subject of the one violation that it
+A known failure of a plugin's invariant or of an `[[invariants]]` entry covers the subject of the violation that it
 reports. That is the witness's `topic` and `partition`, `partitions`, `path` or `node`, or else the partitions named in
-`where` or `seen`. Without a subject it covers nothing.
+`where` or `seen`. Without a subject it covers nothing. Neither does a safety violation without a `t_us` or `zxid`, such
+as that of a naming rule, because it names no event that could have done harm.
+
+An invariant reports only its first violation. So a plugin's invariant is checked again without that partition in the
+final state (`history.tree`), up to 200 times. Each further partition that it then reports is covered too.
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import NamedTuple
 
-from kcontroller_chaos.checking import InvariantEntry
+from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.subjects import Subject, subjects_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
@@ -33,6 +37,8 @@ from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, Violation,
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.plugin.precedence import is_builtin
 
+_MAX_CHECKS = 200
+"""How often a plugin's invariant is checked again to find its further partitions."""
 _USER_RULE = "a rule of the user"
 """Stands for the invariants that no declaration can name: those of plugins and of `[[invariants]]`."""
 
@@ -73,7 +79,11 @@ def attribute(
     if all(entry["name"] in known for entry in violated):
         return {}
     times = {int(txn["zxid"]): int(txn["t_us"]) for txn in history.txns}
-    findings = {entry["name"]: list(_findings(history, by_name[entry["name"]], entry, times)) for entry in violated}
+    findings = {
+        entry["name"]: list(_findings(history, by_name[entry["name"]], entry, times))
+        for entry in violated
+        if entry["name"] in known or not _is_user_rule(by_name[entry["name"]])
+    }
     new = [finding for name in known for finding in findings.pop(name, ())]
     for finding in new:
         finding.known = finding.name
@@ -102,18 +112,47 @@ def attribute(
 def _findings(
     history: History, invariant: Invariant, entry: InvariantEntry, times: dict[int, int]
 ) -> Iterator[_Finding]:
-    """An entry has only the first violation, so a built-in invariant is checked again. Plugin code is not."""
-    by_user = isinstance(invariant, ZnodeInvariant) or not is_builtin(type(invariant).__module__)
-    if by_user:
-        first = Violation(seen=entry["seen"], where=entry["where"], witness=entry["witness"])
+    """An entry has only the first violation, so the invariant is checked again."""
+    if by_user := _is_user_rule(invariant):
+        violations = list(_user_violations(history, invariant, entry))
     else:
         first = as_violation(invariant.check(history))
-    for violation in (first, *map(as_violation, first.others)):
+        violations = [first, *map(as_violation, first.others)]
+    for violation in violations:
         witness = violation.witness or {}
         zxid = int(zxid, 16) if isinstance(zxid := witness.get("zxid"), str) else zxid
         start_us = witness.get("t_us") or (0 if zxid is None else times.get(zxid, 0))
         subjects = subjects_of(violation, from_text=by_user)
         yield _Finding(invariant.name, violation, subjects, violation.span or (start_us, FOREVER), by_user)
+
+
+def _is_user_rule(invariant: Invariant) -> bool:
+    return isinstance(invariant, ZnodeInvariant) or not is_builtin(type(invariant).__module__)
+
+
+def _user_violations(history: History, invariant: Invariant, entry: InvariantEntry) -> Iterator[Violation]:
+    """Yields the violations of a user's rule that can be the cause of others."""
+    reported: set[str] = set()
+    for repeat in range(_MAX_CHECKS + 1):
+        violation = Violation(seen=entry["seen"], where=entry["where"], witness=entry["witness"])
+        subjects = subjects_of(violation, from_text=True)
+        partitions = {f"{one.topic}-{one.partition}" for one in subjects if one.partition is not None}
+        if repeat and partitions <= reported:
+            return
+        witness = violation.witness or {}
+        if invariant.kind != SAFETY or any(witness.get(key) is not None for key in ("t_us", "zxid")):
+            yield violation
+        reported |= partitions
+        if not partitions or (tree := history.tree) is None:
+            return
+        rest = {
+            **tree,
+            "partitions": [one for one in tree["partitions"] if f"{one['topic']}-{one['partition']}" not in reported],
+            "requested": [name for name in tree.get("requested", ()) if name not in reported],
+        }
+        entry = invariant.evaluate(replace(history, events=tuple(rest if e is tree else e for e in history.events)))
+        if entry["verdict"] != Outcome.VIOLATED:
+            return
 
 
 class _Causes:

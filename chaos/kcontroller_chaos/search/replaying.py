@@ -148,6 +148,9 @@ class StoredRun:
             yield f"the verdict reproduced {count} of {len(replays)} times: {original}"
             if self.violated and replays and all(one.verdict == Outcome.HELD for one in replays):
                 yield "    every replay held: the bug is fixed, or the replays did not trigger it"
+            further = sorted({name for one in replays for name in one.violated}.difference(self.violated))
+            if self.violated and further:
+                yield f"    violated only in a replay: {', '.join(further)}"
         for one in replays:
             if lines := self._difference(one):
                 yield f"    {one.directory}: {lines[0]}"

@@ -7,7 +7,7 @@ import pytest
 from kcontroller_chaos.campaign.file import read_campaign
 from kcontroller_chaos.history.read import read_history
 from kcontroller_chaos.invariants import named
-from kcontroller_chaos.search import InProcessExecutor, RunSpec, describe, hunt, run
+from kcontroller_chaos.search import InProcessExecutor, RunSpec, StoredRun, describe, hunt, run
 
 pytestmark = pytest.mark.simulated
 
@@ -49,7 +49,7 @@ kafka_compat = ["KAFKA-9478"]
 WITH_FAILOVER = IGNORED_REQUEST.replace("4 }]", '4 }, { kind = "depose", target = "controller", at_s = 4.2 }]')
 PLUGIN = """
 from kcontroller_chaos import mutants
-from kcontroller_chaos.checking import LIVENESS, Verdict
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict
 from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.seams import Mutant
@@ -66,13 +66,32 @@ class NoRequestsLeft(Invariant):
             return Verdict.violated(1, seen="a request is left", where=name, witness={})
         return Verdict.of(1)
 
+class FullIsr(Invariant):
+    name, kind, expected, source = "full-isr", LIVENESS, "every replica is in sync", "ours"
+    def applies(self, partition):
+        return partition["topic"] == "payments.eu" and len(partition["isr"]) < 3
+    def check(self, history):
+        for one in filter(self.applies, history.tree["partitions"]):
+            return Verdict.violated(1, seen="it is not", where=f"{one['topic']}-{one['partition']}", witness={})
+        return Verdict.of(1)
+
+class FullEvenIsr(FullIsr):
+    name = "full-even-isr"
+    def applies(self, partition):
+        return super().applies(partition) and partition["partition"] % 2 == 0
+
+class NoDots(FullIsr):
+    name, kind = "no-dots", SAFETY
+    def applies(self, partition):
+        return "." in partition["topic"]
+
 @hookimpl
 def kcontroller_leader_selectors():
     return [Declines]
 
 @hookimpl
 def kcontroller_invariants():
-    return [NoRequestsLeft]
+    return [NoRequestsLeft, FullIsr, FullEvenIsr, NoDots]
 
 @hookimpl
 def kcontroller_mutants():
@@ -169,6 +188,39 @@ def test_a_plugins_invariant_covers_the_partition_that_it_names(plugins):
     names = ("no-requests-left", "cluster-recovers", "due-work-is-done")
     summary = simulate(IGNORED_REQUEST + expecting(names[0]), plugins=plugins, invariants=(*names, "leader-in-isr"))
     assert (set(summary.violated), summary.exit_code) == (set(names), 0)
+
+
+RESTART = """
+campaign = { name = "restart", duration_s = 4 }
+cluster = { session_timeout_ms = 1000 }
+topics = [{ name = "payments.eu", partitions = 4, replication_factor = 3 }]
+faults = [{ kind = "kill", target = "node:2", at_s = 1, duration_s = 2 }]
+"""
+
+
+@pytest.mark.parametrize(("rule", "status"), [("full-isr", 0), ("full-even-isr", 1), ("no-dots", 1)])
+def test_a_plugins_invariant_covers_every_partition_that_it_finds_stuck_and_no_other(plugins, rule, status):
+    names = (rule, "cluster-recovers", "due-work-is-done")
+    summary = simulate(
+        RESTART + expecting(rule), plugins=plugins, mutant="NO-RETURN", invariants=(*names, "leader-in-isr")
+    )
+    assert (set(summary.violated), summary.exit_code) == (set(names), status)
+
+
+def test_a_reassignment_restores_the_leader_that_a_known_bug_lost():
+    text = read_campaign("builtin:mutants/KAFKA-14424").decode().replace("duration_s = 12", "duration_s = 18")
+    text += '[[workload]]\nkind = "admin"\naction = "reassign"\nat_s = 13\ntopic = "orders"\nwhole_topic = true\n'
+    summary = simulate(text + "replicas = [1, 2]\n" + expecting("isr-keeps-a-replica"), mutant="KAFKA-14424")
+    assert (summary.verdict, summary.exit_code, unknown(summary)) == ("violated", 0, {})
+
+
+def test_a_replay_names_a_violation_that_the_original_lacks(tmp_path):
+    (summary,) = run(RunSpec(campaign=IGNORED_REQUEST, backend="sim", out=tmp_path), executor=InProcessExecutor())
+    stored = StoredRun.load(summary.directory)
+    earlier = [one for one in stored.verdicts["invariants"] if one["name"] != "cluster-recovers"]
+    lines = replace(stored, verdicts={**stored.verdicts, "invariants": earlier}).comparison_lines([summary])
+    assert "    violated only in a replay: cluster-recovers" in list(lines)
+    assert not any("only in a replay" in line for line in stored.comparison_lines([summary]))
 
 
 def test_a_selector_that_is_known_to_elect_no_leader_stays_known(plugins):
