@@ -82,6 +82,7 @@ check(load_campaign(Path({file!r})), Options(mutant={mutant!r}))
 
 
 @pytest.mark.slow
+@pytest.mark.sessions
 def test_mutant_seams_are_found_when_nodes_are_separate_processes() -> None:
     """The engine has not imported any node code in that case."""
     for mutant in ("KAFKA-14845", "KAFKA-6082"):

@@ -323,6 +323,7 @@ def test_parallel_runs_equal_sequential_runs(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sessions
 def test_real_backend_rejects_jobs(tmp_path: Path) -> None:
     done = run_kcontroller("campaign", "run", CAMPAIGNS / "smoke.toml", "--jobs", "2", "--out", tmp_path)
     assert done.returncode == 2
