@@ -22,6 +22,7 @@ set -e
 kcontroller() {
     case "$1 $2" in
         "campaign run") command kcontroller "$@" --backend sim --seeds 1..2;;
+        compare*) command kcontroller "$@" --seeds 1..2;;
         hunt*) command kcontroller "$@" --max-runs 1 --jobs 1;;
         *) command kcontroller "$@";;
     esac

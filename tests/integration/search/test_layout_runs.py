@@ -27,18 +27,17 @@ session_timeout_ms = 3000
 racks = { 7 = "a", 1001 = "b", 1003 = "b" }
 
 [[faults]]
-id = "pause"
-kind = "pause"
-target = "leader-of:orders-1"
-at_s = 0
-duration_s = 0.1
-
-[[faults]]
+id = "outage"
 kind = "kill"
 target = "rack:b"
-when = "healed:pause"
-after_ms = 1000
-duration_s = 3
+at_s = 0
+duration_s = 5
+
+[[faults]]
+kind = "pause"
+target = "leader-of:orders-0"
+when = "healed:outage"
+duration_s = 0.1
 """
 DESCRIBE = """
 Topic: orders  Partition: 0  Leader: 7  Replicas: 7,1001  Isr: 7,1001
@@ -59,8 +58,8 @@ def test_faults_target_the_brokers_and_racks_of_the_layout(file: Path, backend: 
     (run,) = InProcessExecutor().run([RunSpec.from_file(file, backend=backend, out=file.parent)])
     assert run.verdict == Outcome.HELD and run.directory is not None
     assert [event["nodes"] for event in read_history(run.directory / "history").of(FaultAsked)] == [
-        [1003],
         [1001, 1003],
+        [7],
     ]
 
 

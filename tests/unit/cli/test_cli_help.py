@@ -79,4 +79,4 @@ def test_prints_the_version(capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(SystemExit) as ended:
         cli.main(["--version"])
     assert ended.value.code == 0
-    assert re.fullmatch(r"pytest-kcontroller \d+\.\d+\.\d+\n", capsys.readouterr().out)
+    assert re.fullmatch(r"pytest-kcontroller \d+\.\d+\.\d+(\.dev\d+)?\n", capsys.readouterr().out)
