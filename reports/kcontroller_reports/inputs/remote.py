@@ -99,9 +99,10 @@ def _reject_empty_summaries(files: DataFrame, summaries: tuple[SummaryFile, ...]
     """Spark lists empty files, but gives them no row. An upload that broke off must not pass for a shard without runs."""
     jvm: Any = files.sparkSession._jvm
     frame: Any = files._jdf
-    listed = jvm.org.apache.hadoop.util.StringUtils.join(" | ", frame.inputFiles())  # one call, not one per file
+    # One call, not one per file. py4j may pick the overload that takes a char, so the separator must be one character.
+    listed = jvm.org.apache.hadoop.util.StringUtils.join("\n", frame.inputFiles())
     names = {summary.url for summary in summaries}
-    for url in sorted(unquote(line) for line in listed.split(" | ") if line.endswith(SUFFIX)):
+    for url in sorted(unquote(line) for line in listed.split("\n") if line.endswith(SUFFIX)):
         if url not in names and url.replace(":///", ":/", 1) not in names:
             raise CorruptSummaryError(url)
 

@@ -147,7 +147,12 @@ def test_unusable_summary_is_an_error(spark: Any, tmp_path: Path, content: bytes
     assert raised.value.where == str(file)
 
 
-def test_empty_summary_at_a_url_is_an_error(spark: Any, tmp_path: Path) -> None:
-    (tmp_path / f"a{SUFFIX}").touch()
-    with pytest.raises(UsageError, match="truncated"):
+def test_only_the_empty_one_of_several_summaries_at_a_url_is_an_error(spark: Any, tmp_path: Path) -> None:
+    for seed in (7, 8):
+        row = FORMAT_1.replace("seed-7", f"seed-{seed}")
+        (tmp_path / f"shard {seed}{SUFFIX}").write_bytes(gzip.compress(row.encode()))
+    assert len(rows_of(at_url(spark, tmp_path))) == 2
+    (empty := tmp_path / f"a{SUFFIX}").touch()
+    with pytest.raises(UsageError, match="truncated") as raised:
         at_url(spark, tmp_path)
+    assert raised.value.where == empty.as_uri()
