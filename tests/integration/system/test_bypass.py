@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import socket
 import sys
 import tempfile
@@ -13,6 +14,7 @@ import pytest
 
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from pytest_kcontroller import KSystem, KSystems
+from pytest_kcontroller.cluster.nodes.program import traffic
 from pytest_kcontroller.errors import EnvironmentFailure, NeverExercisedWarning
 
 pytestmark = [pytest.mark.slow, pytest.mark.kcontroller(backends=["process"])]
@@ -44,6 +46,15 @@ def service(kc_system: KSystems) -> Iterator[Service]:
     with tempfile.TemporaryDirectory() as shared:  # tmp_path is too long for a Unix socket
         command = [sys.executable, str(AROUND), "{zk}", "{id}", "{port}", "{peers}", shared]
         yield Service(kc_system(command, nodes=3), Path(shared))
+
+
+def test_a_socket_that_closes_during_a_snapshot_still_belongs_to_its_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    read_inodes = traffic.socket_inodes
+    with socket.create_server(("127.0.0.1", 0)) as server, socket.create_connection(server.getsockname()) as client:
+        accepted, _ = server.accept()
+        monkeypatch.setattr(traffic, "socket_inodes", lambda pid: accepted.close() or read_inodes(pid))
+        found = traffic.local_traffic({0: [os.getpid()]}).connections
+        assert [each.peer for each in found if each.local == client.getsockname()] == [0]
 
 
 def test_a_fault_on_a_bypassed_link_is_rejected(service: Service) -> None:

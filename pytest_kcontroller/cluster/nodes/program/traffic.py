@@ -69,6 +69,7 @@ def local_traffic(pids: Mapping[int, Sequence[int]]) -> Traffic:
             except PermissionError:
                 hidden.add((node, pid))
     owners = _unique(held)  # a socket in several nodes was inherited from the harness
+    tcp = _without_closed_inodes(tcp, owners)
     bound = [(each.local[0], owners.get(each.inode)) for each in tcp if each.state == LISTEN]
     # A socket gets a loopback address other than the default only by binding to it.
     hosts = _unique((host, node) for host, node in bound if host.startswith("127.") and host not in LOOPBACK)
@@ -79,6 +80,22 @@ def local_traffic(pids: Mapping[int, Sequence[int]]) -> Traffic:
         if inode in owners and peer in owners
     ]
     return Traffic(connections, frozenset(hidden))
+
+
+def _without_closed_inodes(tcp: list[Socket], owners: Mapping[int, int]) -> list[Socket]:
+    """Clears the inode of each socket that a node closed after the table was read.
+
+    No process has it then, so it would pass for a socket of a process outside the nodes.
+    """
+    listening = [each.local for each in tcp if each.state == LISTEN and each.inode in owners]
+    ports, hosts = {port for _, port in listening}, {host for host, _ in listening}.difference(LOOPBACK)
+    unowned = {
+        each.inode
+        for each in tcp
+        if each.inode and each.inode not in owners and (each.local[1] in ports or each.local[0] in hosts)
+    }
+    closed = unowned and unowned - {each.inode for each in ip_sockets("tcp")}
+    return [each._replace(inode=0) if each.inode in closed else each for each in tcp] if closed else tcp
 
 
 def container_traffic(pids: Mapping[int, Sequence[int]], hosts: Mapping[str, int]) -> Traffic:
