@@ -54,7 +54,8 @@ def test_a_socket_that_closes_during_a_snapshot_still_belongs_to_its_node(monkey
         accepted, _ = server.accept()
         monkeypatch.setattr(traffic, "socket_inodes", lambda pid: accepted.close() or read_inodes(pid))
         found = traffic.local_traffic({0: [os.getpid()]}).connections
-        assert [each.peer for each in found if each.local == client.getsockname()] == [0]
+        ends = (client.getsockname(), server.getsockname())  # a closed connection may have had the same local port
+        assert [each.peer for each in found if (each.local, each.remote) == ends] == [0]
 
 
 def test_a_fault_on_a_bypassed_link_is_rejected(service: Service) -> None:
