@@ -44,8 +44,8 @@ OTHER_MEANINGS = {
         for name in (
             "history/operations",
             "invariants/_duties/facts",
-            "records/availability",
-            "records/ledger",
+            "analysis/clients/availability",
+            "analysis/clients/ledger",
             "workloads/process",
         )
     },

@@ -7,13 +7,13 @@ from collections.abc import Callable, Coroutine
 from pathlib import Path
 from typing import Any, Self
 
+from kcontroller_chaos.analysis.liveness.timing import record_timing
 from kcontroller_chaos.backends.run import ENGINE, RealRun, Run, perform, run_timeout_error
 from kcontroller_chaos.feed import Feed, Tail
 from kcontroller_chaos.history.read import History, import_txn_log, read_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.tailing import TxnEventSource, TxnLogFollower
 from kcontroller_chaos.history.transactions import ZOOKEEPER
-from kcontroller_chaos.progress.timing import record_timing
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.capabilities import REPORTS
 from pytest_kcontroller.cluster.hosts.base import Host

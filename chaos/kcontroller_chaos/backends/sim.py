@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.analysis.liveness.timing import record_timing
 from kcontroller_chaos.backends.livelock import LivelockGuard
 from kcontroller_chaos.backends.run import ENGINE, Run, perform, run_timeout_error
 from kcontroller_chaos.catalogue.loading import MUTANTS
@@ -18,7 +19,6 @@ from kcontroller_chaos.history.operations import FILE_NAME, OperationsFile
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.history.rundir import RunDirectory
 from kcontroller_chaos.history.transactions import ZOOKEEPER, ZkTxn, txn_event
-from kcontroller_chaos.progress.timing import record_timing
 from pytest_kcontroller.cluster.base import ClusterSettings
 from pytest_kcontroller.cluster.sim.cluster import SimCluster
 from pytest_kcontroller.errors import EnvironmentFailure, NotOnThisBackend

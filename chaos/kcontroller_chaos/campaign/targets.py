@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from kcontroller_chaos.analysis.ownership.znodes import path_error
 from kcontroller_chaos.catalogue.placement import SERVER_OF, TARGETS, ZOOKEEPER, node_target
-from kcontroller_chaos.znode_invariants.znodes import path_error
 from pytest_kcontroller.model.suggestions import nearest
 from pytest_kcontroller.model.text import int_or_none
 

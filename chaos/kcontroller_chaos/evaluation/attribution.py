@@ -28,12 +28,12 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, Violation, as_violation
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.subjects import Subject, subjects_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.stretches import FOREVER, Span
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, Violation, as_violation
 from kcontroller_chaos.znode_invariants import ZnodeInvariant
 from pytest_kcontroller.plugin.precedence import is_builtin
 

@@ -9,11 +9,11 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any, Literal, NotRequired, TypedDict, cast
 
+from kcontroller_chaos.analysis.clients.analysis import RecordCounts
+from kcontroller_chaos.analysis.clients.availability import ClientSpan
+from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.checking import InvariantEntry, Outcome
 from kcontroller_chaos.history.rundir import read_document
-from kcontroller_chaos.records.analysis import RecordCounts
-from kcontroller_chaos.records.availability import ClientSpan
-from kcontroller_chaos.znode_invariants.failovers import Failover
 
 
 class Part(TypedDict):

@@ -6,15 +6,15 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.analysis import RecordCounts
+from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.catalogue.limits import Limit, limits_in
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Verdict
 from kcontroller_chaos.evaluation.documents import Recovery
 from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us
 from kcontroller_chaos.evaluation.recovery import elapsed_us
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.analysis import RecordCounts
-from kcontroller_chaos.records.writes import write_analysis
-from kcontroller_chaos.znode_invariants.failovers import Failover
 from pytest_kcontroller.errors import UsageError
 from pytest_kcontroller.model.history import RunEnded, RunStarted
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
+from kcontroller_chaos.analysis.ownership.failovers import applied_faults, session_timeout_us
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.znode_invariants.failovers import applied_faults, session_timeout_us
 from pytest_kcontroller.model.history import NodeRespawned, ProcessExited
 
 

@@ -44,13 +44,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.write_availability import write_availability
+from kcontroller_chaos.analysis.clients.writes import write_analysis
+from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
+from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.evaluation.documents import Respawn
 from kcontroller_chaos.evaluation.figures import Figures
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.write_availability import write_availability
-from kcontroller_chaos.records.writes import write_analysis
-from kcontroller_chaos.znode_invariants.failovers import Failover, failovers
-from kcontroller_chaos.znode_invariants.znodes import Pattern
 from pytest_kcontroller.model.history import FaultAsked
 
 _OWNER_OF = "owner-of:"

@@ -28,6 +28,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
+from kcontroller_chaos.analysis.clients.write_availability import write_availability
+from kcontroller_chaos.analysis.ownership.leadership_claims import claims
+from kcontroller_chaos.analysis.ownership.znodes import Pattern, ownerships
 from kcontroller_chaos.checking import WRITES, accepted, controller_id, is_topic, node_of, nodes_of_sessions
 from kcontroller_chaos.evaluation.documents import (
     ControllerSpan,
@@ -42,11 +46,7 @@ from kcontroller_chaos.evaluation.windows import failure_windows
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
 from kcontroller_chaos.history.upgrade import SCHEMA
-from kcontroller_chaos.records.analysis import analyse, has_records
-from kcontroller_chaos.records.write_availability import write_availability
-from kcontroller_chaos.znode_invariants.leadership_claims import claims
 from kcontroller_chaos.znode_invariants.ownership import owned_paths
-from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
 from pytest_kcontroller.model.history import (
     ControllerElected,
     ControllerResigned,

@@ -26,6 +26,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.analysis import analyse, has_records
 from kcontroller_chaos.catalogue import load_catalogue
 from kcontroller_chaos.catalogue.invariants import from_entries
 from kcontroller_chaos.catalogue.limits import LIMITS
@@ -63,7 +64,6 @@ from kcontroller_chaos.history.schedule_file import SCHEDULE_HINT, read_actions
 from kcontroller_chaos.history.transactions import ZOOKEEPER
 from kcontroller_chaos.history.upgrade import SCHEMA
 from kcontroller_chaos.invariants import Invariant, check_all, for_run, kcontroller_invariants
-from kcontroller_chaos.records.analysis import analyse, has_records
 from kcontroller_chaos.znode_invariants.ownership import OneClaimant
 from pytest_kcontroller.errors import KControllerError, UsageError
 from pytest_kcontroller.model.history import (

@@ -18,10 +18,10 @@ from functools import partial
 from types import ModuleType
 from typing import Any, ClassVar
 
+from kcontroller_chaos.analysis.clients.analysis import has_records
 from kcontroller_chaos.checking import VERDICTS, InvariantEntry, Outcome, Verdict
 from kcontroller_chaos.compat.plugins import current_invariant
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.analysis import has_records
 from pytest_kcontroller.compat.imports import with_former_names
 from pytest_kcontroller.hookspecs import hookimpl
 from pytest_kcontroller.infra.timing import scale_timeout

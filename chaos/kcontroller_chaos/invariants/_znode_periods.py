@@ -7,9 +7,9 @@ from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from typing import NamedTuple, TypeVar
 
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import WRITES, Write, is_request_znode, is_topic, writes
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.zookeeper.config_znodes import (

@@ -6,10 +6,10 @@ violation. The witness has the value, its offset, and the broker, leader epoch a
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class AcknowledgedRecordsSurvive(Invariant):

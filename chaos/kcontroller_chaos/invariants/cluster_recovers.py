@@ -19,14 +19,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.health import health
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES, Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants._hosting import hosted, with_failed_log_dirs
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import FOREVER
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES, Violation, first_of
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition
 from pytest_kcontroller.model.history import BrokerStopReplica, FaultNotHealed, RunRecovery, SelectorNoLeader
 from pytest_kcontroller.model.kafka_config import REPLICA_CHECKPOINT_INTERVAL_MS

@@ -5,13 +5,13 @@ Detects a cluster that stays without a controller until some node restarts, and 
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.health import Health, health
+from kcontroller_chaos.analysis.liveness.tenures import Tenure
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.health import Health, health
-from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER
-from kcontroller_chaos.progress.tenures import Tenure
 from pytest_kcontroller.model.history import ControllerElected, ControllerFailover
 
 ONE_CONTROLLER = "one-controller-after-healing"

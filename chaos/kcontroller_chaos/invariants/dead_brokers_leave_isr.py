@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, accepted, assigned_replicas, is_topic, partition_state
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import ControllerFailover
 from pytest_kcontroller.model.text import json_or_none
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER_EPOCH, broker_of, parse_state_path

@@ -10,13 +10,13 @@ from functools import partial
 from itertools import pairwise
 from operator import attrgetter
 
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.health import health
+from kcontroller_chaos.analysis.liveness.partitions import Life, Phase, partition_lives
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 
 FOLLOWS_FROM = ("dead-leave-isr-at-failover", "all-led-after-healing", STALLED_CONTROLLER, *WRONG_WRITES)
 

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.config_znodes import TOPIC_CONFIGS, config_path
 from pytest_kcontroller.zookeeper.znodes import topic_path
 

@@ -5,12 +5,12 @@ A replaced controller that stays active keeps sending requests and answering bro
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.history import ControllerElected, ControllerResigned
 
 FOLLOWS_FROM = ("one-controller-after-healing:stale",)

@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties import DUTIES
 from kcontroller_chaos.invariants._duties.facts import Facts
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER
 
 
 class DueWorkIsDone(TimedInvariant):

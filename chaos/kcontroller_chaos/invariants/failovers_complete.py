@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._failovers import FAILOVER_FAILED
-from kcontroller_chaos.progress.stretches import FOREVER
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned
 
 MAX_CONSECUTIVE_FAILURES = 2

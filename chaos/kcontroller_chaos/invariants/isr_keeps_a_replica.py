@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, Write, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.znodes import parse_state_path
 
 Replicas = dict[str, list[int]]

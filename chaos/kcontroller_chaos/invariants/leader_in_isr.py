@@ -5,10 +5,10 @@ A replica that is removed from the assignment may leave the ISR in a later write
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, assigned_replicas, is_topic, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.text import format_item, format_value
 from pytest_kcontroller.zookeeper.znodes import parse_state_path

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.intervals import ALWAYS, Span, Stretches
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.health import Health, health
+from kcontroller_chaos.analysis.liveness.partitions import Life, Phase, partition_lives
+from kcontroller_chaos.analysis.liveness.unclean import unclean_allowed
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.health import Health, health
-from kcontroller_chaos.progress.partitions import Life, Phase, partition_lives
-from kcontroller_chaos.progress.stretches import ALWAYS, Span, Stretches
-from kcontroller_chaos.progress.unclean import unclean_allowed
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import PluginChosen, SelectorNoLeader
 
 FOLLOWS_FROM = ("all-led-after-healing", "dead-leave-isr-in-time", STALLED_CONTROLLER, *WRONG_WRITES)

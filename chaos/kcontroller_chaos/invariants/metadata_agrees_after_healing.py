@@ -6,10 +6,10 @@ partition's leader, leader epoch, ISR and version.
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.cluster.tree import metadata_pairs
 from pytest_kcontroller.model.history import NodeStarted
 from pytest_kcontroller.model.text import format_value

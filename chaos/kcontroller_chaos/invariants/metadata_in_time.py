@@ -6,15 +6,15 @@ Compares the controller, the live brokers, and each partition's leader, leader e
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
+from kcontroller_chaos.analysis.liveness.health import Health, health
+from kcontroller_chaos.analysis.liveness.lag import Step, check_lag
+from kcontroller_chaos.analysis.liveness.partitions import Life, partition_lives
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, WRONG_WRITES
 from kcontroller_chaos.checking import LIVENESS, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.health import Health, health
-from kcontroller_chaos.progress.lag import Step, check_lag
-from kcontroller_chaos.progress.partitions import Life, partition_lives
-from kcontroller_chaos.progress.stretches import FOREVER
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, WRONG_WRITES
 from pytest_kcontroller.model.history import BrokerMetadata
 
 _STATE = "(leader, leader epoch, ISR, version)"

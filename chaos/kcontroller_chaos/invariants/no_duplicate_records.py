@@ -5,10 +5,10 @@ The witness has both offsets. Duplicates from other producers are only counted, 
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class NoDuplicateRecords(Invariant):

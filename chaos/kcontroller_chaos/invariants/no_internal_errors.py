@@ -12,11 +12,11 @@ from __future__ import annotations
 
 import re
 
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict, node_of
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._failovers import failover_errors
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import NodeInternalError, NodeStarted
 
 FIRST_SCHEMA = 4

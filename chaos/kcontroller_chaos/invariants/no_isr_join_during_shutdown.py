@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, accepted, partition_state
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.history import ControllerControlledShutdown
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, broker_of, parse_state_path
 

@@ -9,6 +9,7 @@ witness is the transaction.
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import (
     SAFETY,
     Verdict,
@@ -22,7 +23,6 @@ from kcontroller_chaos.checking import (
 )
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.zookeeper.config_znodes import CONFIG, TOPIC_CONFIGS
 from pytest_kcontroller.zookeeper.znodes import CONTROLLER_EPOCH, REASSIGN_PARTITIONS
 

@@ -11,11 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict, ended_by_test, node_of
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import (
     PROCESS_EXITED,
     BrokerLogDirFailed,

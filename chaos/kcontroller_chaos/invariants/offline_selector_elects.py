@@ -10,10 +10,10 @@ in a campaign, add an `[[expected]]` entry with `invariant = "offline-selector-e
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import SelectorCalled, SelectorNoLeader
 

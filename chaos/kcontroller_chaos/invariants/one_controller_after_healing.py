@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.stretches import FOREVER
-from kcontroller_chaos.progress.violations import Violation, first_of
 from pytest_kcontroller.model.history import ControllerFailover, ControllerResigned, NodeStarted
 
 

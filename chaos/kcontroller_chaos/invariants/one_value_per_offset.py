@@ -6,10 +6,10 @@ other. A record that a consumer has read is committed, so `acks-below-all` does 
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class OneValuePerOffset(Invariant):

@@ -6,10 +6,10 @@ skipped if no recorded operation produced to it.
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class OnlyProducedRecords(Invariant):

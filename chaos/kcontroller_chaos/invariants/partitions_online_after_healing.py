@@ -5,10 +5,10 @@ As in Kafka, a partition with no live in-sync replica may stay offline.
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.text import format_item, format_value
 
 

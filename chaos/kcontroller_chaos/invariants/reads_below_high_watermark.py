@@ -5,10 +5,10 @@ A record at or above the high watermark is not committed, and a clean election m
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class ReadsBelowHighWatermark(Invariant):

@@ -8,11 +8,11 @@ rewritten its topic without the reassignment, because the controller may or may 
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, WRITES, Verdict, Write, is_topic, writes
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import with_replaced_ids
-from kcontroller_chaos.progress.violations import first_of
 from pytest_kcontroller.model.history import ReassignmentFailed, ReassignmentRequested, ReplicasReassigned
 from pytest_kcontroller.zookeeper.znodes import (
     REASSIGN_PARTITIONS,

@@ -5,12 +5,12 @@ Checked with the timed invariants, because it needs the settings that they recor
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import SAFETY, Verdict
 from kcontroller_chaos.history.operations import COMMAND
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._timed import TimedInvariant
 from kcontroller_chaos.invariants._znode_periods import periods
-from kcontroller_chaos.progress.health import health
 from pytest_kcontroller.model.election import ElectionReason
 from pytest_kcontroller.model.history import AdminInvoke, LeaderElected, RunRecovery, WorkloadStarted
 from pytest_kcontroller.model.kafka_config import AUTO_LEADER_REBALANCE

@@ -7,10 +7,10 @@ failover. Kafka's followers cannot detect that.
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.records.analysis import analyse
 
 
 class ReplicasEqualAfterHealing(Invariant):

@@ -9,11 +9,11 @@ Detects a broker whose restart went unnoticed, or that obeyed a delayed request 
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import LIVENESS, Verdict
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
 from kcontroller_chaos.invariants._hosting import hosted, orphaned_replicas, with_failed_log_dirs, with_replaced_ids
-from kcontroller_chaos.progress.violations import first_of
 
 
 class ReplicasHostedAfterHealing(Invariant):

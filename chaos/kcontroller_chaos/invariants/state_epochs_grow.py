@@ -9,10 +9,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from kcontroller_chaos.analysis.liveness.violations import first_of
 from kcontroller_chaos.checking import SAFETY, WRITES, Verdict, is_state, writes
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import first_of
 
 
 class StateEpochsGrow(Invariant):

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.checking import accepted
 from kcontroller_chaos.feed import Event, Feed
 from kcontroller_chaos.history.transactions import WIPE, ZkTxn
-from kcontroller_chaos.znode_invariants.znodes import Pattern
 
 CREATED, DELETED, CHANGED = "znode.created", "znode.deleted", "znode.changed"
 

@@ -6,13 +6,13 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from kcontroller_chaos import backends
+from kcontroller_chaos.analysis.ownership.failovers import Failover
 from kcontroller_chaos.checking import SAFETY, InvariantEntry, Outcome
 from kcontroller_chaos.evaluation.coverage import describe_unsuccessful
 from kcontroller_chaos.evaluation.documents import PluginCalls, Verdicts
 from kcontroller_chaos.evaluation.outcome import reported_verdict
 from kcontroller_chaos.evaluation.plugin_calls import total_calls
 from kcontroller_chaos.search.spec import RunSpec, RunSummary
-from kcontroller_chaos.znode_invariants.failovers import Failover
 from pytest_kcontroller.model.text import format_value, printable_lines, without_numbers
 from pytest_kcontroller.plugin.manager import shell_command
 

@@ -9,13 +9,14 @@ from itertools import accumulate
 from operator import attrgetter
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.writes import Call, WriteAnalysis, format_json, write_analysis
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.disruptions import describe_faults
+from kcontroller_chaos.analysis.ownership.znodes import Pattern, ownerships
 from kcontroller_chaos.checking import SAFETY, Verdict, nodes_of_sessions
 from kcontroller_chaos.history.operations import FAIL, OK
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.writes import Call, WriteAnalysis, format_json, write_analysis
-from kcontroller_chaos.znode_invariants.disruptions import describe_faults
-from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter, seconds
-from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
+from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter
 
 MAX_GAP_S = 5.0
 _LISTED = 3

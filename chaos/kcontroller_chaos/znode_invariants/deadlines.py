@@ -5,15 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
-from kcontroller_chaos.history.operations import OK
-from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.writes import Call, format_json, write_analysis
-from kcontroller_chaos.znode_invariants.disruptions import Disruption, describe_faults, disruptions
-from kcontroller_chaos.znode_invariants.failovers import Failover, failovers, session_timeout_us
-from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter, seconds
-from kcontroller_chaos.znode_invariants.leadership_claims import Claim, claims
-from kcontroller_chaos.znode_invariants.outages import (
+from kcontroller_chaos.analysis.clients.writes import Call, format_json, write_analysis
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.disruptions import Disruption, describe_faults, disruptions
+from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers, session_timeout_us
+from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claims
+from kcontroller_chaos.analysis.ownership.outages import (
     Period,
     gaps,
     merged,
@@ -22,8 +19,12 @@ from kcontroller_chaos.znode_invariants.outages import (
     unable_to_lead,
     without_zookeeper,
 )
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Ownership, Pattern, end_us, ownerships
+from kcontroller_chaos.checking import LIVENESS, SAFETY, Verdict, nodes_of_sessions
+from kcontroller_chaos.history.operations import OK
+from kcontroller_chaos.history.read import History
+from kcontroller_chaos.znode_invariants.invariant import US_PER_S, ZnodeInvariant, parameter
 from kcontroller_chaos.znode_invariants.ownership import LEADER_PATH
-from kcontroller_chaos.znode_invariants.znodes import DELETED, Ownership, Pattern, end_us, ownerships
 from pytest_kcontroller.model.history import ProcessExited
 
 

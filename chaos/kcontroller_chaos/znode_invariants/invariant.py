@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, field, fields
 from typing import Any, ClassVar
 
+from kcontroller_chaos.analysis.ownership.znodes import path_error
 from kcontroller_chaos.checking import Verdict, nodes_of_sessions
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.znode_invariants.znodes import path_error
 from pytest_kcontroller.compat.imports import with_former_names
 
 US_PER_S = 1_000_000
@@ -76,7 +76,3 @@ def violation_at(checks: int, seen: str, zxid: int | None, **witness: Any) -> Ve
     """Reports a violation at a transaction. `witness` must have a `path`."""
     at = hex(zxid or 0)
     return Verdict.violated(checks, seen=seen, where=f"zxid {at}, {witness['path']}", witness={"zxid": at, **witness})
-
-
-def seconds(t_us: int) -> str:
-    return f"{t_us / 1e6:.3f} s"

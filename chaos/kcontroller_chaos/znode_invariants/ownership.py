@@ -6,18 +6,9 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
-from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.invariant import (
-    ZnodeInvariant,
-    parameter,
-    seconds,
-    session_name,
-    session_nodes,
-    violation_at,
-)
-from kcontroller_chaos.znode_invariants.leadership_claims import Claim, claimed_paths, claims, ignored_values
-from kcontroller_chaos.znode_invariants.znodes import (
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.leadership_claims import Claim, claimed_paths, claims, ignored_values
+from kcontroller_chaos.analysis.ownership.znodes import (
     DELETED,
     Ownership,
     Pattern,
@@ -27,6 +18,15 @@ from kcontroller_chaos.znode_invariants.znodes import (
     lock_of,
     ownerships,
     txns,
+)
+from kcontroller_chaos.checking import LIVENESS, SAFETY, InvariantEntry, Outcome, Verdict, accepted
+from kcontroller_chaos.history.read import Event, History
+from kcontroller_chaos.znode_invariants.invariant import (
+    ZnodeInvariant,
+    parameter,
+    session_name,
+    session_nodes,
+    violation_at,
 )
 from pytest_kcontroller.model.history import ProgramPrinted
 from pytest_kcontroller.model.text import printable

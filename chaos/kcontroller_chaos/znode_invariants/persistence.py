@@ -7,19 +7,19 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.outages import time_outside
+from kcontroller_chaos.analysis.ownership.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
 from kcontroller_chaos.checking import LIVENESS, SAFETY, Outcome, Verdict, ended_by_test
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.znode_invariants.invariant import (
     US_PER_S,
     ZnodeInvariant,
     parameter,
-    seconds,
     session_name,
     session_nodes,
     violation_at,
 )
-from kcontroller_chaos.znode_invariants.outages import time_outside
-from kcontroller_chaos.znode_invariants.znodes import DELETED, Lifetime, Pattern, end_us, has_ended, lifetimes, values
 from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped, ProcessExited
 from pytest_kcontroller.model.text import json_or_none
 

@@ -2,11 +2,11 @@
 
 import pytest
 
+from kcontroller_chaos.analysis.liveness.violations import STALLED_CONTROLLER, Violation, first_of
 from kcontroller_chaos.checking import LIVENESS
 from kcontroller_chaos.evaluation.attribution import attribute
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants import Invariant
-from kcontroller_chaos.progress.violations import STALLED_CONTROLLER, Violation, first_of
 
 A0 = {"topic": "a", "partition": 0}
 BUILTIN, PLUGIN = "kcontroller_chaos.invariants.example", "mine"

@@ -6,6 +6,8 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.analysis.ownership.failovers import failovers
+from kcontroller_chaos.analysis.ownership.znodes import Pattern, ownerships
 from kcontroller_chaos.history.read import build_history
 from kcontroller_chaos.znode_invariants import (
     exists_after_healing,
@@ -15,8 +17,6 @@ from kcontroller_chaos.znode_invariants import (
     steps_down_within,
     value_never_decreases,
 )
-from kcontroller_chaos.znode_invariants.failovers import failovers
-from kcontroller_chaos.znode_invariants.znodes import Pattern, ownerships
 from tests.unit.evaluation.test_write_invariants import Call, history, write
 from tests.unit.evaluation.test_znode_invariants import (
     ELECTION,

@@ -7,12 +7,12 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.analysis import analyse
+from kcontroller_chaos.analysis.clients.availability import MAX_BUCKETS
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.verdict import evaluate_history
 from kcontroller_chaos.history.read import History, build_history
 from kcontroller_chaos.invariants import kcontroller_invariants
-from kcontroller_chaos.records.analysis import analyse
-from kcontroller_chaos.records.availability import MAX_BUCKETS
 from tests.tools.histories import GOOD, LED, STATE, TREE, elect, engine, made, register, write
 
 INVARIANTS = [cls() for cls in kcontroller_invariants() if cls.needs_records]

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
+from kcontroller_chaos.analysis.intervals import ALWAYS, Slowdown, Stretches
+from kcontroller_chaos.analysis.liveness.backlogs import backlogs
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.history.read import build_history
-from kcontroller_chaos.progress.backlogs import backlogs
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import ALWAYS, Slowdown, Stretches
 
 
 def test_bound_starts_anew_in_each_stretch():

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.history.read import History, build_history
-from kcontroller_chaos.records.writes import write_analysis
 from kcontroller_chaos.znode_invariants import no_lost_writes, one_writer
 from tests.unit.evaluation.test_znode_invariants import END, LEADER, NODES, Event, S, create, delete, engine, fault
 

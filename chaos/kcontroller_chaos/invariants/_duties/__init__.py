@@ -40,9 +40,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 
+from kcontroller_chaos.analysis.liveness.violations import WRONG_WRITES
 from kcontroller_chaos.invariants._duties import clients, elections, replicas, requests
 from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts
-from kcontroller_chaos.progress.violations import WRONG_WRITES
 
 _UNLED = ("all-led-after-healing", *WRONG_WRITES)
 _UNINFORMED = ("replicas-hosted-after-healing", "metadata-agrees-after-healing")

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.operations import FAIL, OK, PRODUCE
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._duties.facts import Due, Facts
-from kcontroller_chaos.progress.stretches import Span
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, TopicPartition

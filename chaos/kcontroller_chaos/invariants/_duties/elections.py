@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import pairwise
 
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
 from kcontroller_chaos.checking import WRITES
 from kcontroller_chaos.invariants._duties.facts import Due, Facts, contains, span_of, to_elect
 from kcontroller_chaos.invariants._znode_periods import PartitionPeriod
-from kcontroller_chaos.progress.stretches import FOREVER, Span
 from pytest_kcontroller.controller.events.auto_preferred_replica_leader_election import INITIAL_DELAY_S
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import NO_LEADER, Assignment, LeaderAndIsr

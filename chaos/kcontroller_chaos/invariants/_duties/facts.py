@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import cached_property, reduce
 from operator import and_
 
+from kcontroller_chaos.analysis.intervals import FOREVER, Span, Stretches
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.history.operations import CONSUME, INVOKE, PRODUCE, Operation
 from kcontroller_chaos.history.read import History
 from kcontroller_chaos.invariants._znode_periods import PartitionPeriod, RequestPeriod, decoded, periods
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import FOREVER, Span, Stretches
 from pytest_kcontroller.model import kafka_config as settings
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.election import ElectionReason

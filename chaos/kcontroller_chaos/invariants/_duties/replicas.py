@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.invariants._duties.facts import REASSIGNMENTS, Due, Facts, contains, span_of
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.broker.isr import MAX_BACKOFF_US
 from pytest_kcontroller.model.cluster import NO_LEADER
 from pytest_kcontroller.model.election import ElectionReason

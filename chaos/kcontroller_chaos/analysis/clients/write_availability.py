@@ -9,10 +9,10 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from dataclasses import dataclass
 
+from kcontroller_chaos.analysis.clients.availability import SLOW_US, ClientSpan, client_spans
+from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.availability import SLOW_US, ClientSpan, client_spans
-from kcontroller_chaos.records.writes import Call, write_analysis
 
 
 @dataclass(frozen=True, slots=True)

@@ -29,15 +29,15 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import cached_property, lru_cache, wraps
 from typing import Any, NamedTuple, TypeVar, cast
 
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Slowdown, Span, Stretches
+from kcontroller_chaos.analysis.liveness.actions import action_impairments
+from kcontroller_chaos.analysis.liveness.backlogs import backlogs
+from kcontroller_chaos.analysis.liveness.faults import STOPPING, fault_impairments
+from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part
+from kcontroller_chaos.analysis.liveness.tenures import Tenure, tenures
 from kcontroller_chaos.checking import TERMINATING_ACTIONS, node_of
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.progress.actions import action_impairments
-from kcontroller_chaos.progress.backlogs import backlogs
-from kcontroller_chaos.progress.faults import STOPPING, fault_impairments
-from kcontroller_chaos.progress.impairments import Impairment, Part
-from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER, Slowdown, Span, Stretches
-from kcontroller_chaos.progress.tenures import Tenure, tenures
 from pytest_kcontroller.controller.log_ends import TIMEOUT_US as LOG_ENDS_TIMEOUT_US
 from pytest_kcontroller.model.history import (
     BrokerLogDirOffline,

@@ -98,3 +98,7 @@ class Stretches:
 
 
 ALWAYS = Stretches(((-FOREVER, FOREVER),))
+
+
+def seconds(t_us: int) -> str:
+    return f"{t_us / 1e6:.3f} s"

@@ -6,8 +6,8 @@ from collections.abc import Iterable, Iterator
 from operator import itemgetter
 from typing import Any
 
-from kcontroller_chaos.progress.deadlines import Deadlines
-from kcontroller_chaos.progress.stretches import FOREVER, Stretches
+from kcontroller_chaos.analysis.intervals import FOREVER, Stretches
+from kcontroller_chaos.analysis.liveness.deadlines import Deadlines
 
 Step = tuple[int, Any]
 """A run time, and the value from then on. In ZooKeeper's steps, None means that any view is right."""

@@ -10,9 +10,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from kcontroller_chaos.analysis.clients.availability import Availability
 from kcontroller_chaos.checking import Verdict
 from kcontroller_chaos.history.operations import CONSUME, FINAL_READ, INVOKE, OK, PRODUCE, READ_REPLICA, Operation
-from kcontroller_chaos.records.availability import Availability
 from pytest_kcontroller.model.cluster import TopicPartition
 
 RECORD_OPERATIONS = (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA)

@@ -7,10 +7,10 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Any, NamedTuple
 
+from kcontroller_chaos.analysis.intervals import FOREVER, Span
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import WRITES, accepted, is_topic, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import FOREVER, Span
 from pytest_kcontroller.model.cluster import Assignment, LeaderAndIsr, TopicPartition
 from pytest_kcontroller.model.kafka_config import DELETE_TOPIC
 from pytest_kcontroller.zookeeper.znodes import (

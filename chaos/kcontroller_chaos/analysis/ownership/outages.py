@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
+from kcontroller_chaos.analysis.ownership.disruptions import Disruption, disruptions
+from kcontroller_chaos.analysis.ownership.znodes import end_us
 from kcontroller_chaos.checking import node_of, nodes_of_sessions
 from kcontroller_chaos.history.read import History
-from kcontroller_chaos.znode_invariants.disruptions import Disruption, disruptions
-from kcontroller_chaos.znode_invariants.znodes import end_us
 from pytest_kcontroller.model.history import ProcessExited, SessionGranted, ZkState
 
 Period = tuple[int, int]

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, Stretches
+from kcontroller_chaos.analysis.liveness.health import health
 from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.progress.health import health
-from kcontroller_chaos.progress.stretches import ALWAYS, FOREVER, Span, Stretches
 from pytest_kcontroller.model.kafka_config import UNCLEAN_LEADER_ELECTION
 from pytest_kcontroller.zookeeper.config_znodes import (
     BROKER_CONFIGS,

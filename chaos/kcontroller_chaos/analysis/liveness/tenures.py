@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from kcontroller_chaos.analysis.intervals import FOREVER
 from kcontroller_chaos.checking import accepted, nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.text import int_or_none
 from pytest_kcontroller.zookeeper.znodes import BROKER_IDS, CONTROLLER, CONTROLLER_EPOCH, PERSISTENT_PATHS, broker_of
 

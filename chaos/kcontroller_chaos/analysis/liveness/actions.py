@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part, both_ways
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.progress.impairments import Impairment, Part, both_ways
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.history import TestAction
 
 _ZOOKEEPER = "zookeeper"

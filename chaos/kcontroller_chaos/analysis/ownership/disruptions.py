@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Any
 
+from kcontroller_chaos.analysis.intervals import seconds
+from kcontroller_chaos.analysis.ownership.znodes import end_us
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.invariant import seconds
-from kcontroller_chaos.znode_invariants.znodes import end_us
 from pytest_kcontroller.cluster.contract import ZOOKEEPER
 from pytest_kcontroller.model.history import FaultApplied, FaultAsked, FaultEvent, FaultHealed, FaultSkipped, TestAction
 

@@ -7,9 +7,9 @@ from dataclasses import replace
 from operator import itemgetter
 from typing import Any
 
+from kcontroller_chaos.analysis.intervals import Span, Stretches
+from kcontroller_chaos.analysis.liveness.violations import Violation, first_of
 from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.progress.stretches import Span, Stretches
-from kcontroller_chaos.progress.violations import Violation, first_of
 
 
 class Deadlines:

@@ -8,11 +8,8 @@ from itertools import zip_longest
 from math import inf
 from typing import TypedDict
 
-from kcontroller_chaos.checking import Verdict
-from kcontroller_chaos.history.operations import FAIL, OK
-from kcontroller_chaos.history.read import History
-from kcontroller_chaos.records.causes import UNEXPLAINED, Causes, Leadership, Sighting
-from kcontroller_chaos.records.ledger import (
+from kcontroller_chaos.analysis.clients.causes import UNEXPLAINED, Causes, Leadership, Sighting
+from kcontroller_chaos.analysis.clients.ledger import (
     RECORD_OPERATIONS,
     Ledger,
     PartitionLedger,
@@ -21,6 +18,9 @@ from kcontroller_chaos.records.ledger import (
     Record,
     Tally,
 )
+from kcontroller_chaos.checking import Verdict
+from kcontroller_chaos.history.operations import FAIL, OK
+from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.cluster import TopicPartition
 from pytest_kcontroller.model.history import FaultApplied, FaultHealed, FaultSkipped
 

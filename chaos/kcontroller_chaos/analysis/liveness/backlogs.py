@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from kcontroller_chaos.progress.stretches import FOREVER, Slowdown
+from kcontroller_chaos.analysis.intervals import FOREVER, Slowdown
 
 GAP, SHORTEST, PER_PARTITION = 0.01, 0.1, 0.04
 """In bounds: the longest gap within a burst, the shortest burst that counts, and the longest pause per partition."""

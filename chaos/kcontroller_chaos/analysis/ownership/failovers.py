@@ -7,10 +7,10 @@ from dataclasses import dataclass
 from math import inf
 from typing import Literal, TypedDict
 
+from kcontroller_chaos.analysis.ownership.znodes import Ownership, Pattern, end_us, ownerships
 from kcontroller_chaos.checking import nodes_of_sessions
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.znode_invariants.znodes import Ownership, Pattern, end_us, ownerships
 from pytest_kcontroller.model.history import (
     FaultApplied,
     FaultAsked,

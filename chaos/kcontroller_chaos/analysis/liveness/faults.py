@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from kcontroller_chaos.analysis.intervals import FOREVER
+from kcontroller_chaos.analysis.liveness.impairments import Impairment, Part, both_ways
 from kcontroller_chaos.checking import node_of
 from kcontroller_chaos.history.fault_kinds import builtin_kind
 from kcontroller_chaos.history.read import Event, History
-from kcontroller_chaos.progress.impairments import Impairment, Part, both_ways
-from kcontroller_chaos.progress.stretches import FOREVER
 from pytest_kcontroller.model.history import (
     AnswerLost,
     FaultApplied,

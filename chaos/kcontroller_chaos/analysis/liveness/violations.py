@@ -9,8 +9,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from kcontroller_chaos.analysis.intervals import Span
 from kcontroller_chaos.checking import Outcome, Verdict
-from kcontroller_chaos.progress.stretches import Span
 
 STALLED_CONTROLLER = "a stalled controller"
 """In `follows_from`: any violation with a `stall` at that time, whatever its node or partition."""
