@@ -130,6 +130,10 @@ class Thresholds:
     max_writes_lost: float | None = None
     max_respawns: float | None = None
     max_unexplained_respawns: float | None = None
+    max_values_duplicated: float | None = None
+    max_stale_reads: float | None = None
+    max_values_never_written: float | None = None
+    max_failed_writes_stored: float | None = None
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

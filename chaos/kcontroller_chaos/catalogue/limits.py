@@ -44,6 +44,10 @@ LIMITS = (
     Limit("writes_lost", "the acknowledged writes that the final read does not return", "writes", system=None),
     Limit("respawns", "the restarts by `respawn`, over all nodes", "respawns", system=True),
     Limit("unexplained_respawns", "the restarts by `respawn` that no fault explains", "respawns", system=True),
+    Limit("values_duplicated", "the values that one `read` returns more than once", "values", system=None),
+    Limit("stale_reads", "the reads that lack a value that was stored before they began", "reads", system=None),
+    Limit("values_never_written", "the values that a `read` returns and no client wrote", "values", system=None),
+    Limit("failed_writes_stored", "the writes that ended in `fail` and that a `read` returns", "writes", system=None),
 )
 
 

@@ -77,6 +77,10 @@ FIGURES = (
     Figure("writes_lost", "writes lost", "writes"),
     Figure("respawns", "respawns", "respawns"),
     Figure("unexplained_respawns", "unexplained respawns", "respawns"),
+    Figure("values_duplicated", "duplicated values", "values"),
+    Figure("stale_reads", "stale reads", "reads"),
+    Figure("values_never_written", "values never written", "values"),
+    Figure("failed_writes_stored", "failed writes stored", "writes"),
 )
 """The figures that comparisons and reports show."""
 _RECORD_FIGURES = {

@@ -3,22 +3,29 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any
 
 from kcontroller_chaos.analysis.clients.analysis import RecordCounts
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
+from kcontroller_chaos.analysis.clients.write_availability import write_availability
 from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.analysis.ownership.failovers import Failover
-from kcontroller_chaos.catalogue.limits import Limit, limits_in
+from kcontroller_chaos.analysis.ownership.znodes import has_ended
+from kcontroller_chaos.catalogue.limits import LIMITS, Limit, limits_in
 from kcontroller_chaos.checking import LIVENESS, InvariantEntry, Verdict
 from kcontroller_chaos.evaluation.documents import Recovery
-from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us
+from kcontroller_chaos.evaluation.figures import Figures, leaderless_exceeded_us, unmeasured
 from kcontroller_chaos.evaluation.recovery import elapsed_us
+from kcontroller_chaos.evaluation.service_figures import write_figures
 from kcontroller_chaos.history.read import History
+from kcontroller_chaos.invariants import Invariant
 from pytest_kcontroller.errors import UsageError
-from pytest_kcontroller.model.history import RunEnded, RunStarted
+from pytest_kcontroller.model.history import RunStarted
 
 _NO_FINAL_READ = "no write was acknowledged, or the workload has no `final_command`"
+_CLIENT_FIGURES = ("writes_lost", "client_unavailable_s", *ANOMALIES)
+"""The figures that need only the operations of a user's client."""
 _EXCEEDED_US: Mapping[str, Callable[[History, float], int | None]] = {"leaderless_partition_s": leaderless_exceeded_us}
 """Figure -> a function that finds when the figure passed a value."""
 
@@ -49,8 +56,43 @@ def check_limits(run: Mapping[str, Any], measured: Measurements) -> list[Invaria
             verdict = Verdict.unknown("ZooKeeper's log is unreadable")
         else:
             verdict = _CHECKS.get(limit.figure, _check_figure)(limit, maximum, measured)
-        entries.append(verdict.entry(limit.name, LIVENESS, f"at most {_amount(maximum, limit)} for {limit.subject}"))
+        entries.append(verdict.entry(limit.name, LIVENESS, _expected(limit, maximum)))
     return entries
+
+
+class ClientLimit(Invariant):
+    """A limit of `[thresholds]` on a figure of a user's client, for a test. Raises UsageError if it is invalid."""
+
+    kind = LIVENESS
+    expected = "the figure is within its limit"
+    source = "the client's operations"
+    any_program = True
+
+    def __init__(self, name: str, maximum: float) -> None:
+        usable = {limit.name: limit for limit in LIMITS if limit.figure in _CLIENT_FIGURES}
+        if name not in usable:
+            raise UsageError(f"{name} is not a limit on a client's figures", hint=f"use {', '.join(usable)}")
+        self.name, self._limit, self._maximum = name, usable[name], maximum
+        if problem := self._limit.key.check(maximum):
+            raise UsageError(problem[0], where=f"`{name}`", hint=problem[1])
+
+    def check(self, history: History) -> Verdict:
+        measured = Measurements(history, unmeasured() | write_figures(history), ())
+        verdict = _check_figure(self._limit, self._maximum, measured)
+        return replace(verdict, expected=_expected(self._limit, self._maximum))
+
+
+def _expected(limit: Limit, maximum: float) -> str:
+    return f"at most {_amount(maximum, limit)} for {limit.subject}"
+
+
+def _doubt(figure: str, history: History) -> tuple[float, str]:
+    """Returns a lower bound for a figure of a user's client that has no value, and why it has none."""
+    if figure in ANOMALIES:
+        return 0, read_anomalies(history)[figure].doubt
+    if figure == "client_unavailable_s" and (availability := write_availability(history)) is not None:
+        return availability.unavailable_s, availability.unobserved
+    return 0, "; ".join(write_analysis(history).doubts) or _NO_FINAL_READ
 
 
 def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdict:
@@ -58,16 +100,20 @@ def _check_figure(limit: Limit, maximum: float, measured: Measurements) -> Verdi
     causes = _causes(limit, measured.records)
     if value is None and causes is not None:
         return Verdict.unknown("no record was acknowledged, or a final read is missing or incomplete")
-    if value is None and limit.figure == "writes_lost" and measured.figures["writes_acknowledged"] is not None:
-        return Verdict.unknown("; ".join(write_analysis(measured.history).doubts) or _NO_FINAL_READ)
+    if value is None and limit.figure in _CLIENT_FIGURES and measured.figures["writes_acknowledged"] is not None:
+        value, doubt = _doubt(limit.figure, measured.history)
+        if value <= maximum:
+            return Verdict.unknown(doubt)
     if value is None:
         return Verdict.of(0, f"the run has no value for {limit.figure}")
     if value <= maximum:
-        return Verdict.of(1) if measured.history.of(RunEnded) else Verdict.unknown("the run did not finish")
+        return Verdict.of(1) if has_ended(measured.history) else Verdict.unknown("the run did not finish")
     witness: dict[str, Any] = {"figure": limit.figure, "value": value, "limit": maximum}
     if (exceeded_us := _EXCEEDED_US.get(limit.figure)) is not None:
         witness["t_us"] = exceeded_us(measured.history, maximum)
     seen = f"{limit.figure} is {_amount(value, limit)}; the limit is {_amount(maximum, limit)}"
+    if limit.figure in ANOMALIES:
+        seen += f"; {read_anomalies(measured.history)[limit.figure].example}"
     if causes:
         witness["causes"] = causes
         seen += f" ({', '.join(f'{cause}: {count}' for cause, count in causes.items())})"

@@ -4,9 +4,20 @@
 - `writes_acknowledged`: the `write` operations that ended in `ok`. Null if there was no `write`.
 - `writes_lost`: the acknowledged writes that the final read does not return. Null if no final read can show a loss.
 - `client_unavailable_s`: the seconds in which clients waited and no node acknowledged a write. Null if there was no
-  `write`.
+  `write`, or if no client tried to write during a fault: for more than 2 s, and more than twice the usual pause.
+- `values_duplicated`: the values that one `read` returns more than once. Null if there is none, but several final reads
+  of one node share values.
+- `stale_reads`: the reads of `command` that lack a value that was acknowledged, or returned by another read, before they
+  began. A lost write makes no read stale. A read is compared with the writes of its own workload, and of the workloads
+  whose values its workload ever reads. Null if no such read began after a value was stored.
+- `values_never_written`: the values that a read returns and that no workload wrote. A thread that prints no `invoke` can
+  be stopped during a write, so the figure is null unless it is 0 or exceeds the number of such threads.
+- `failed_writes_stored`: the values that a read returns although every write of them ended in `fail`.
 - `respawns`: the number of respawns, explained or not. Null if `respawn` is not set.
 - `unexplained_respawns`: the respawns that no fault explains. Null if `respawn` is not set.
+
+The four figures about reads are null without a `write` or a successful `read`. `notes` has an example for each that is
+not 0.
 
 Between two acknowledgements, clients wait from their first attempt on one of the two acknowledging nodes, or without a
 `node`. So a replica's refusals are no outage. `client_unavailable_s` is the sum of the waits that lasted more than 0.5
@@ -41,15 +52,16 @@ another node or ZooKeeper.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES, read_anomalies
 from kcontroller_chaos.analysis.clients.write_availability import write_availability
 from kcontroller_chaos.analysis.clients.writes import write_analysis
 from kcontroller_chaos.analysis.ownership.failovers import Failover, failovers
 from kcontroller_chaos.analysis.ownership.znodes import Pattern
 from kcontroller_chaos.evaluation.documents import Respawn
-from kcontroller_chaos.evaluation.figures import Figures
+from kcontroller_chaos.evaluation.figures import FIGURES, Figures
 from kcontroller_chaos.history.read import History
 from pytest_kcontroller.model.history import FaultAsked
 
@@ -85,5 +97,19 @@ def write_figures(history: History) -> Figures:
     return {
         "writes_acknowledged": len(writes.acknowledged),
         "writes_lost": None if writes.lost is None else len(writes.lost),
-        "client_unavailable_s": availability.unavailable_s,
+        "client_unavailable_s": None if availability.unobserved else availability.unavailable_s,
+        **{name: anomaly.count for name, anomaly in read_anomalies(history).items()},
     }
+
+
+def write_notes(history: History, figures: Figures) -> Iterator[str]:
+    """Yields an example of each anomaly in the reads, and what the clients did not observe."""
+    if figures["writes_acknowledged"] is None:
+        return
+    for figure in FIGURES:
+        if figure.name in ANOMALIES and (anomaly := read_anomalies(history)[figure.name]).found:
+            count = "unknown" if anomaly.doubt else f"{anomaly.count:,}"
+            yield f"{figure.label}: {count}; {anomaly.doubt or anomaly.example}"
+    yield from write_analysis(history).unread
+    if figures["client_unavailable_s"] is None and (availability := write_availability(history)) is not None:
+        yield f"the time unavailable to clients is unknown: {availability.unobserved}"

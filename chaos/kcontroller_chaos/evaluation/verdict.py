@@ -54,6 +54,7 @@ from kcontroller_chaos.evaluation.service_figures import (
     leader_failovers,
     respawn_figures,
     write_figures,
+    write_notes,
 )
 from kcontroller_chaos.evaluation.timeline import timeline
 from kcontroller_chaos.evaluation.windows import violation_start_us
@@ -200,6 +201,7 @@ def evaluate_history(
         cut=list(history.cut),
         notes=[
             *respawn_notes(respawned),
+            *write_notes(history, measured),
             *_clock_notes(history),
             *(f"fault {event['fault']}: {event['why']}" for event in history.of(LinkNote)),
             *(note for note in idle if note not in parts["invariants"]["detail"]),

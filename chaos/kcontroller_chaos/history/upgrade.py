@@ -60,6 +60,8 @@ _LIMITS_OF_SCHEMA_3 = (
 )
 _FIGURES_OF_SCHEMA_4 = ("failover_ms", "writes_acknowledged", "writes_lost", "respawns", "unexplained_respawns")
 _LIMITS_OF_SCHEMA_4 = ("max_failover_ms", "max_writes_lost", "max_respawns", "max_unexplained_respawns")
+_FIGURES_OF_SCHEMA_5 = ('values_duplicated', 'stale_reads', 'values_never_written', 'failed_writes_stored')
+_LIMITS_OF_SCHEMA_5 = tuple(f"max_{figure}" for figure in _FIGURES_OF_SCHEMA_5)
 _KILL_MODES = {"sigkill": "kill", "sigterm": "graceful_stop"}
 """Legacy mode of `kill` -> the kind of fault that it is now."""
 _EXIT_STATUSES = {"kill": (-9,), "graceful_stop": (0, -9)}
@@ -116,9 +118,10 @@ def upgrade_document(document: Json, file: Path) -> Json:
     if file.name == "verdicts.json":
         document = _with(document, figures=dict.fromkeys(_FIGURES_OF_SCHEMA_3), plugin_calls=[])
         if isinstance(figures := document["figures"], dict):
-            document = {**document, "figures": _with(figures, **dict.fromkeys(_FIGURES_OF_SCHEMA_4))}
+            later = dict.fromkeys((*_FIGURES_OF_SCHEMA_4, *_FIGURES_OF_SCHEMA_5))
+            document = {**document, "figures": _with(figures, **later)}
     if file.name == "run.json" and isinstance(thresholds := document.get("thresholds"), dict):
-        limits = dict.fromkeys((*_LIMITS_OF_SCHEMA_3, *_LIMITS_OF_SCHEMA_4))
+        limits = dict.fromkeys((*_LIMITS_OF_SCHEMA_3, *_LIMITS_OF_SCHEMA_4, *_LIMITS_OF_SCHEMA_5))
         document = {**document, "thresholds": _with(thresholds, **limits)}
     return {**document, "schema": SCHEMA}
 

@@ -41,6 +41,14 @@ def summary_line(run: RunSummary, verdict: str | None = None) -> str:
     return ", ".join(items) + (f"  {run.directory}" if run.directory else "")
 
 
+_ANOMALIES = {
+    "values_duplicated": "duplicated",
+    "values_never_written": "read but never written",
+    "failed_writes_stored": "failed but stored",
+    "stale_reads": "stale reads",
+}
+
+
 def _figure_items(details: Verdicts) -> Iterator[str]:
     if failovers := [one for one in details.get("failovers", ()) if one["outcome"] != "kept"]:
         worst = max(failovers, key=lambda one: (one["outcome"] == "unfinished", one["elapsed_us"]))
@@ -51,6 +59,9 @@ def _figure_items(details: Verdicts) -> Iterator[str]:
         if (acknowledged := figures.get(f"{noun}_acknowledged")) is not None:
             lost = figures.get(f"{noun}_lost")
             yield f"{acknowledged:,} {noun} acknowledged, {'loss unknown' if lost is None else f'{lost:,} lost'}"
+    for name, label in _ANOMALIES.items():
+        if count := figures.get(name):
+            yield f"{count:,} {label}"
     if (unavailable_s := figures.get("client_unavailable_s")) is not None:
         ongoing = any(one["outcome"] == "unfinished" for one in failovers)  # the figure stops with the workload
         yield f"unavailable for {'at least ' if ongoing else ''}{unavailable_s:.1f} s"

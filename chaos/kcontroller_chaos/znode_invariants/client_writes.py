@@ -40,12 +40,11 @@ class NoLostWrites(ZnodeInvariant):
         analysis = write_analysis(history)
         if lost := analysis.lost:
             return self._violation(history, analysis, lost)
-        unread = [f"the workload {name} has no final read, so its writes are not checked" for name in analysis.unread]
-        if analysis.doubts or (unread and not analysis.compared):
-            return Verdict.unknown("; ".join((*analysis.doubts, *unread)))
+        if analysis.doubts:
+            return Verdict.unknown("; ".join(analysis.doubts))
         if not analysis.compared:
             return Verdict.of(0, _why_idle(analysis) or "no write was acknowledged before the final read")
-        return replace(Verdict.of(analysis.compared), seen="; ".join(unread))
+        return replace(Verdict.of(analysis.compared), seen="; ".join(analysis.unread))
 
     def _violation(self, history: History, analysis: WriteAnalysis, lost: Sequence[Call]) -> Verdict:
         by_node: dict[int | None, list[Call]] = {}
@@ -88,7 +87,7 @@ class OneWriter(ZnodeInvariant):
         analysis = write_analysis(history)
         acknowledged = [write for write in analysis.acknowledged if write.node is not None]
         if not (overlaps := list(self._overlaps(history, analysis, acknowledged))):
-            return Verdict.of(len(acknowledged), _why_idle(analysis) or "no acknowledged write has a `node`")
+            return _verdict_without_overlap(analysis, acknowledged)
         before, write, after = overlaps[0]
         nodes, episode = [write.node, before.node], [write]
         for other, later, _ in overlaps[1:]:
@@ -110,7 +109,7 @@ class OneWriter(ZnodeInvariant):
         """Yields (before, write, after) for each write that ran while another node accepted writes."""
         nodes = dict.fromkeys(write.node for write in acknowledged)
         writers = {node: _Writer([write for write in analysis.writes if write.node == node]) for node in nodes}
-        failbacks = list(_failbacks(history))
+        failbacks = _failbacks(history)
         for write in acknowledged:
             for node, writer in writers.items():
                 if node == write.node or (around := writer.around(write)) is None:
@@ -118,7 +117,8 @@ class OneWriter(ZnodeInvariant):
                 from_us, to_us = around[0].start_us, around[1].end_us
                 if to_us - from_us > self.max_gap_s * US_PER_S or writer.may_have_rejected(from_us, to_us):
                     continue
-                if not any(owner == node and from_us <= lost and back <= to_us for owner, lost, back in failbacks):
+                returns = failbacks.get((node, write.node), ())
+                if not any(from_us <= lost <= write.end_us and write.start_us <= back <= to_us for lost, back in returns):
                     yield around[0], write, around[1]
 
 
@@ -159,16 +159,31 @@ def _earlier_end(one: Call, other: Call) -> Call:
     return min(one, other, key=_END)
 
 
-def _failbacks(history: History) -> Iterator[tuple[int, int, int]]:
-    """Yields (node, lost, regained) whenever a node regains a znode that another node has owned in between."""
-    nodes = nodes_of_sessions(history)
-    owner, lost_us = dict[str, int](), dict[tuple[str, int], int]()
+def _failbacks(history: History) -> dict[tuple[int | None, int | None], list[tuple[int, int]]]:
+    """Maps (node, other) to the times at which `other` took a znode that `node` had owned, and `node` regained it."""
+    nodes, result = nodes_of_sessions(history), dict[tuple[int | None, int | None], list[tuple[int, int]]]()
+    takers: dict[str, dict[int, dict[int, int]]] = {}
+    """For each lock and each of its former owners, the nodes that have owned it since, and from when."""
     for owned in ownerships(history, Pattern("/**")):
-        if (node := nodes.get(owned.session)) is None or (previous := owner.setdefault(owned.lock, node)) == node:
+        if (node := nodes.get(owned.session)) is None:
             continue
-        owner[owned.lock], lost_us[owned.lock, previous] = node, owned.from_us
-        if (owned.lock, node) in lost_us:
-            yield node, lost_us[owned.lock, node], owned.from_us
+        former = takers.setdefault(owned.lock, {})
+        for other, taken_us in former.pop(node, {}).items():
+            result.setdefault((node, other), []).append((taken_us, owned.from_us))
+        for since in former.values():
+            since.setdefault(node, owned.from_us)
+        former[node] = {}
+    return result
+
+
+def _verdict_without_overlap(analysis: WriteAnalysis, acknowledged: Sequence[Call]) -> Verdict:
+    if not acknowledged:
+        return Verdict.of(0, _why_idle(analysis) or "no acknowledged write has a `node`")
+    if len({write.node for write in analysis.writes} - {None}) == 1:
+        return Verdict.of(0, f"only node {acknowledged[0].node} was sent writes, so no second writer could be seen")
+    count = len(analysis.acknowledged) - len(acknowledged)
+    note = f"acknowledged writes without a `node` are not checked: {count:,}" if count else ""
+    return replace(Verdict.of(len(acknowledged)), seen=note)
 
 
 def _witness(write: Call) -> dict[str, Any]:

@@ -37,3 +37,7 @@ class ProgramEnded(HistoryEvent):
     text = "the program of node {node} exited; its last output: {last}"
     node: Node
     last: Annotated[list[str], About("the last lines on stderr or stdout, without stack traces")]
+    alive_us: Annotated[
+        int | None,
+        About("the run time of the last poll that found the process running; null if none did", unit="microseconds"),
+    ] = None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from pyspark.sql import DataFrame
 
+from kcontroller_chaos.analysis.clients.read_anomalies import ANOMALIES
 from kcontroller_reports.aggregates.figures import FAULT_NAME, aggregate, with_percentiles
 from kcontroller_reports.aggregates.summary import Failovers, Respawns, Service, Writes
 
@@ -43,6 +44,7 @@ def _writes(runs: DataFrame) -> tuple[Writes, ...]:
         lost="bigint(coalesce(sum(writes_lost), 0))",
         uncounted="count_if(writes_lost IS NULL)",
         unavailable_max_us="bigint(round(max(client_unavailable_s) * 1e6))",
+        **{name: f"bigint(sum({name}))" for name in ANOMALIES},
     )
     return tuple(
         sorted((Writes(**row.asDict()) for row in groups.collect()), key=lambda row: (row.setup, row.campaign))

@@ -236,6 +236,10 @@ class Writes:
     lost: int
     uncounted: int  # the number of runs whose losses are unknown
     unavailable_max_us: int | None  # the largest `client_unavailable_s` of a run
+    values_duplicated: int | None = None  # this and the following sums are None if no run has the figure
+    stale_reads: int | None = None
+    values_never_written: int | None = None
+    failed_writes_stored: int | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -67,6 +67,15 @@ def service_tables(summary: Summary, overview: Overview) -> list[ServiceTable]:
             _write_cells,
         ),
         table(
+            "Reads",
+            "Reads returned these values twice, without a write, or after a write that failed. A stale read lacks a "
+            "value that was stored before it began. The sums leave out the runs that could not measure them.",
+            (),
+            ("duplicated values", "values never written", "failed writes stored", "stale reads"),
+            [row for row in summary.service.writes if set(_read_cells(row)) != {"unknown"}],
+            _read_cells,
+        ),
+        table(
             "Respawns",
             "These nodes exited by themselves and were restarted. An exit is unexplained if no fault was active then "
             "or shortly before.",
@@ -82,6 +91,11 @@ def service_tables(summary: Summary, overview: Overview) -> list[ServiceTable]:
 def _failover_cells(row: Failovers) -> tuple[str, ...]:
     counts = (f"{count:,}" for count in (row.n, row.not_ended, row.kept))
     return (shorten(row.fault, _NAME_LENGTH), *counts, *map(seconds, (row.p50_us, row.p95_us, row.max_us)))
+
+
+def _read_cells(row: Writes) -> tuple[str, ...]:
+    counts = (row.values_duplicated, row.values_never_written, row.failed_writes_stored, row.stale_reads)
+    return tuple("unknown" if count is None else f"{count:,}" for count in counts)
 
 
 def _write_cells(row: Writes) -> tuple[str, ...]:

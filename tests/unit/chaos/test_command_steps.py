@@ -13,8 +13,9 @@ from kcontroller_chaos.campaign.toml_writer import campaign_text
 from kcontroller_chaos.history.operations import OperationLog
 from kcontroller_chaos.runner.run import Options, check
 from kcontroller_chaos.workloads.command.pairing import Pairing
-from kcontroller_chaos.workloads.command.steps import InvalidStepError, Line, StepParser
+from kcontroller_chaos.workloads.command.steps import InvalidStepError, StepParser
 from kcontroller_chaos.workloads.process import OperationRecorder
+from pytest_kcontroller.cluster.nodes.program.json_lines import Line
 from pytest_kcontroller.errors import NotOnThisBackend, UsageError
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
@@ -52,6 +53,17 @@ def test_a_completion_without_an_invoke_starts_no_later_than_it_can_have() -> No
     assert [step["t_us"] for step in steps] == [50, 110, 100, 210, 250, 261]
 
 
+def test_every_integer_may_be_a_string_of_digits() -> None:
+    integers = {"start_ns": 60_000, "at_ns": 70_000, "node": 1, "process": 2}
+    ok = {"type": "ok", "f": "write", "value": 1}
+    assert record(ok | {name: str(value) for name, value in integers.items()}) == record(ok | integers)
+
+
+def test_a_write_without_an_invoke_is_marked() -> None:
+    steps = record(WRITE, {"type": "ok", "f": "write"}, {"type": "ok", "f": "write", "value": 2})
+    assert [step.get("implied") for step in steps] == [None, None, True, True]
+
+
 def test_other_output_is_skipped_and_a_bom_and_crlf_are_not() -> None:
     read = b'\xef\xbb\xbf{"type": "ok", "f": "read", "value": [1, "a"]}\r'
     steps = record(b"connecting", b"\xff", b"[1]", {"level": "info"}, read)
@@ -69,6 +81,7 @@ def test_other_output_is_skipped_and_a_bom_and_crlf_are_not() -> None:
         ({"type": "ok", "f": "write", "value": 2}, "`value` is 2, but the open invoke"),
         ({"type": "ok", "f": "write", "node": 2}, "`node` is 2, expected the id of a node (0, 1)"),
         ({"type": "ok", "f": "write", "at_ns": 1_700_000_000 * 10**9}, "CLOCK_MONOTONIC"),
+        ({"type": "ok", "f": "write", "at_ns": 1.5}, "as an integer or a string of digits"),
         ({"type": "ok", "f": "write", "process": "a"}, '`process` is "a"'),
         ({"type": "ok", "f": "write", "process": 1}, "`value` is missing"),
         (WRITE | {"value": [2]}, "`value` is [2]"),

@@ -2,23 +2,35 @@
 
 A client may try every node, and replicas refuse writes. So between two acknowledgements, only the attempts on the two
 acknowledging nodes show that a client was waiting. An attempt without a `node` always counts.
+
+An outage is invisible while no client tries to write. The measurement is incomplete if such a silence lasted more than
+2 s and contained a whole fault, or if it covered more than 2 s of a fault and more than twice the usual silence.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
+from collections.abc import Iterable
 from dataclasses import dataclass
+from statistics import median
 
 from kcontroller_chaos.analysis.clients.availability import SLOW_US, ClientSpan, client_spans
 from kcontroller_chaos.analysis.clients.writes import Call, write_analysis
+from kcontroller_chaos.analysis.faults import fault_periods
+from kcontroller_chaos.analysis.intervals import ALWAYS, FOREVER, Span, seconds
 from kcontroller_chaos.history.operations import OK
 from kcontroller_chaos.history.read import History
+from pytest_kcontroller.model.history import WorkloadStarted
+
+MAX_SILENCE_US = 2_000_000
 
 
 @dataclass(frozen=True, slots=True)
 class WriteAvailability:
     unavailable_s: float
     clients: list[ClientSpan]
+    unobserved: str = ""
+    """Describes a fault that no client observed. If there is one, `unavailable_s` is only a lower bound."""
 
 
 def write_availability(history: History) -> WriteAvailability | None:
@@ -45,4 +57,22 @@ def write_availability(history: History) -> WriteAvailability | None:
             errors_us.append(attempt.end_us)
     waits_us = (end_us - from_us for from_us, end_us in zip(waits_from_us, ends_us, strict=True))
     latencies = [(one.end_us, one.end_us - one.start_us) for one in acks]
-    return WriteAvailability(sum(us for us in waits_us if us > SLOW_US) / 1e6, client_spans(latencies, errors_us))
+    observed = [*zip(waits_from_us, ends_us, strict=True), *((one.start_us, one.end_us) for one in attempts)]
+    unavailable_s = sum(us for us in waits_us if us > SLOW_US) / 1e6
+    return WriteAvailability(unavailable_s, client_spans(latencies, errors_us), _unobserved(history, observed))
+
+
+def _unobserved(history: History, observed: Iterable[Span]) -> str:
+    silences = ALWAYS.without(observed).spans
+    usual_us = median([end - start for start, end in silences[1:-1]] or [0])
+    long = [(start, end) for start, end in silences if end - start > MAX_SILENCE_US]
+    started_us = min((event["t_us"] for event in history.of(WorkloadStarted)), default=0)
+    for fault in fault_periods(history):
+        from_us, to_us = fault.applied_us, fault.to_us
+        for start, end in long if to_us >= started_us else ():  # a test may inject faults before it starts a client
+            missed_us = min(end, to_us) - max(start, from_us, started_us)
+            if -FOREVER < start < from_us <= to_us < end or missed_us > max(MAX_SILENCE_US, 2 * usual_us):
+                since = "" if start == -FOREVER else f" after {seconds(start)}"
+                until = "" if end == FOREVER else f" until {seconds(end)}"
+                return f"no client tried to write{since}{until}, so none observed {fault}"
+    return ""

@@ -29,14 +29,19 @@ class Call:
     start_us: int
     end_us: int
     error: str
+    process: int = 0
+    final: bool = False
+    implied: bool = False
+    """Whether the client printed only the completion of this write."""
 
 
 class WriteAnalysis:
     """The writes of a run, compared with the final reads of their workloads."""
 
     def __init__(self, history: History) -> None:
-        calls = sorted(_calls(history.operations()), key=lambda call: call.end_us)
-        self.writes = tuple(call for call in calls if call.f == WRITE)
+        steps = (one for one in history.operations() if one["f"] == WRITE or (one["f"] == READ and one.get("final")))
+        ordered = sorted(calls(steps), key=lambda call: call.end_us)
+        self.writes = tuple(call for call in ordered if call.f == WRITE)
         """All writes, by completion time."""
         self.acknowledged = tuple(write for write in self.writes if write.outcome == OK)
         self.compared = 0
@@ -46,15 +51,20 @@ class WriteAnalysis:
         self.doubts: list[str] = []
         """The reasons why a loss could have gone unnoticed."""
         self.unread: list[str] = []
-        """The workloads that have acknowledged writes and are not meant to have a final read."""
+        """Describes the nodes whose final reads all failed, although another final read succeeded."""
+        self.mistyped = ""
+        """The doubt about values that were read as another JSON type, if there is one."""
+        self.overlapping_reads = ""
+        """Names final reads of one node that share values, if there are any. They may be pages or repetitions."""
         started = history.of(WorkloadStarted)
         declared = {event["workload"] for event in started if event["arguments"].get("final_command")}
+        reads = [call for call in ordered if call.f == READ]
         for workload in dict.fromkeys(write.workload for write in self.acknowledged):
-            reads = [call for call in calls if call.f == READ and call.workload == workload]
-            if reads or workload in declared:
-                self._compare(workload, reads)
+            own = [read for read in reads if read.workload == workload]
+            if own or workload in declared:
+                self._compare(workload, own)
             else:
-                self.unread.append(workload)
+                self._find_in_other_reads(workload, reads)
 
     @property
     def lost(self) -> tuple[Call, ...] | None:
@@ -63,11 +73,22 @@ class WriteAnalysis:
             return None
         return tuple(sorted(self.missing, key=lambda write: write.end_us))
 
+    def _find_in_other_reads(self, workload: str, reads: list[Call]) -> None:
+        """Another workload's final read can show that a write is stored. It may be of another store, so not that it is lost."""
+        due = [identity(write.value) for write in self.acknowledged if write.workload == workload]
+        stored = [set(map(identity, read.value)) for read in _merged_by_node(reads)]
+        if stored and all(values.issuperset(due) for values in stored):
+            self.compared += len(due)
+        else:
+            self.doubts.append(f"the workload {workload} has no final read, so its writes are not checked")
+
     def _compare(self, workload: str, reads: list[Call]) -> None:
         if not (merged := _merged_by_node(reads)):
             error = next((f": {printable(read.error, 200)}" for read in reversed(reads) if read.error), "")
             self.doubts.append(f"the workload {workload} has no successful final read{error}")
             return
+        failed = {read.node for read in reads if read.node is not None} - {read.node for read in merged}
+        self.unread += [f"the final read of node {node} failed, so that node is not checked" for node in sorted(failed)]
         writes = [write for write in self.writes if write.workload == workload]
         if (repeated := _first_repeated(writes)) is not None:
             self.doubts.append(
@@ -76,11 +97,14 @@ class WriteAnalysis:
             )
         compared = set[Call]()
         for read in merged:
-            stored = {_identity(value) for value in read.value}
+            stored = {identity(value) for value in read.value}
+            if len(stored) < len(read.value):
+                self.overlapping_reads = f"the final reads{'' if read.node is None else f' of node {read.node}'}"
             due = [write for write in writes if write.outcome == OK and write.end_us <= read.start_us]
-            absent = [write for write in due if _identity(write.value) not in stored]
+            absent = [write for write in due if identity(write.value) not in stored]
             if len(absent) == len(due) and (mismatch := _type_mismatch(absent, read)):
-                self.doubts.append(f"the workload {workload} {mismatch}; print both with the same JSON type")
+                self.mistyped = f"the workload {workload} {mismatch}; print both with the same JSON type"
+                self.doubts.append(self.mistyped)
                 continue
             compared.update(due)
             self.missing.update(dict.fromkeys(absent, read))
@@ -96,12 +120,10 @@ def format_json(value: Any) -> str:
     return printable(json.dumps(value, ensure_ascii=False), 60)
 
 
-def _calls(steps: Iterable[Operation]) -> Iterator[Call]:
-    """Yields the writes and the final reads."""
+def calls(steps: Iterable[Operation]) -> Iterator[Call]:
+    """Pairs steps into operations."""
     invoked: dict[int, Operation] = {}
     for step in steps:
-        if step["f"] != WRITE and not (step["f"] == READ and step.get("final")):
-            continue
         if step["type"] == INVOKE:
             invoked[step["id"]] = step
         elif (invoke := invoked.pop(step["id"], None)) is not None:
@@ -121,6 +143,9 @@ def _call(invoke: Operation, completion: Operation) -> Call:
         start_us=invoke["t_us"],
         end_us=completion["t_us"],
         error=str(fields.get("error", "")),
+        process=fields["process"],
+        final=bool(fields.get("final")),
+        implied=bool(fields.get("implied")),
     )
 
 
@@ -133,7 +158,7 @@ def _merged_by_node(reads: list[Call]) -> list[Call]:
     return [replace(each[0], value=[value for page in each for value in page.value]) for each in pages.values()]
 
 
-def _identity(value: Any) -> object:
+def identity(value: Any) -> object:
     """Returns a key by which 1 equals 1.0, but neither `true` nor "1"."""
     return (json.dumps(value, sort_keys=True),) if isinstance(value, bool | list | dict) else value
 
@@ -143,7 +168,7 @@ def _first_repeated(writes: list[Call]) -> Call | None:
     seen = set[object]()
     for write in writes:
         if write.outcome != FAIL:
-            if (key := _identity(write.value)) in seen:
+            if (key := identity(write.value)) in seen:
                 return write
             seen.add(key)
     return None

@@ -2,12 +2,15 @@
 
 An ephemeral znode is owned by the session that created it, until it is deleted or the session ends. A lock in the kazoo
 and Curator recipes is a directory of sequential znodes, and is owned by the session with the lowest sequence number.
+
+The log has no flag for a sequential znode. ZooKeeper appends the number of children that the parent has ever had, so a
+znode is sequential if its name ends in that number, and so does every sibling's name with the same prefix.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -15,7 +18,7 @@ from kcontroller_chaos.checking import WRITES, accepted
 from kcontroller_chaos.history.read import Event, History
 from kcontroller_chaos.history.transactions import WIPE
 from pytest_kcontroller.cluster.owners import SEQUENCE
-from pytest_kcontroller.model.history import NodeReady, RunEnded, ZkTree
+from pytest_kcontroller.model.history import NodeReady, ProgramEnded, RunEnded, SessionGranted, ZkTree
 
 DELETED, CLOSED, EXPIRED, WIPED = "deleted", "closed", "expired", "wiped"
 """How a znode ends: by a delete request, with its closed or expired session, or with all of ZooKeeper's data."""
@@ -31,15 +34,22 @@ class Pattern:
     def matches(self, path: str) -> bool:
         return _compiled(self.text).fullmatch(path) is not None
 
-    def owns(self, path: str) -> bool:
+    def owns(self, znode: Lifetime) -> bool:
         """Whether the znode matches, or is a candidate in the queue of a lock that matches."""
-        return self.matches(path) or (_sequence(path) is not None and self.matches(lock_of(path)))
+        return self.matches(znode.path) or (znode.sequence is not None and self.matches(znode.lock))
+
+    def variable_names(self, path: str) -> list[frozenset[str]]:
+        """Returns, for each name of a matching path that has a wildcard, that name and the parts that `*` stands for."""
+        parts, names = self.text.split("/"), path.split("/")
+        parts += ["*"] * (len(names) - len(parts))
+        found = (_compiled(part).fullmatch(name) for part, name in zip(parts, names, strict=True) if "*" in part)
+        return [frozenset((match[0], *match.groups())) for match in found if match is not None]
 
 
 @lru_cache(maxsize=64)
 def _compiled(text: str) -> re.Pattern[str]:
     parts = re.split(r"(\*\*|\*)", text)
-    return re.compile("".join({"**": ".+", "*": "[^/]*"}.get(part, re.escape(part)) for part in parts))
+    return re.compile("".join({"**": "(.+)", "*": "([^/]*)"}.get(part, re.escape(part)) for part in parts))
 
 
 def path_error(text: str) -> tuple[str, str] | None:
@@ -70,6 +80,14 @@ class Lifetime:
     to_us: int | None = None
     end: str = ""
     ended_by: str = ""
+    container: bool = False
+    sequence: int | None = None
+    """The number of a sequential znode."""
+
+    @property
+    def lock(self) -> str:
+        """The directory of a sequential znode, or the path of any other znode."""
+        return self.path if self.sequence is None else parent_of(self.path)
 
 
 @dataclass(slots=True, kw_only=True, eq=False)
@@ -103,13 +121,13 @@ def txns(history: History) -> Iterator[Event]:
     return (txn for txn in history.txns if int(txn["t_us"]) <= last_us)
 
 
-def lock_of(path: str) -> str:
-    """Returns the directory of a sequential znode, or the path itself for any other znode."""
-    return path.rpartition("/")[0] if _sequence(path) is not None else path
+def parent_of(path: str) -> str:
+    return path.rpartition("/")[0] or "/"
 
 
-def _sequence(path: str) -> int | None:
-    result = SEQUENCE.search(path.rpartition("/")[2])
+def numeric_suffix(path: str) -> int | None:
+    """Returns the last ten digits of a name that can be that of a sequential znode."""
+    result = SEQUENCE.search(path)
     return None if result is None else int(result[0])
 
 
@@ -118,6 +136,10 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
     """Returns the lifetime of every znode, in order of creation."""
     result: list[Lifetime] = []
     existing: dict[str, Lifetime] = {}
+    children: dict[str, int] = {}
+    """The number of children ever created, for each znode whose creation is in the log."""
+    chosen = set[str]()
+    """The prefixes after which a client, and not ZooKeeper, has put ten digits."""
 
     def end(znode: Lifetime, txn: Event, how: str) -> None:
         znode.to_zxid, znode.to_us, znode.end, znode.ended_by = (
@@ -142,17 +164,55 @@ def lifetimes(history: History) -> tuple[Lifetime, ...]:
                 znode = Lifetime(
                     path=op["path"], session=session, ephemeral=bool(op.get("ephemeral")),
                     from_zxid=int(txn["zxid"]), from_us=int(txn["t_us"]),
+                    container=op["type"] == "create-container", sequence=numeric_suffix(op["path"]),
                 )  # fmt: skip
-                existing[znode.path] = znode
+                if (parent := parent_of(znode.path)) in children:
+                    if znode.sequence not in (None, children[parent]):
+                        chosen.add(znode.path[:-10])
+                    children[parent] += 1
+                existing[znode.path], children[znode.path] = znode, 0
                 result.append(znode)
+    for znode in result:
+        if znode.path[:-10] in chosen:
+            znode.sequence = None
     return tuple(result)
+
+
+def directories(history: History, pattern: Pattern) -> set[str]:
+    """Returns the znodes that only hold others: containers, lock directories, and the ancestors of matching znodes."""
+    result = set[str]()
+    for znode in lifetimes(history):
+        if znode.container:
+            result.add(znode.path)
+        if pattern.owns(znode):
+            parent = parent_of(znode.path)
+            while parent != "/":
+                result.add(parent)
+                parent = parent_of(parent)
+    return result
+
+
+def abandoned_sessions(history: History) -> Mapping[str, int]:
+    """Maps each session to the time at which all processes of its node exited, unless a later process resumed it."""
+    last_us, result, open_sessions = end_us(history), dict[str, int](), dict[str, int]()
+    for event in history.of(SessionGranted, ProgramEnded):
+        if event["t_us"] > last_us:
+            break
+        if event["kind"] == SessionGranted.kind:
+            open_sessions[event["session"]] = event["node"]
+            result.pop(event["session"], None)
+            continue
+        for session in [session for session, node in open_sessions.items() if node == event["node"]]:
+            del open_sessions[session]
+            result[session] = event["t_us"]
+    return result
 
 
 def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
     """Returns the periods of ownership of the matching znodes and locks, sorted by start."""
     changes: list[tuple[int, bool, Lifetime]] = []
     for znode in lifetimes(history):
-        if znode.ephemeral and pattern.owns(znode.path):
+        if znode.ephemeral and pattern.owns(znode):
             changes.append((znode.from_zxid, True, znode))
             if znode.to_zxid is not None:
                 changes.append((znode.to_zxid, False, znode))
@@ -160,10 +220,10 @@ def ownerships(history: History, pattern: Pattern) -> tuple[Ownership, ...]:
     current: dict[str, tuple[Lifetime, Ownership]] = {}
     result: list[Ownership] = []
     for zxid, begins, znode in sorted(changes, key=lambda moment: moment[:2]):
-        lock, at_us = lock_of(znode.path), znode.from_us if begins or znode.to_us is None else znode.to_us
+        lock, at_us = znode.lock, znode.from_us if begins or znode.to_us is None else znode.to_us
         queue = existing.setdefault(lock, [])
         queue.append(znode) if begins else queue.remove(znode)
-        owner = min(queue, key=lambda one: _sequence(one.path) or 0, default=None)
+        owner = min(queue, key=lambda one: one.sequence or 0, default=None)
         if not begins and znode.end == WIPED:
             owner = None  # the other candidates vanish in the same transaction
         holder, owned = current.get(lock, (None, None))

@@ -6,14 +6,14 @@ Like a node, the client writes to files, so the harness never blocks it and its 
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
 
-from kcontroller_chaos.workloads.command.steps import InvalidStepError, Line, Step, StepParser
+from kcontroller_chaos.workloads.command.steps import InvalidStepError, Step, StepParser
+from pytest_kcontroller.cluster.nodes.program.json_lines import Line, LineReader
 from pytest_kcontroller.cluster.nodes.program.output import MAX_OUTPUT_BYTES, POLL_S, last_lines, shorten
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.supervision.processes import Supervised
@@ -21,8 +21,6 @@ from pytest_kcontroller.runtime.nursery import shielded
 from pytest_kcontroller.runtime.ports import Clock
 
 MAX_LINE_BYTES = 1 << 24
-CHUNK_BYTES = 1 << 14
-"""Bytes to parse before the event loop runs other tasks, such as faults."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -57,11 +55,8 @@ class Client:
     """A running client. `follow` passes each of its steps to `on_step`."""
 
     def __init__(self, launch: Launch, process: Supervised, file: BinaryIO, clock: Clock, parser: StepParser) -> None:
-        self._launch, self._process, self._file, self._clock, self._parser = launch, process, file, clock, parser
-        self._rest = bytearray()
-        self._lines = 0
-        self._polled_us = parser.started_us
-        """Whatever has not been read yet was printed after this time."""
+        self._launch, self._process, self._parser = launch, process, parser
+        self._reader = LineReader(file, clock.now_us, started_us=parser.started_us, max_bytes=MAX_LINE_BYTES)
         self.steps = 0
         self.stopped = False
         """True if the client was still running when `stop` was called."""
@@ -80,34 +75,24 @@ class Client:
             await self._read(on_step)
             # The last line may lack its newline. If the client did not finish, it may also be cut short.
             with suppress(*([InvalidStepError] if status or self.stopped else [])):
-                self._parse(bytes(self._rest), self._parser.started_us, self._clock.now_us(), on_step)
+                self._parse(self._reader.take_rest(), on_step)
         except InvalidStepError as error:
             raise self._launch.invalid(error) from None
         return status
 
     async def _read(self, on_step: Callable[[Step], None]) -> None:
-        earliest_us, self._polled_us = self._polled_us, self._clock.now_us()
-        size = os.fstat(self._file.fileno()).st_size
-        latest_us = self._clock.now_us() + 1
-        while True:
+        self._reader.poll()
+        self._check_size()
+        while self._reader.behind:
+            for line in self._reader.read():
+                self._parse(line, on_step)
+            await asyncio.sleep(0)  # lets other tasks run, such as faults
             self._check_size()
-            if not (data := self._file.read(max(0, min(CHUNK_BYTES, size - self._file.tell())))):
-                return
-            first, *others = data.split(b"\n")
-            self._rest += first
-            if len(self._rest) > MAX_LINE_BYTES:
-                what = (
-                    f"the line is longer than {MAX_LINE_BYTES >> 20} MiB; split a long read into several `read` steps"
-                )
-                raise InvalidStepError(self._lines + 1, what)
-            for following in others:
-                self._parse(bytes(self._rest), earliest_us, latest_us, on_step)
-                self._rest[:] = following
-            await asyncio.sleep(0)
 
-    def _parse(self, text: bytes, earliest_us: int, latest_us: int, on_step: Callable[[Step], None]) -> None:
-        self._lines += 1
-        line = Line(number=self._lines, text=text, earliest_us=earliest_us, latest_us=latest_us)
+    def _parse(self, line: Line, on_step: Callable[[Step], None]) -> None:
+        if line.truncated:
+            what = f"the line is longer than {MAX_LINE_BYTES >> 20} MiB; split a long read into several `read` steps"
+            raise InvalidStepError(line.number, what)
         if (step := self._parser.parse(line)) is not None:
             self.steps += 1
             on_step(step)

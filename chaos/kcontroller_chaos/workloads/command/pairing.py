@@ -64,6 +64,8 @@ class Pairing:
         # A completion that stands for its invoke has the result in its fields.
         known = ("node", "value") if step.type == INVOKE or step.f == WRITE else ("node",)
         fields = {name: step.fields[name] for name in known if name in step.fields} | self._marker
+        if step.type != INVOKE and step.f == WRITE:
+            fields["implied"] = True
         process = step.process * self._copies + self._copy
         return _Open(self._recorder.invoke(self._workload, process, step.f, fields, t_us=start_us).id, step, start_us)
 

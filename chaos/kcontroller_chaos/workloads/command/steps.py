@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
 import json
-import math
 import re
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass
@@ -22,7 +20,8 @@ from kcontroller_chaos.history.operations import (
     READ_REPLICA,
     WRITE,
 )
-from pytest_kcontroller.model.text import printable
+from pytest_kcontroller.cluster.nodes.program.json_lines import Line
+from pytest_kcontroller.model.text import int_or_none, printable
 
 MAX_PROCESS = 1 << 53
 _LOOKS_LIKE_STEP = re.compile(rb"""["']type["']\s*:\s*["'](invoke|ok|fail|info)["']""")
@@ -35,16 +34,6 @@ class InvalidStepError(ValueError):
     def __init__(self, line: int, what: str) -> None:
         self.line = line
         super().__init__(what)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Line:
-    """A line of stdout, and the run times between which it was printed."""
-
-    number: int
-    text: bytes
-    earliest_us: int
-    latest_us: int
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,20 +63,20 @@ class StepParser:
     def parse(self, line: Line) -> Step | None:
         """Returns the line's step, or None for other output. Raises InvalidStepError."""
         try:
-            printed = _object(line.text.removeprefix(codecs.BOM_UTF8))
+            printed = _object(line)
             return None if printed is None else self._step(line, printed)
         except ValueError as error:
             raise InvalidStepError(line.number, str(error)) from None
 
     def _step(self, line: Line, printed: Mapping[str, Any]) -> Step:
-        kind, f, process = printed.get("type"), printed.get("f"), printed.get("process", 0)
+        kind, f, process = printed.get("type"), printed.get("f"), int_or_none(printed.get("process", 0))
         if kind not in (INVOKE, OK, FAIL, INFO):
             raise _invalid(printed, "type", "invoke, ok, fail or info")
         if not isinstance(f, str) or not f:
             raise _invalid(printed, "f", 'the name of the operation, such as "write"')
         if f in (PRODUCE, CONSUME, FINAL_READ, READ_REPLICA):
             raise _invalid(printed, "f", f'a name that no built-in workload uses, such as "{WRITE}" or "{READ}"')
-        if type(process) is not int or not 0 <= process <= MAX_PROCESS:
+        if process is None or not 0 <= process <= MAX_PROCESS:
             raise _invalid(printed, "process", "an integer, 0 or more")
         _check_value(printed)
         at_us, start_us = self._time(printed, "at_ns", line), self._time(printed, "start_ns", line)
@@ -106,8 +95,10 @@ class StepParser:
 
     def _fields(self, printed: Mapping[str, Any]) -> dict[str, Any]:
         fields = {name: printed[name] for name in ("value", "node", "error") if name in printed}
-        if "node" in fields and (type(fields["node"]) is not int or fields["node"] not in self.nodes()):
-            raise _invalid(printed, "node", f"the id of a node ({', '.join(map(str, self.nodes()))})")
+        if "node" in fields:
+            fields["node"] = int_or_none(fields["node"])
+            if fields["node"] not in self.nodes():
+                raise _invalid(printed, "node", f"the id of a node ({', '.join(map(str, self.nodes()))})")
         if not isinstance(fields.get("error", ""), str):
             fields["error"] = json.dumps(fields["error"])
         return fields
@@ -115,23 +106,22 @@ class StepParser:
     def _time(self, printed: Mapping[str, Any], name: str, line: Line) -> int | None:
         if name not in printed:
             return None
-        if (
-            type(printed[name]) is int
-            and self.started_us <= (at_us := self.run_time_us(printed[name])) <= line.latest_us
-        ):
+        if (reading := int_or_none(printed[name])) is None:
+            raise _invalid(printed, name, "nanoseconds as an integer or a string of digits")
+        if self.started_us <= (at_us := self.run_time_us(reading)) <= line.latest_us:
             return at_us
         raise _invalid(printed, name, "a reading of CLOCK_MONOTONIC in nanoseconds, taken while the client ran")
 
 
-def _object(text: bytes) -> dict[str, Any] | None:
+def _object(line: Line) -> dict[str, Any] | None:
     """Returns the non-null fields of a line that is meant as a step. Skipping a damaged one could hide a lost write."""
     try:
-        value = _decoder.decode(text.decode())
-    except (ValueError, RecursionError) as error:
-        if _LOOKS_LIKE_STEP.search(text):
+        value = line.parse()
+    except ValueError as error:
+        if _LOOKS_LIKE_STEP.search(line.text):
             raise ValueError(f"the line is not one JSON object ({error})") from None
         return None
-    if not isinstance(value, dict) or not ("type" in value or "f" in value):
+    if "type" not in value and "f" not in value:
         return None
     return {name: item for name, item in value.items() if item is not None}
 
@@ -153,12 +143,3 @@ def _invalid(printed: Mapping[str, Any], name: str, expected: str) -> ValueError
 def quoted(value: object) -> str:
     """Formats a JSON value for a message."""
     return printable(json.dumps(value, ensure_ascii=False), 60)
-
-
-def _finite(text: str) -> float:
-    if not math.isfinite(number := float(text)):
-        raise ValueError(f"{text} is not a finite number")
-    return number
-
-
-_decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_finite)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import sys
 from collections.abc import Callable, Mapping, Sequence
@@ -15,11 +16,12 @@ from pytest_kcontroller.cluster.nodes.program.output import SETTLE_S, Output, Se
 from pytest_kcontroller.cluster.nodes.program.processes import MultiProcessNode
 from pytest_kcontroller.cluster.program import Program, substitute
 from pytest_kcontroller.errors import EnvironmentFailure, StartError
-from pytest_kcontroller.infra.supervision.processes import Supervised
+from pytest_kcontroller.infra.supervision.processes import Supervised, state_of
 from pytest_kcontroller.infra.timing import VARIABLE, scaled
 
 DEFAULT_ENV: Mapping[str, str] = {"PYTHONUNBUFFERED": "1"}
 """Variables that make Python output appear immediately. Programs in other languages must flush stdout themselves."""
+ALIVE_POLL_S = 0.05
 AS_USER = Path(__file__).with_name("as_user.py")
 
 
@@ -120,7 +122,11 @@ class ProgramNode(MultiProcessNode):
         return str(self.values.get("zk", ""))
 
     async def _wait_exit(self, process: Child) -> int:
-        status = await super()._wait_exit(process)
+        polling = asyncio.create_task(self._poll_alive(self._name), name=f"poll node {self.node}")
+        try:
+            status = await super()._wait_exit(process)
+        finally:
+            polling.cancel()
         if self.machine.pids():
             with contextlib.suppress(EnvironmentFailure):  # reported when the output is drained
                 await self._output.catch_up(scaled(SETTLE_S))
@@ -128,3 +134,11 @@ class ProgramNode(MultiProcessNode):
             while self._unsettled:
                 await self._output.settle(self._unsettled.pop(0))
         return status
+
+    async def _poll_alive(self, name: str) -> None:
+        """Records until when the program certainly ran, because its exit is recorded some time after it happened."""
+        while True:
+            now_us, pid = self._output.now_us(), self.pid
+            if state_of(pid) if pid is not None else self._daemonizes and self.machine.pids():
+                self._output.note_alive(name, now_us)
+            await asyncio.sleep(ALIVE_POLL_S)

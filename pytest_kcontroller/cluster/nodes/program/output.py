@@ -8,16 +8,14 @@ times between which its line was printed, even if the program prints faster than
 from __future__ import annotations
 
 import asyncio
-import json
-import math
 import os
 import threading
-from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, BinaryIO, NoReturn
+from typing import Any, BinaryIO
 
+from pytest_kcontroller.cluster.nodes.program.json_lines import Line, LineReader
 from pytest_kcontroller.errors import EnvironmentFailure
 from pytest_kcontroller.infra.timing import scaled
 from pytest_kcontroller.model.history import ProgramEnded, ProgramSaid, encoded, line_of
@@ -25,8 +23,6 @@ from pytest_kcontroller.model.text import int_or_none, printable
 from pytest_kcontroller.runtime.real import RealClock, RunStart
 
 POLL_S = 0.005
-CHUNK_BYTES = 1 << 13
-"""Bytes to read from one file before polling all files again. Parsing that much JSON takes a few milliseconds."""
 SETTLE_S = 1.0
 """How long to wait for the remaining output after a process exits."""
 SEARCH_CHUNK_BYTES = 1 << 20
@@ -66,6 +62,11 @@ class Output:
         stdout.touch()
         self._streams[name] = _Stream(node, name, stdout, stderr, self._history, self)
 
+    def note_alive(self, name: str, at_us: int) -> None:
+        """Records that the process was running at this time or later."""
+        if (stream := self._streams.get(name)) is not None:
+            stream.alive_us = at_us
+
     async def settle(self, name: str) -> None:
         """Waits until the output of an exited process has been read.
 
@@ -98,15 +99,16 @@ class Output:
             stream.ended = True
         self._read_available(lambda: False)
 
-    def count_non_json(self, node: int, line: bytes) -> None:
+    def count_non_json(self, node: int, line: Line) -> None:
         """Counts a stdout line that is not a JSON object."""
         if (non_json := self._non_json.get(node)) is None:
             non_json = self._non_json[node] = _NonJson()
         non_json.count += 1
-        brace = b"{" in line
+        brace = b"{" in line.text
         if non_json.count == 1 or (brace and not non_json.brace):
             non_json.shown, non_json.brace = non_json.count, brace
-            non_json.text = printable(line[:MAX_QUOTED].decode(errors="replace").strip())
+            non_json.text = printable(line.text[:MAX_QUOTED].decode(errors="replace").strip())
+            non_json.text += f"... (longer than {MAX_LINE_BYTES >> 10} KiB)" if line.truncated else ""
 
     def non_json_summary(self, node: int) -> str:
         """Summarises the node's non-JSON lines for a message. Returns "" if there are none."""
@@ -171,15 +173,6 @@ class _NonJson:
     text: str = ""
 
 
-@dataclass(slots=True)
-class _Mark:
-    """A file size, with the times of the first and the last poll that saw it."""
-
-    size: int
-    first_us: int
-    last_us: int
-
-
 class _Stream:
     """The output of one process. Only the reader thread reads it."""
 
@@ -188,14 +181,12 @@ class _Stream:
         self._stdout, self._stderr, self._history_file = stdout, stderr, history / f"{name}.jsonl"
         self._file = stdout.open("rb", buffering=0)
         self._history: BinaryIO | None = None
-        self._rest, self._skipping = b"", False
         self._event_count, self._abandoned, self._oversized = 0, False, False
-        self._offset = self._read_to = 0
-        """`_offset` is how far the file was read, and `_read_to` how far it was recorded."""
-        now_us = output.now_us()
-        self._polled_us = now_us
-        self._marks = deque([_Mark(0, now_us, now_us)])
-        """The recorded file sizes, starting with the last one before the next unread line."""
+        self._read_to = 0
+        """How far the file was recorded."""
+        self._polled_us = output.now_us()
+        self._reader = LineReader(self._file, output.now_us, started_us=self._polled_us, max_bytes=MAX_LINE_BYTES)
+        self.alive_us: int | None = None
         self.ended = self.size_final = self.closed = False
         """Set in this order: the process has exited; its final output size is known; all of its output was read."""
 
@@ -219,11 +210,7 @@ class _Stream:
         if self.size_final:
             return
         ended, before_us = self.ended, self._output.now_us()
-        size = os.fstat(self._file.fileno()).st_size
-        if size > (last := self._marks[-1]).size:
-            self._marks.append(_Mark(size, self._output.now_us(), before_us))
-        else:
-            last.last_us = before_us
+        size = self._reader.poll()
         self.size_final, self._polled_us = ended, before_us
         printed = size + (self._stderr.stat().st_size if self._stderr.exists() else 0)
         if printed > MAX_OUTPUT_BYTES and not self._abandoned:
@@ -236,25 +223,14 @@ class _Stream:
         """Reads one chunk, up to the last recorded size. Returns True if more remains."""
         if self._abandoned:
             return False
-        data = self._file.read(min(CHUNK_BYTES, self._marks[-1].size - self._offset)) or b""
-        end = self._offset - len(self._rest)
-        self._offset += len(data)
-        *lines, self._rest = (self._rest + data).split(b"\n")
-        found = []
-        for line in lines:
-            end += len(line) + 1
-            found.append(self._event(line, end))
-        if len(self._rest) > MAX_LINE_BYTES:
-            self._rest, self._skipping = b"", True
-        self._write("".join(found))
-        self._forget(self._offset - len(self._rest) + 1)
-        self._read_to = self._offset
-        return bool(data) and self._offset < self._marks[-1].size
+        self._write("".join(map(self._event, self._reader.read())))
+        self._read_to = self._reader.offset
+        return self._reader.behind
 
     def close(self) -> None:
         try:
-            self._write(self._event(self._rest, self._offset))  # the last line may lack a newline
-            ended = ProgramEnded(node=self._node, last=last_lines(self._stdout, self._stderr))
+            self._write(self._event(self._reader.take_rest()))
+            ended = ProgramEnded(node=self._node, last=last_lines(self._stdout, self._stderr), alive_us=self.alive_us)
             self._write(encoded(line_of(ended, self._name, min(self._event_count, MAX_EVENTS), self._polled_us)))
             if self._oversized:
                 for path in (self._stdout, self._stderr):
@@ -265,22 +241,16 @@ class _Stream:
                 self._history.close()
             self.closed = True
 
-    def _event(self, line: bytes, end: int) -> str:
-        """Returns the history line for an output line that ends at offset `end`, or "" if it is not an event."""
-        skipping, self._skipping = self._skipping, False
-        if skipping or self._abandoned or len(line) > MAX_LINE_BYTES:
+    def _event(self, line: Line) -> str:
+        """Returns the history line for an output line, or "" if it is not an event."""
+        if self._abandoned or not line.text.strip():
             return ""
-        if (fields := _object(line)) is None:
-            if line.strip():
-                self._output.count_non_json(self._node, line)
-            return ""
-        self._forget(end)
-        since_us, until_us = self._marks[0].last_us, self._marks[1].first_us
-        at_us = self._output.run_time_us(fields.get("at_ns"), until_us)
-        event = ProgramSaid(node=self._node, said=fields, since_us=since_us, at_us=at_us)
         try:
-            text = encoded(line_of(event, self._name, self._event_count, until_us))
-        except RecursionError:  # nested shallowly enough to parse, but too deeply to encode
+            fields = line.parse()
+            at_us = self._output.run_time_us(fields.get("at_ns"), line.latest_us)
+            event = ProgramSaid(node=self._node, said=fields, since_us=line.earliest_us, at_us=at_us)
+            text = encoded(line_of(event, self._name, self._event_count, line.latest_us))
+        except (ValueError, RecursionError):  # an object can be nested shallowly enough to parse, but not to encode
             self._output.count_non_json(self._node, line)
             return ""
         self._event_count += 1
@@ -288,11 +258,6 @@ class _Stream:
             self._abandon(f"has printed more than {MAX_EVENTS:,} JSON objects: print one only when its state changes")
             return ""
         return text
-
-    def _forget(self, end: int) -> None:
-        """Drops the recorded file sizes before the last one that is smaller than `end`."""
-        while len(self._marks) > 1 and self._marks[1].size < end:
-            self._marks.popleft()
 
     def _write(self, text: str) -> None:
         if text:
@@ -353,28 +318,3 @@ class Search:
                 rest = (rest + data)[-len(self._text) :]
             self._offset = max(0, file.tell() - len(self._text))  # a match may straddle two calls
         return self._found
-
-
-def _object(line: bytes) -> dict[str, Any] | None:
-    """Parses a line as a JSON object. Returns None for anything else, or if it has NaN or infinity (not storable)."""
-    if not line.startswith(b"{"):
-        return None
-    try:
-        value = _decoder.decode(line.decode())
-    except (ValueError, RecursionError):
-        return None
-    return value if isinstance(value, dict) else None
-
-
-def _finite(text: str) -> float:
-    if math.isfinite(number := float(text)):
-        return number
-    raise ValueError(text)
-
-
-def _reject_constant(text: str) -> NoReturn:
-    raise ValueError(text)
-
-
-_decoder = json.JSONDecoder(parse_float=_finite, parse_constant=_reject_constant)
-"""Returns a shared JSON decoder, because creating one costs as much as parsing a line."""
